@@ -148,7 +148,7 @@ const packageRules = [
   packageRule(
     'leveldb-in-io-level',
     'Only one folder uses the storage engine, so it can be replaced.',
-    ['classic-level', ['^src/node/io/level/']],
+    ['classic-level', ['^src/store/io/level/']],
   ),
   packageRule('grpc-in-grpc', 'Only the server, the client and their shared framing use gRPC.', [
     '@grpc',

@@ -6,14 +6,14 @@ import type { RepairRequestBody, RepairReply } from '../src/core/repair/repair-m
 import { SLOT_COUNT, SLOT_SIZE } from '../src/core/ring/token.js';
 import { encodeDataKey } from '../src/core/version/data-key.js';
 import { encodeRecord } from '../src/core/version/record-codec.js';
-import { LevelDisk } from '../src/node/io/level/level-disk.js';
 import { clusterViewOf } from '../src/node/metadata/cluster-view.js';
 import { RangeRepair } from '../src/node/repair/range-repair.js';
 import { RepairReplica } from '../src/node/repair/repair-replica.js';
 import { repairReplyBytes, repairRequestBytes } from '../src/node/repair/repair-size.js';
 import { RepairTimes } from '../src/node/repair/repair-times.js';
-import { openStore, type OpenedStore } from '../src/node/store/open-store.js';
 import { Prng } from '../src/stdx/prng.js';
+import { LevelDisk } from '../src/store/io/level/level-disk.js';
+import { openStore, type OpenedStore } from '../src/store/open-store.js';
 import { clusterOfSize, idOf } from '../test/support/metadata/states.js';
 import { printReport } from './report.js';
 import { benchEnv } from './store.js';

@@ -7,14 +7,14 @@ import { Tally } from '../src/cli/bench/tally.js';
 import { encodeDataKey } from '../src/core/version/data-key.js';
 import { encodeRecord } from '../src/core/version/record-codec.js';
 import type { NodeEnv } from '../src/env/env.js';
-import { LevelDisk } from '../src/node/io/level/level-disk.js';
-import { LogDisk } from '../src/node/store/log/log-disk.js';
-import type { Mutation } from '../src/node/store/mutation.js';
-import { Store } from '../src/node/store/store.js';
 import { LogRecorder, MetricsRecorder } from '../src/sim/recorders.js';
 import { SeededRandom } from '../src/sim/seeded-random.js';
 import { medianOf } from '../src/stdx/median.js';
 import { Prng } from '../src/stdx/prng.js';
+import { LevelDisk } from '../src/store/io/level/level-disk.js';
+import { LogDisk } from '../src/store/log/log-disk.js';
+import type { Mutation } from '../src/store/mutation.js';
+import { Store } from '../src/store/store.js';
 import { clock } from './closed-loop.js';
 import { printReport } from './report.js';
 

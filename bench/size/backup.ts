@@ -26,8 +26,6 @@ import {
 } from '../../src/node/backup/part-messages.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
 import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
-import { LOG_FOLDER } from '../../src/node/store/log/log-disk.js';
-import { segmentName } from '../../src/node/store/log/segment.js';
 import { LogRecorder } from '../../src/sim/recorders.js';
 import { Scheduler } from '../../src/sim/scheduler.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
@@ -35,6 +33,8 @@ import { SimProcess } from '../../src/sim/sim-process.js';
 import { assert } from '../../src/stdx/assert.js';
 import { crc32c } from '../../src/stdx/crc32c.js';
 import { allSteps } from '../../src/stdx/steps.js';
+import { LOG_FOLDER } from '../../src/store/log/log-disk.js';
+import { segmentName } from '../../src/store/log/segment.js';
 import { largeCluster } from './large-cluster.js';
 import type { SizeRow } from './size-row.js';
 

@@ -4,11 +4,11 @@ import { encodeDataKey, type DataKey } from '../../src/core/version/data-key.js'
 import { encodeRecord } from '../../src/core/version/record-codec.js';
 import type { StorageOptions } from '../../src/env/storage.js';
 import { loadNativeChecksum } from '../../src/host/native-checksum.js';
-import type { LevelDisk } from '../../src/node/io/level/level-disk.js';
-import { loadNativeSnappy } from '../../src/node/io/process/native-snappy.js';
-import { openStore, type OpenedStore } from '../../src/node/store/open-store.js';
-import type { Store } from '../../src/node/store/store.js';
 import { transientBytes } from '../../src/stdx/transient-bytes.js';
+import type { LevelDisk } from '../../src/store/io/level/level-disk.js';
+import { loadNativeSnappy } from '../../src/store/io/native-snappy.js';
+import { openStore, type OpenedStore } from '../../src/store/open-store.js';
+import type { Store } from '../../src/store/store.js';
 import { benchEnv } from '../store.js';
 
 const IN_FLIGHT = 4096;

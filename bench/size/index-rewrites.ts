@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LevelStorage } from '../../src/node/io/level/level-storage.js';
-import { STORE_OPTIONS } from '../../src/node/store/store-options.js';
+import { LevelStorage } from '../../src/store/io/level/level-storage.js';
+import { STORE_OPTIONS } from '../../src/store/store-options.js';
 import type { SizeRow } from './size-row.js';
 
 const ENTRIES_PER_SCALE = 100_000;

@@ -7,15 +7,12 @@ import { encodeDataKey } from '../../src/core/version/data-key.js';
 import { encodeRecord } from '../../src/core/version/record-codec.js';
 import { pause } from '../../src/env/pause.js';
 import { RepairRequest, RepairResponse } from '../../src/generated/kv/peer/v1/peer.js';
-import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
 import { purgeOf } from '../../src/node/repair/purge-run.js';
 import { RangeRepair } from '../../src/node/repair/range-repair.js';
 import { REPAIR_LIMITS } from '../../src/node/repair/repair-limits.js';
 import { RepairReplica } from '../../src/node/repair/repair-replica.js';
 import { RepairTimes } from '../../src/node/repair/repair-times.js';
-import type { ApplyOutcome } from '../../src/node/store/mutation.js';
-import { openStore, type OpenedStore } from '../../src/node/store/open-store.js';
 import {
   repairBodyOf,
   repairReplyBody,
@@ -26,6 +23,9 @@ import { assert } from '../../src/stdx/assert.js';
 import { eachAtOnce } from '../../src/stdx/at-once.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { Prng } from '../../src/stdx/prng.js';
+import { LevelDisk } from '../../src/store/io/level/level-disk.js';
+import type { ApplyOutcome } from '../../src/store/mutation.js';
+import { openStore, type OpenedStore } from '../../src/store/open-store.js';
 import { clusterOfSize, idOf } from '../../test/support/metadata/states.js';
 import { benchEnv } from '../store.js';
 import type { SizeRow } from './size-row.js';

@@ -2,16 +2,19 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeDataKey } from '../../src/core/version/data-key.js';
 import { encodeRecord } from '../../src/core/version/record-codec.js';
-import { DATA_FORMAT_NUMBER, FORMAT_FILE } from '../../src/node/store/format.js';
-import { FrameWriter } from '../../src/node/store/log/frame-writer.js';
+import { concatBytes, utf8Encode } from '../../src/stdx/bytes.js';
+import { murmur3_x86_32 } from '../../src/stdx/murmur3.js';
+import { transientBytes } from '../../src/stdx/transient-bytes.js';
+import { DATA_FORMAT_NUMBER, FORMAT_FILE } from '../../src/store/format.js';
+import { FrameWriter } from '../../src/store/log/frame-writer.js';
 import {
   headOfFrame,
   NOTHING_REPLACED,
   type FrameOperation,
-} from '../../src/node/store/log/frame.js';
-import { LOG_FOLDER } from '../../src/node/store/log/log-disk.js';
-import { SEGMENTS_KEY, WHOLE_KEY } from '../../src/node/store/log/own-keys.js';
-import { SegmentTable } from '../../src/node/store/log/segment-table.js';
+} from '../../src/store/log/frame.js';
+import { LOG_FOLDER } from '../../src/store/log/log-disk.js';
+import { SEGMENTS_KEY, WHOLE_KEY } from '../../src/store/log/own-keys.js';
+import { SegmentTable } from '../../src/store/log/segment-table.js';
 import {
   decodeSegmentHeader,
   encodeSegmentHeader,
@@ -19,11 +22,8 @@ import {
   SALT_BYTES,
   SEGMENT_HEADER,
   segmentName,
-} from '../../src/node/store/log/segment.js';
-import { seal } from '../../src/node/store/system-keys.js';
-import { concatBytes, utf8Encode } from '../../src/stdx/bytes.js';
-import { murmur3_x86_32 } from '../../src/stdx/murmur3.js';
-import { transientBytes } from '../../src/stdx/transient-bytes.js';
+} from '../../src/store/log/segment.js';
+import { seal } from '../../src/store/system-keys.js';
 
 const FRAME_RECORDS = 16;
 

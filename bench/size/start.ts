@@ -2,12 +2,12 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { LogFolder, Storage, StorageOptions, TableCheck } from '../../src/env/storage.js';
-import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
-import { LogDisk } from '../../src/node/store/log/log-disk.js';
-import { SHARD_FOLDER } from '../../src/node/store/store.js';
 import { LogRecorder } from '../../src/sim/recorders.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
+import { LevelDisk } from '../../src/store/io/level/level-disk.js';
+import { LogDisk } from '../../src/store/log/log-disk.js';
+import { SHARD_FOLDER } from '../../src/store/store.js';
 import type { SizeRow } from './size-row.js';
 import { recordOf, writeLog } from './start-log.js';
 

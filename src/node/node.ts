@@ -8,6 +8,9 @@ import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
 import type { Timer } from '../env/clock.js';
 import { within } from '../env/within.js';
 import { namesText } from '../stdx/wording.js';
+import { DroppedCleaner } from '../store/clear/dropped-cleaner.js';
+import { Sweeper } from '../store/expiry-sweeper.js';
+import type { HashTree } from '../store/hash-tree/hash-tree.js';
 import type { AdminForwarder } from './admin/admin-forwarder.js';
 import type { AdminService } from './admin/admin-service.js';
 import { awaitedData } from './admin/awaited-data.js';
@@ -26,9 +29,6 @@ import { forbidden, revokedText } from './security/peer-rules.js';
 import { PeerSecurity } from './security/peer-security.js';
 import { ShutOut } from './security/shut-out.js';
 import type { MetadataService } from './services.js';
-import { DroppedCleaner } from './store/clear/dropped-cleaner.js';
-import { Sweeper } from './store/expiry-sweeper.js';
-import type { HashTree } from './store/hash-tree/hash-tree.js';
 
 const HOUSEKEEPING_MS = 1_000;
 /** Timeout for announcing shutdown to peers. */

@@ -3,19 +3,19 @@ import { STORE_LIMITS } from '../core/store-limits.js';
 import { decodeDataKey } from '../core/version/data-key.js';
 import type { DamageReport } from '../core/views/damage-views.js';
 import type { NodeEnv } from '../env/env.js';
+import { UnownedRangeCleaner } from '../store/clear/unowned-range-cleaner.js';
+import type { DiskReserve } from '../store/disk-reserve.js';
+import type { HashTree } from '../store/hash-tree/hash-tree.js';
+import { PinnedSpaceWatch, type PinnedSpaceParts } from '../store/pinned-space.js';
+import { Scrubber, type ScrubberParts } from '../store/scrub/scrubber.js';
+import { TableWatch } from '../store/scrub/table-watch.js';
+import { SHARD_FOLDER, type Store } from '../store/store.js';
+import { tableBytes } from '../store/upkeep/compaction.js';
+import { StorageJobs } from '../store/upkeep/storage-jobs.js';
 import { StorageAdmin } from './admin/storage-admin.js';
 import { localUsage, usageMetrics } from './admin/usage-view.js';
 import type { RepairServices } from './repair/wire-repair.js';
 import type { EventSink, LivenessService, MetadataService, PeerDirectory } from './services.js';
-import { UnownedRangeCleaner } from './store/clear/unowned-range-cleaner.js';
-import type { DiskReserve } from './store/disk-reserve.js';
-import { PinnedSpaceWatch, type PinnedSpaceParts } from './store/pinned-space.js';
-import type { HashTree } from './store/hash-tree/hash-tree.js';
-import { Scrubber, type ScrubberParts } from './store/scrub/scrubber.js';
-import { TableWatch } from './store/scrub/table-watch.js';
-import { SHARD_FOLDER, type Store } from './store/store.js';
-import { tableBytes } from './store/upkeep/compaction.js';
-import { StorageJobs } from './store/upkeep/storage-jobs.js';
 
 export interface StorageServiceParts {
   readonly env: NodeEnv;

@@ -1,11 +1,11 @@
 import { LIMITS } from '../core/limits.js';
 import { LEAD_RATE } from '../core/version/version-time.js';
-import { decodeLeadMark, LEAD_MARK_MS, type LeadMark } from '../node/store/lead-mark.js';
-import { frameEntries, type FrameOperation } from '../node/store/log/frame.js';
-import { decodeSegments, SEGMENTS_KEY, WHOLE_KEY } from '../node/store/log/own-keys.js';
-import type { SegmentTable } from '../node/store/log/segment-table.js';
-import { LEAD_KEY, LOSS_KEY } from '../node/store/system-keys.js';
 import { equalBytes } from '../stdx/bytes.js';
+import { decodeLeadMark, LEAD_MARK_MS, type LeadMark } from '../store/lead-mark.js';
+import { frameEntries, type FrameOperation } from '../store/log/frame.js';
+import { decodeSegments, SEGMENTS_KEY, WHOLE_KEY } from '../store/log/own-keys.js';
+import type { SegmentTable } from '../store/log/segment-table.js';
+import { LEAD_KEY, LOSS_KEY } from '../store/system-keys.js';
 import { framesOf, type BackupLog, type SegmentName } from './backup-log.js';
 import { ceilingOf } from './log-reader.js';
 

@@ -16,19 +16,19 @@ import {
 } from '../core/version/data-key.js';
 import { decodeRecord, RECORD_OVERHEAD, versionOfRecord } from '../core/version/record-codec.js';
 import { decodeHint, decodeHintKey } from '../node/hints/hint.js';
+import { equalBytes } from '../stdx/bytes.js';
 import {
   FRAME_HEADER,
   frameEntries,
   type Frame,
   type FrameOperation,
   type Origin,
-} from '../node/store/log/frame.js';
-import { headOf, type Place } from '../node/store/log/index-entry.js';
-import { isDataKey } from '../node/store/log/record-keys.js';
-import type { SegmentReader } from '../node/store/log/segment-reader.js';
-import { unsealRuns } from '../node/store/sealed-runs.js';
-import { CEILING_KEY, WATERMARKS, namespaceOfKey, unsealU48 } from '../node/store/system-keys.js';
-import { equalBytes } from '../stdx/bytes.js';
+} from '../store/log/frame.js';
+import { headOf, type Place } from '../store/log/index-entry.js';
+import { isDataKey } from '../store/log/record-keys.js';
+import type { SegmentReader } from '../store/log/segment-reader.js';
+import { unsealRuns } from '../store/sealed-runs.js';
+import { CEILING_KEY, WATERMARKS, namespaceOfKey, unsealU48 } from '../store/system-keys.js';
 import type { SegmentName } from './backup-log.js';
 import type { ExternalSort } from './external-sort.js';
 import { encodeKeyEvent, encodeSubject, encodeVote, type KeyEvent } from './log-events.js';

@@ -11,12 +11,12 @@ import { countBoot } from '../node/identity/boot-counter.js';
 import { writeIdentity } from '../node/identity/identity-file.js';
 import { changesBetween } from '../node/metadata/metadata-store.js';
 import { META_FOLDER } from '../node/open-directory.js';
-import { checkFormat } from '../node/store/format.js';
-import { recoverShard } from '../node/store/shard-recovery.js';
-import { STORE_OPTIONS } from '../node/store/store-options.js';
-import { SHARD_FOLDER } from '../node/store/store.js';
 import { assert } from '../stdx/assert.js';
 import { toHex } from '../stdx/bytes.js';
+import { checkFormat } from '../store/format.js';
+import { recoverShard } from '../store/shard-recovery.js';
+import { STORE_OPTIONS } from '../store/store-options.js';
+import { SHARD_FOLDER } from '../store/store.js';
 import type { SimMachine } from './sim-machine.js';
 
 /** The parts of a simulated cluster that has no nodes yet. */

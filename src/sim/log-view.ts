@@ -1,10 +1,10 @@
 import type { Disk, KeyRange, Storage } from '../env/storage.js';
-import { decodeIndexEntry, encodeIndexEntry } from '../node/store/log/index-entry.js';
-import { LOG_FOLDER } from '../node/store/log/log-disk.js';
-import { isOwnKey } from '../node/store/log/own-keys.js';
-import { isRecordKey } from '../node/store/log/record-keys.js';
-import { segmentName } from '../node/store/log/segment.js';
-import { SHARD_FOLDER } from '../node/store/store.js';
+import { decodeIndexEntry, encodeIndexEntry } from '../store/log/index-entry.js';
+import { LOG_FOLDER } from '../store/log/log-disk.js';
+import { isOwnKey } from '../store/log/own-keys.js';
+import { isRecordKey } from '../store/log/record-keys.js';
+import { segmentName } from '../store/log/segment.js';
+import { SHARD_FOLDER } from '../store/store.js';
 import type { FolderView, MemoryDisk } from './memory-disk.js';
 import { MemoryTable } from './memory-table.js';
 import { replacing } from './run/replacing.js';

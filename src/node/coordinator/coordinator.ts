@@ -20,10 +20,12 @@ import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
 import { OperationStats } from '../../env/operation-stats.js';
 import { assert } from '../../stdx/assert.js';
+import type { ExpiryClock } from '../../store/expiry-clock.js';
 import type { ByteBudget } from '../admission/byte-budget.js';
 import { holderOf, OperationAdmission } from '../admission/operation-admission.js';
 import { RateLimiter } from '../admission/rate-limiter.js';
 import { notJoined } from '../joined-view.js';
+import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 import type {
   HintSink,
   HlcService,
@@ -36,7 +38,6 @@ import type {
 import { oversizedError } from '../siblings/oversized-set.js';
 import { withSiblings } from '../siblings/sibling-read.js';
 import { SiblingWriteOperation } from '../siblings/sibling-write.js';
-import type { ExpiryClock } from '../store/expiry-clock.js';
 import { CoordinatorMetrics } from './coordinator-metrics.js';
 import { CorruptHealer } from './corrupt-healer.js';
 import { Hedging } from './hedging.js';
@@ -53,9 +54,8 @@ import { neededIn } from './requirement.js';
 import { TraceRecorder } from './trace-recorder.js';
 import { WriteFanouts } from './write-fanout.js';
 import { WriteFlights } from './write-flights.js';
-import { WriteOperation } from './write.js';
 import type { WriteClientRequest, WriteResult, WriteTask } from './write-task.js';
-import type { SerialCoordinator } from '../serial/serial-coordinator.js';
+import { WriteOperation } from './write.js';
 
 export interface CoordinatorParts {
   readonly ownId: NodeId;

@@ -17,6 +17,7 @@ import { highestOf } from '../../core/version/hlc.js';
 import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
 import type { Clock } from '../../env/clock.js';
 import { formatDuration } from '../../stdx/duration.js';
+import type { ExpiryClock } from '../../store/expiry-clock.js';
 import { REQUEST_OVERHEAD_BYTES } from '../admission/byte-budget.js';
 import { notJoined } from '../joined-view.js';
 import type {
@@ -26,7 +27,6 @@ import type {
   PeerDirectory,
   Readiness,
 } from '../services.js';
-import type { ExpiryClock } from '../store/expiry-clock.js';
 
 export interface RequestValidatorParts {
   readonly clock: Clock;

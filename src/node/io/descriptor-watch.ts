@@ -2,12 +2,12 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
+import { descriptorShortages } from '../../host/descriptors.js';
 import { descriptorLimit } from '../../host/machine-limits.js';
+import { LOG_FOLDER } from '../../store/log/log-disk.js';
+import { SHARD_FOLDER } from '../../store/store.js';
 import type { EventLog } from '../admin/event-log.js';
-import { LOG_FOLDER } from '../store/log/log-disk.js';
-import { SHARD_FOLDER } from '../store/store.js';
 import { descriptorsFor } from './config/node-sizes.js';
-import { descriptorShortages } from './files/descriptors.js';
 
 const POLL_MS = 10_000;
 /** How often the files are counted, and a warning is repeated. */

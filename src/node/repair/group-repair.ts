@@ -9,6 +9,7 @@ import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-me
 import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
+import type { PurgeWatermarks } from '../../store/purge-watermarks.js';
 import { streamRateOf } from '../rebalance/planned-views.js';
 import type {
   HlcService,
@@ -17,7 +18,6 @@ import type {
   PeerDirectory,
   ClusterView,
 } from '../services.js';
-import type { PurgeWatermarks } from '../store/purge-watermarks.js';
 import { forgottenAgeMs } from './forgotten-age.js';
 import { RangeRepair, type Begun, type RangeRepairParts } from './range-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';

@@ -8,9 +8,9 @@ import {
   writeSystemKeys,
   writeWithRetry,
   type BackgroundStore,
-} from '../store/background-store.js';
-import { sealRuns, unsealRuns } from '../store/sealed-runs.js';
-import { namespaceOfKey, REPAIR_TIMES, repairTimesKey } from '../store/system-keys.js';
+} from '../../store/background-store.js';
+import { sealRuns, unsealRuns } from '../../store/sealed-runs.js';
+import { namespaceOfKey, REPAIR_TIMES, repairTimesKey } from '../../store/system-keys.js';
 
 export interface RepairTimesParts {
   readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;

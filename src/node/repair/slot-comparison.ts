@@ -5,7 +5,7 @@ import { differingParts, type PartRun } from '../../core/repair/slot-parts.js';
 import { namespaceOfData } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
 import { compareBytes, equalBytes } from '../../stdx/bytes.js';
-import { dataOfSlots } from '../store/data-range.js';
+import { dataOfSlots } from '../../store/data-range.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
 

@@ -12,6 +12,7 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { tokenOf } from '../../core/ring/token.js';
+import type { SerialRequest } from '../../core/serial/serial-messages.js';
 import { highestOf } from '../../core/version/hlc.js';
 import {
   digestOf,
@@ -22,13 +23,12 @@ import {
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
+import type { ExpiryClock } from '../../store/expiry-clock.js';
+import type { ApplyOutcome, Mutation, ReadOutcome, RecordQuery, Swap } from '../../store/mutation.js';
 import { notJoined } from '../joined-view.js';
 import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import type { ClusterView, HlcService, MetadataService, ReplicaService } from '../services.js';
 import { assignDot, type AssigningStore } from '../siblings/assign-dot.js';
-import type { ExpiryClock } from '../store/expiry-clock.js';
-import type { ApplyOutcome, Mutation, ReadOutcome, RecordQuery, Swap } from '../store/mutation.js';
-import type { SerialRequest } from '../../core/serial/serial-messages.js';
 
 /** The store operations that a replica needs. Each calls `done` exactly once. */
 interface RecordStore extends AssigningStore {

@@ -22,11 +22,11 @@ import { decodeDataKey, encodeDataKey, tokenOfData } from '../../core/version/da
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { pause } from '../../env/pause.js';
 import { Semaphore } from '../../stdx/semaphore.js';
+import { dataBound } from '../../store/data-range.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
 import { anyRead } from '../coordinator/route.js';
 import { uncomparedExpiryMs } from '../coordinator/uncompared-expiry.js';
 import { notJoined } from '../joined-view.js';
-import { dataBound } from '../store/data-range.js';
 import { cutClocks } from './clock-cut.js';
 import { entryOf, type Page } from './merge-pages.js';
 import { PageGather, type PageGatherParts } from './page-gather.js';

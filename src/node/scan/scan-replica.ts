@@ -7,13 +7,13 @@ import type { PageRequestBody, PageReply } from '../../core/scan/scan-messages.j
 import { encodeDataKey } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
 import { compareBytes } from '../../stdx/bytes.js';
+import { dataBound, dataOfSlots } from '../../store/data-range.js';
+import type { ExpiryClock } from '../../store/expiry-clock.js';
+import type { Store } from '../../store/store.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { Lane } from '../serial/lanes.js';
 import type { SerialServices } from '../serial/wire-serial.js';
 import type { MetadataService } from '../services.js';
-import { dataBound, dataOfSlots } from '../store/data-range.js';
-import type { ExpiryClock } from '../store/expiry-clock.js';
-import type { Store } from '../store/store.js';
 import { PageRead, type LocalPage, type PageReadParts } from './page-read.js';
 import { pageBudget, SCAN_LIMITS, type PageBudget } from './scan-limits.js';
 import { higher, isBelow, lower } from './scan-range.js';

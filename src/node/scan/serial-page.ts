@@ -5,8 +5,8 @@ import { DATA_KEY_HEADER, decodeDataKey, tokenOfData } from '../../core/version/
 import { compareVersions } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
+import { dataBound } from '../../store/data-range.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
-import { dataBound } from '../store/data-range.js';
 import { coveredBy, mergeCopies, pageOf, type Copy, type Page } from './merge-pages.js';
 import { SCAN_LIMITS } from './scan-limits.js';
 import { higher, intersect, isBelow, lower } from './scan-range.js';

@@ -34,10 +34,11 @@ import type { Clock } from '../../env/clock.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
+import { takeEntries } from '../../store/background-store.js';
+import type { DiskReserve, SpaceUse } from '../../store/disk-reserve.js';
+import type { DecidedRecord, SystemWrite } from '../../store/mutation.js';
+import type { Store } from '../../store/store.js';
 import type { EventSink, HlcService } from '../services.js';
-import type { DiskReserve, SpaceUse } from '../store/disk-reserve.js';
-import type { DecidedRecord, SystemWrite } from '../store/mutation.js';
-import type { Store } from '../store/store.js';
 import type { BallotGate } from './ballot-gate.js';
 import type { Lane, Lanes } from './lanes.js';
 import {
@@ -48,11 +49,10 @@ import {
   isSame,
   predecessorOf,
 } from './paxos-rules.js';
+import type { ReceiptFilter } from './receipt-filter.js';
 import { isDamaged } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { verified, type StateStore } from './state-store.js';
-import type { ReceiptFilter } from './receipt-filter.js';
-import { takeEntries } from '../store/background-store.js';
 
 export interface AcceptorParts {
   readonly clock: Clock;

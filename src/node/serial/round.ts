@@ -17,6 +17,7 @@ import type { Version } from '../../core/version/version.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 
+import type { DurableHlc } from '../../store/hlc-service.js';
 import { findUnavailable, unavailable, type OperationKind } from '../coordinator/explain.js';
 import type { OnWriteReply } from '../coordinator/forwarded-write.js';
 import {
@@ -27,6 +28,7 @@ import {
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
 import type { WriteFanout } from '../coordinator/write-fanout.js';
 import type { HintSink, PeerDirectory } from '../services.js';
+import type { CommitQueue } from './commit-queue.js';
 import type { ContendedPartitions } from './contended-partitions.js';
 import type { Draft, DraftBasis, Fallback } from './draft.js';
 import {
@@ -40,8 +42,6 @@ import {
 import { Poll, type BallotVoters, type PollTask } from './poll.js';
 import type { SerialMetrics } from './serial-metrics.js';
 import { surviving, unanimous, votersOf, type Voters } from './voters.js';
-import type { DurableHlc } from '../store/hlc-service.js';
-import type { CommitQueue } from './commit-queue.js';
 
 /** The dependencies shared by all proposers of a node. */
 export interface ProposerParts {

@@ -1,18 +1,18 @@
 import { KvError } from '../../core/errors.js';
+import { slotOf } from '../../core/ring/token.js';
 import type { KeyValue, PartitionState } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
-import { slotOf } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { encodeDataKey, type DataKey } from '../../core/version/data-key.js';
 import { decodeRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { KeyRange } from '../../env/storage.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
-import { keyAfter } from '../store/background-store.js';
-import type { DecidedRecord, ReadOutcome, SystemWrite } from '../store/mutation.js';
-import type { Raw } from '../store/read-many.js';
-import { garbled } from '../store/store-refusals.js';
-import type { Store } from '../store/store.js';
+import { keyAfter } from '../../store/background-store.js';
+import type { DecidedRecord, ReadOutcome, SystemWrite } from '../../store/mutation.js';
+import type { Raw } from '../../store/read-many.js';
+import { garbled } from '../../store/store-refusals.js';
+import type { Store } from '../../store/store.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
 interface PendingRead {

@@ -11,6 +11,7 @@ import { formatVersion, type Version } from '../../core/version/version.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { hash64 } from '../../stdx/hash64.js';
+import { MERGE_ADVICE, SIBLING_LIMITS } from '../../store/siblings/set-changes.js';
 import { describeReports } from '../coordinator/explain.js';
 import type { Waiter } from '../coordinator/hedging.js';
 import type { HintedHandoff } from '../coordinator/hinted-handoff.js';
@@ -29,9 +30,8 @@ import {
   type ReplicaOutcome,
 } from '../coordinator/replica-outcome.js';
 import { findRoute, type Route } from '../coordinator/route.js';
-import { issue, WriteOperation } from '../coordinator/write.js';
 import type { WriteResult, WriteTask } from '../coordinator/write-task.js';
-import { MERGE_ADVICE, SIBLING_LIMITS } from './set-changes.js';
+import { issue, WriteOperation } from '../coordinator/write.js';
 
 /**
  * How long an owner may take to assign a dot before the next one is asked too. This is far longer

@@ -5,7 +5,7 @@ import { KvError } from '../../core/errors.js';
 import { fileFailure, systemCode } from '../../host/backup/file-errors.js';
 import { segmentPath } from '../../host/backup/layout.js';
 import { readSegments, type StoredPart } from '../../host/backup/read-backups.js';
-import { OpenFiles } from '../../node/io/files/open-files.js';
+import { OpenFiles } from '../../store/io/files/open-files.js';
 import { damagedPart, type BackupLog } from '../backup-log.js';
 
 const readAt = promisify(read);

@@ -1,10 +1,10 @@
 import type { BackupSegment } from '../../core/backup/manifest.js';
 import { fileFailure, isMissing, systemCode } from '../../host/backup/file-errors.js';
 import { UncachedFile } from '../../host/backup/uncached-file.js';
-import { frameEntries } from '../../node/store/log/frame.js';
-import { isWholeValue } from '../../node/store/log/record-keys.js';
-import { decodeSegmentHeader, SEGMENT_HEADER } from '../../node/store/log/segment.js';
-import { SegmentReader } from '../../node/store/log/segment-reader.js';
+import { frameEntries } from '../../store/log/frame.js';
+import { isWholeValue } from '../../store/log/record-keys.js';
+import { SegmentReader } from '../../store/log/segment-reader.js';
+import { decodeSegmentHeader, SEGMENT_HEADER } from '../../store/log/segment.js';
 
 /**
  * Checks a segment's header, frames and values, whose checksums cover every byte. Returns the first

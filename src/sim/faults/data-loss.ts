@@ -1,7 +1,7 @@
-import { FRAME_HEADER, readFrameHeader } from '../../node/store/log/frame.js';
-import { LOG_FOLDER } from '../../node/store/log/log-disk.js';
-import { SEGMENT_HEADER, segmentName } from '../../node/store/log/segment.js';
-import { SHARD_FOLDER } from '../../node/store/store.js';
+import { FRAME_HEADER, readFrameHeader } from '../../store/log/frame.js';
+import { LOG_FOLDER } from '../../store/log/log-disk.js';
+import { SEGMENT_HEADER, segmentName } from '../../store/log/segment.js';
+import { SHARD_FOLDER } from '../../store/store.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { FilePart } from '../memory-files.js';
 

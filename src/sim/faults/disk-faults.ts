@@ -1,8 +1,8 @@
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
-import { LOG_FOLDER } from '../../node/store/log/log-disk.js';
-import { SHARD_FOLDER } from '../../node/store/store.js';
 import { utf8Decode } from '../../stdx/bytes.js';
+import { LOG_FOLDER } from '../../store/log/log-disk.js';
+import { SHARD_FOLDER } from '../../store/store.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { DiskStep } from '../memory-storage.js';
 import type { NodeRun } from '../node-run.js';

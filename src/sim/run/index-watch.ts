@@ -1,14 +1,14 @@
 import { DATA_KEYS } from '../../core/version/data-key.js';
 import { decodeRecord, type DecodedRecord } from '../../core/version/record-codec.js';
+import { equalBytes, toHex } from '../../stdx/bytes.js';
 import {
   expiryKey,
   readTombstoneKey,
   stampValue,
   tombstoneKey,
-} from '../../node/store/indexes/index-keys.js';
-import { valueExpiresAtMs } from '../../node/store/indexes/record-indexes.js';
-import { SHARD_FOLDER } from '../../node/store/store.js';
-import { equalBytes, toHex } from '../../stdx/bytes.js';
+} from '../../store/indexes/index-keys.js';
+import { valueExpiresAtMs } from '../../store/indexes/record-indexes.js';
+import { SHARD_FOLDER } from '../../store/store.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { NodeRun } from '../node-run.js';
 import type { Findings } from './findings.js';

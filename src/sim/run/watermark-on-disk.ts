@@ -1,9 +1,9 @@
 import { SlotMap } from '../../core/repair/slot-map.js';
 import { slotOf } from '../../core/ring/token.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
-import { unsealRuns } from '../../node/store/sealed-runs.js';
-import { SHARD_FOLDER } from '../../node/store/store.js';
-import { watermarkKey } from '../../node/store/system-keys.js';
+import { unsealRuns } from '../../store/sealed-runs.js';
+import { SHARD_FOLDER } from '../../store/store.js';
+import { watermarkKey } from '../../store/system-keys.js';
 import type { MemoryDisk } from '../memory-disk.js';
 
 /**

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { BatchOperation, Storage } from '../../../src/env/storage.js';
 import { StoreDamage } from '../../../src/env/store-damage.js';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 const ALL = { gte: new Uint8Array(), lt: Uint8Array.of(0xff) };

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { BatchOperation, KeyRange, StorageOptions } from '../../../src/env/storage.js';
 import { StoreDamage } from '../../../src/env/store-damage.js';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
-import { LevelStorage } from '../../../src/node/io/level/level-storage.js';
-import { useNativeSnappy } from '../../../src/node/io/level/tables/snappy.js';
-import { loadNativeSnappy } from '../../../src/node/io/process/native-snappy.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
+import { LevelStorage } from '../../../src/store/io/level/level-storage.js';
+import { useNativeSnappy } from '../../../src/store/io/level/tables/snappy.js';
+import { loadNativeSnappy } from '../../../src/store/io/native-snappy.js';
 
 const KIB = 1024;
 const OPTIONS: StorageOptions = {

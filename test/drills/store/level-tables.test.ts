@@ -3,16 +3,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { BatchOperation, Storage, TableCheck } from '../../../src/env/storage.js';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
-import { checkTable } from '../../../src/node/io/level/tables/check-table.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { Prng } from '../../../src/stdx/prng.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
+import { checkTable } from '../../../src/store/io/level/tables/check-table.js';
 import {
   FileDamage,
   PART_BYTES,
   type FileCheck,
-} from '../../../src/node/io/level/tables/file-check.js';
-import { Manifest } from '../../../src/node/io/level/tables/manifest.js';
-import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { Prng } from '../../../src/stdx/prng.js';
+} from '../../../src/store/io/level/tables/file-check.js';
+import { Manifest } from '../../../src/store/io/level/tables/manifest.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 const ZEROS = 4_096;

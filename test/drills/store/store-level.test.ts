@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
-import type { ReadOutcome } from '../../../src/node/store/mutation.js';
-import { SHARD_FOLDER, type Store } from '../../../src/node/store/store.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
+import type { ReadOutcome } from '../../../src/store/mutation.js';
+import { SHARD_FOLDER, type Store } from '../../../src/store/store.js';
 import { openSmall, openSmallWithTree } from '../../support/store/store-env.js';
 import { mutation } from '../../support/store/store-harness.js';
 

@@ -5,7 +5,7 @@
  * another process holds the lock.
  */
 import { KvError } from '../../../src/core/errors.js';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import { openSmallWithTree } from '../../support/store/store-env.js';
 import { mutation } from '../../support/store/store-harness.js';
 

@@ -33,12 +33,12 @@ import {
 import { readBackups } from '../../../src/host/backup/read-backups.js';
 import { UncachedFile } from '../../../src/host/backup/uncached-file.js';
 import { DiskBackupFiles } from '../../../src/node/backup/io/disk-backup-files.js';
-import { PinnedFiles } from '../../../src/node/io/files/pinned-files.js';
 import { SystemClock } from '../../../src/node/io/system-clock.js';
-import { segmentName } from '../../../src/node/store/log/segment.js';
 import { verifySegment } from '../../../src/restore/io/verify-segment.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
+import { PinnedFiles } from '../../../src/store/io/files/pinned-files.js';
+import { segmentName } from '../../../src/store/log/segment.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { openLog, put } from '../../support/store/log-harness.js';
 

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { busyPorts } from '../../../src/cli/dev/ports.js';
 import { Supervisor } from '../../../src/cli/dev/supervisor.js';
 import { KvError } from '../../../src/core/errors.js';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 
 describe('the directory of a local cluster', () => {
   let dir: string;

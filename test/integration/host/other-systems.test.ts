@@ -9,7 +9,7 @@ import { Authority } from '../../../src/cli/security/authority.js';
 import { saveFile } from '../../../src/cli/security/save-file.js';
 import { deleteParts } from '../../../src/host/backup/delete-parts.js';
 import { parsePath } from '../../../src/host/paths.js';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import { temporaryDir } from '../../support/temporary-dir.js';
 
 const real = { ...fs };

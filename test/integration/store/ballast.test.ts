@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Clock } from '../../../src/env/clock.js';
-import { Ballast } from '../../../src/node/io/files/ballast.js';
 import { SystemClock } from '../../../src/node/io/system-clock.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
+import { Ballast } from '../../../src/store/io/files/ballast.js';
 
 const MIB = 1024 * 1024;
 

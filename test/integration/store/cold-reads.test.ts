@@ -2,7 +2,7 @@ import { constants, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { FileLogFolder } from '../../../src/node/io/files/file-log-folder.js';
+import { FileLogFolder } from '../../../src/store/io/files/file-log-folder.js';
 
 declare const WebAssembly: { Memory: new (size: { initial: number }) => { buffer: ArrayBuffer } };
 

@@ -2,11 +2,11 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
-import { Scrubber } from '../../../src/node/store/scrub/scrubber.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
+import { Scrubber } from '../../../src/store/scrub/scrubber.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { openSmallWithTree, storeEnv } from '../../support/store/store-env.js';
 import { mutation } from '../../support/store/store-harness.js';
 

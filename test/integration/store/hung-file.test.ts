@@ -3,8 +3,8 @@ import { closeSync, mkdtempSync, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { InlineReads } from '../../../src/node/io/files/inline-reads.js';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
+import { InlineReads } from '../../../src/store/io/files/inline-reads.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 
 it('one hung read holds up the probe, and keeps reads off the main thread meanwhile', async () => {
   const path = mkdtempSync(join(tmpdir(), 'kv-hung-'));

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { flushLog } from '../../../src/node/io/level/flush-log.js';
+import { flushLog } from '../../../src/store/io/level/flush-log.js';
 
 let path: string;
 let switches: number;

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 
 const OPTIONS = { cacheBytes: 1 << 16, writeBufferBytes: 1 << 16, maxFileBytes: 1 << 20 };
 const FULL = /no space left on device.*\. The disk is full: free some space.*--disk-reserve/i;

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { StoreDamage } from '../../../src/env/store-damage.js';
-import { LevelStorage } from '../../../src/node/io/level/level-storage.js';
-import { STORE_OPTIONS } from '../../../src/node/store/store-options.js';
+import { LevelStorage } from '../../../src/store/io/level/level-storage.js';
+import { STORE_OPTIONS } from '../../../src/store/store-options.js';
 
 it('an inline lookup reports a truncated table as damage', async () => {
   const path = mkdtempSync(join(tmpdir(), 'kv-inline-'));

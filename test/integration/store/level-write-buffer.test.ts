@@ -2,8 +2,8 @@ import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { LevelStorage } from '../../../src/node/io/level/level-storage.js';
-import { STORE_OPTIONS } from '../../../src/node/store/store-options.js';
+import { LevelStorage } from '../../../src/store/io/level/level-storage.js';
+import { STORE_OPTIONS } from '../../../src/store/store-options.js';
 
 describe('an unsynced write to LevelDB', () => {
   const key = Uint8Array.of(1);

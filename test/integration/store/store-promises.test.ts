@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promiseHooks } from 'node:v8';
 import { expect, it, onTestFinished } from 'vitest';
 import { openStoreIn } from '../../../bench/size/filled-store.js';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import { coordinates, mutation } from '../../support/store/store-harness.js';
 
 /** Returns the fewest promises that one run created, because background work creates some too. */

@@ -2,7 +2,7 @@ import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { statFragmentSize, sizesOf, volumeFor } from '../../../src/node/io/files/volume.js';
+import { statFragmentSize, sizesOf, volumeFor } from '../../../src/host/volume.js';
 
 const MIB = 1024 * 1024;
 const COUNTS = { blocks: 1000, bavail: 10 };

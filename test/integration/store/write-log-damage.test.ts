@@ -2,15 +2,15 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { LevelDisk } from '../../../src/node/io/level/level-disk.js';
-import { META_FOLDER, openDirectory } from '../../../src/node/open-directory.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import { META_FOLDER, openDirectory } from '../../../src/node/open-directory.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import { defined } from '../../support/defined.js';
 
 const RECORD_BYTES = 925;

@@ -3,9 +3,9 @@ import { assert, expect, it } from 'vitest';
 import { encodeManifest } from '../../../src/core/backup/manifest.js';
 import { manifestPath, segmentPath, segmentsFolder } from '../../../src/host/backup/layout.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
-import { segmentName } from '../../../src/node/store/log/segment.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
+import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';
+import { segmentName } from '../../../src/store/log/segment.js';
 import { BackupCluster, SPEC } from '../../support/backup/backup-cluster.js';
 import { BackupDir } from '../../support/restore/backup-dir.js';
 

@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import {
   backUp,
   BackupCluster,

@@ -7,12 +7,12 @@ import type {
 } from '../../../src/core/repair/repair-views.js';
 import { SLOT_SIZE } from '../../../src/core/ring/token.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
-import { unsealRuns } from '../../../src/node/store/sealed-runs.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
-import { repairTimesKey } from '../../../src/node/store/system-keys.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
+import { unsealRuns } from '../../../src/store/sealed-runs.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { repairTimesKey } from '../../../src/store/system-keys.js';
 import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 import { faultyLinks, loseHints, type LinkFault } from '../../support/cluster/link-faults.js';
 

@@ -3,8 +3,8 @@ import { KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { ballotAt } from '../../../src/node/serial/paxos-rules.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { acceptedByTwo, ADD, GET, put } from '../../support/serial/scenarios.js';
 import { A, B, C, D, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 

@@ -10,12 +10,12 @@ import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import type { Version } from '../../../src/core/version/version.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { STATE_KEY } from '../../../src/node/store/hash-tree/tree-keys.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { watermarkOnDisk } from '../../../src/sim/run/watermark-on-disk.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import { STATE_KEY } from '../../../src/store/hash-tree/tree-keys.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
 

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { DATA_KEYS, decodeDataKey } from '../../../src/core/version/data-key.js';
-import { DELTAS, STATE_KEY } from '../../../src/node/store/hash-tree/tree-keys.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
-import { MARKERS } from '../../../src/node/store/system-keys.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import { DELTAS, STATE_KEY } from '../../../src/store/hash-tree/tree-keys.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { MARKERS } from '../../../src/store/system-keys.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 
 let cluster: BootedCluster;

@@ -3,12 +3,12 @@ import { NO_RECORDS, xorOf } from '../../../src/core/hash-tree/leaf-hashes.js';
 import { differingRanges, type Span } from '../../../src/core/hash-tree/spans.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
-import { itemHash } from '../../../src/node/store/hash-tree/item-hash.js';
-import * as keys from '../../../src/node/store/hash-tree/tree-keys.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { compareBytes } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { itemHash } from '../../../src/store/hash-tree/item-hash.js';
+import * as keys from '../../../src/store/hash-tree/tree-keys.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { dataKeyOf } from '../../support/store/store-harness.js';
 import { TreeUnderTest } from '../../support/store/tree-harness.js';
 

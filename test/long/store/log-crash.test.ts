@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { LogStorage } from '../../../src/node/store/log/log-storage.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { drawnSurvivors } from '../../../src/sim/survivors.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import type { LogStorage } from '../../../src/store/log/log-storage.js';
 import {
   contentOf,
   countsOf,

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import type { BatchOperation } from '../../../src/env/storage.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { LOG_LIMITS, type LogLimits } from '../../../src/node/store/log/log-limits.js';
-import type { LogStorage } from '../../../src/node/store/log/log-storage.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { LOG_LIMITS, type LogLimits } from '../../../src/store/log/log-limits.js';
+import type { LogStorage } from '../../../src/store/log/log-storage.js';
 import { keyOf, openLog, valueOf } from '../../support/store/log-harness.js';
 
 const KEYS = 2_000;

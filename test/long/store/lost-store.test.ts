@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { DATA_KEYS, decodeDataKey } from '../../../src/core/version/data-key.js';
-import { DELTAS } from '../../../src/node/store/hash-tree/tree-keys.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
-import { LOSS_KEY, MARKERS } from '../../../src/node/store/system-keys.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import { DELTAS } from '../../../src/store/hash-tree/tree-keys.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { LOSS_KEY, MARKERS } from '../../../src/store/system-keys.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 
 const NAMES = ['n1', 'n2', 'n3'];

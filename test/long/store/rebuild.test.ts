@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import type { KeyBounds } from '../../../src/env/storage.js';
-import { ChangeBuffer } from '../../../src/node/store/log/rebuild/change-buffer.js';
-import { KeyRanges } from '../../../src/node/store/log/rebuild/key-ranges.js';
-import { RunMerge } from '../../../src/node/store/log/rebuild/sorted-runs.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { drawnSurvivors } from '../../../src/sim/survivors.js';
 import { compareBytes, toHex } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { ChangeBuffer } from '../../../src/store/log/rebuild/change-buffer.js';
+import { KeyRanges } from '../../../src/store/log/rebuild/key-ranges.js';
+import { RunMerge } from '../../../src/store/log/rebuild/sorted-runs.js';
 import {
   contentOf,
   countsOf,

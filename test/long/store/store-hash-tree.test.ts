@@ -2,11 +2,11 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { leafOf } from '../../../src/core/hash-tree/leaf.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
-import type { TreeVerdict } from '../../../src/node/store/hash-tree/tree-verifier.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import type { TreeVerdict } from '../../../src/store/hash-tree/tree-verifier.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import {
   coordinates,
   dataKeyOf,

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { compareRecords, reconcile } from '../../../src/core/version/reconcile.js';
-import type { StoredRecord } from '../../../src/core/version/record.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
-import type { ApplyOutcome, ReadOutcome } from '../../../src/node/store/mutation.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+import type { StoredRecord } from '../../../src/core/version/record.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import type { ApplyOutcome, ReadOutcome } from '../../../src/store/mutation.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import {
   dataKeyOf,
   mutation,

@@ -4,11 +4,11 @@ import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import type { EventView } from '../../../src/core/views/event-views.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
-import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
-import { LOSS_KEY } from '../../../src/node/store/system-keys.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { eachAtOnce } from '../../../src/stdx/at-once.js';
+import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { LOSS_KEY } from '../../../src/store/system-keys.js';
 import { nodeMark, nodeStateSpan } from '../../../src/tui/views/node-state.js';
 import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 

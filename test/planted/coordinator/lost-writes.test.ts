@@ -3,8 +3,8 @@ import type { Storage } from '../../../src/env/storage.js';
 import { Coordinator } from '../../../src/node/coordinator/coordinator.js';
 import type * as WriteQuorumModule from '../../../src/node/coordinator/write-quorum.js';
 import { WriteQuorum } from '../../../src/node/coordinator/write-quorum.js';
-import type * as StoreWriterModule from '../../../src/node/store/store-writer.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
+import type * as StoreWriterModule from '../../../src/store/store-writer.js';
 import { CUT_OFF, expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 
 type Mistake = 'superseded is confirmed' | 'acknowledged before the sync';
@@ -20,7 +20,7 @@ vi.mock('../../../src/node/coordinator/write-quorum.js', async (importOriginal) 
   return { ...original, settlementOf };
 });
 
-vi.mock('../../../src/node/store/store-writer.js', async (importOriginal) => {
+vi.mock('../../../src/store/store-writer.js', async (importOriginal) => {
   const original = await importOriginal<typeof StoreWriterModule>();
   class StoreWriter extends original.StoreWriter {
     constructor(parts: StoreWriterModule.WriterParts) {

@@ -4,8 +4,8 @@ import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import type { BatchOperation } from '../../../src/env/storage.js';
 import type * as RecordDigestModule from '../../../src/node/coordinator/record-digest.js';
 import type * as ReplicaOutcomeModule from '../../../src/node/coordinator/replica-outcome.js';
-import { WriteBatch } from '../../../src/node/store/write-batch.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { WriteBatch } from '../../../src/store/write-batch.js';
 import { CUT_OFF, expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 
 type Mistake =

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, it } from 'vitest';
 import { FailureDetector } from '../../../src/node/membership/failure-detector.js';
 import { Membership } from '../../../src/node/membership/membership.js';
 import { CommitBroadcaster } from '../../../src/node/metadata/commit-broadcaster.js';
-import { DurableHlc } from '../../../src/node/store/hlc-service.js';
+import { DurableHlc } from '../../../src/store/hlc-service.js';
 import { expectCaught, inMethod, type Hunt } from '../../support/sim/find-violation.js';
 
 /** A node pauses until the others mark it down, then resumes. */

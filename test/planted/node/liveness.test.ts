@@ -5,8 +5,8 @@ import { ByteBudget } from '../../../src/node/admission/byte-budget.js';
 import type * as PhiAccrualModule from '../../../src/node/membership/phi-accrual.js';
 import type * as SuspicionModule from '../../../src/node/membership/suspicion.js';
 import { LogService } from '../../../src/node/metadata/metadata-service.js';
-import { Store } from '../../../src/node/store/store.js';
 import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { Store } from '../../../src/store/store.js';
 import { expectCaught, inMethod, named, BUSY_SEEDS } from '../../support/sim/find-violation.js';
 
 type Mistake = 'silence is death' | 'a failure is not told';

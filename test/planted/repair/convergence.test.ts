@@ -2,7 +2,7 @@ import { afterEach, describe, it, vi } from 'vitest';
 import type * as SuspicionModule from '../../../src/node/membership/suspicion.js';
 import { LogPuller } from '../../../src/node/metadata/log-puller.js';
 import { RepairCycle } from '../../../src/node/repair/repair-cycle.js';
-import { Store } from '../../../src/node/store/store.js';
+import { Store } from '../../../src/store/store.js';
 import { expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 import { keepNoHints } from '../keep-no-hints.js';
 

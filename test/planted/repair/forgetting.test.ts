@@ -2,11 +2,11 @@ import { describe, it, vi } from 'vitest';
 import type { NodeId } from '../../../src/core/metadata/cluster-metadata.js';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
 import type * as PurgeRunModule from '../../../src/node/repair/purge-run.js';
-import { DurableHlc } from '../../../src/node/store/hlc-service.js';
-import { Store } from '../../../src/node/store/store.js';
-import type * as WriteBatchModule from '../../../src/node/store/write-batch.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { toHex } from '../../../src/stdx/bytes.js';
+import { DurableHlc } from '../../../src/store/hlc-service.js';
+import { Store } from '../../../src/store/store.js';
+import type * as WriteBatchModule from '../../../src/store/write-batch.js';
 import { expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 
 type Mistake = 'purged by age' | 'old hints are applied' | 'old writes are applied';
@@ -32,7 +32,7 @@ vi.mock('../../../src/node/repair/purge-run.js', async (importOriginal) => {
   return { ...original, purgeOf };
 });
 
-vi.mock('../../../src/node/store/write-batch.js', async (importOriginal) => {
+vi.mock('../../../src/store/write-batch.js', async (importOriginal) => {
   const original = await importOriginal<typeof WriteBatchModule>();
   class WriteBatch extends original.WriteBatch {
     readonly #newKeys: Set<string>;

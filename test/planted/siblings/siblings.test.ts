@@ -4,9 +4,9 @@ import { decodeSiblingWrite, recordOfSet, setOf } from '../../../src/core/siblin
 import { applyWrite, EMPTY_SET } from '../../../src/core/siblings/sibling-set.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { ReplicaRouter } from '../../../src/node/coordinator/replica-router.js';
-import { DotAssignment, SetMerge, SIBLING_LIMITS } from '../../../src/node/siblings/set-changes.js';
-import { Store } from '../../../src/node/store/store.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { DotAssignment, SetMerge, SIBLING_LIMITS } from '../../../src/store/siblings/set-changes.js';
+import { Store } from '../../../src/store/store.js';
 import { both, CUT_OFF, expectCaught, inMethod } from '../../support/sim/find-violation.js';
 
 const HUNT = { mode: 'siblings', seeds: [1], nodes: 3, minutes: 0.4, faults: CUT_OFF } as const;

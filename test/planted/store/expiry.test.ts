@@ -1,8 +1,8 @@
 import { describe, it } from 'vitest';
 import { Draft } from '../../../src/node/serial/draft.js';
-import { ExpiryClock } from '../../../src/node/store/expiry-clock.js';
-import { DurableHlc } from '../../../src/node/store/hlc-service.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { ExpiryClock } from '../../../src/store/expiry-clock.js';
+import { DurableHlc } from '../../../src/store/hlc-service.js';
 import { both, expectCaught, inMethod } from '../../support/sim/find-violation.js';
 
 const HUNT = { seeds: 3, nodes: 3, minutes: 0.4 } as const;

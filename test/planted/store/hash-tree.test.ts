@@ -1,7 +1,7 @@
 import { describe, it } from 'vitest';
-import { PageCache } from '../../../src/node/store/hash-tree/page-cache.js';
-import { TreePages } from '../../../src/node/store/hash-tree/tree-pages.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { PageCache } from '../../../src/store/hash-tree/page-cache.js';
+import { TreePages } from '../../../src/store/hash-tree/tree-pages.js';
 import { expectCaught, inMethod, type Hunt } from '../../support/sim/find-violation.js';
 
 /** Nodes crash in turn, and each recovers from its disk. */

@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest';
-import { RECORD_INDEXES } from '../../../src/node/store/indexes/record-indexes.js';
+import { RECORD_INDEXES } from '../../../src/store/indexes/record-indexes.js';
 import { expectCaught, inMethod, type Hunt } from '../../support/sim/find-violation.js';
 
 const RUN: Omit<Hunt, 'plant'> = { rule: 'index-differs', seeds: 5, nodes: 3, minutes: 0.4 };

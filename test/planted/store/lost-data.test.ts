@@ -1,7 +1,7 @@
 import { describe, it } from 'vitest';
 import { WriteQuorum } from '../../../src/node/coordinator/write-quorum.js';
-import { DroppedFrames } from '../../../src/node/store/loss/dropped-frames.js';
 import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
+import { DroppedFrames } from '../../../src/store/loss/dropped-frames.js';
 import { expectCaught, inMethod } from '../../support/sim/find-violation.js';
 
 const HUNT = { rule: 'acknowledged-write-lost', seeds: 24, nodes: 3, minutes: 0.6 } as const;

@@ -19,8 +19,8 @@ import {
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import type { Version } from '../../../src/core/version/version.js';
-import { itemHash } from '../../../src/node/store/hash-tree/item-hash.js';
 import { toHex } from '../../../src/stdx/bytes.js';
+import { itemHash } from '../../../src/store/hash-tree/item-hash.js';
 
 const keyOf = (namespace: number, byte: number): Uint8Array =>
   encodeDataKey({ namespace, token: 7, key: Uint8Array.of(byte) });

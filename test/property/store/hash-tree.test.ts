@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LEAF_COUNT, leafOf, PAGE_LEAVES } from '../../../src/core/hash-tree/leaf.js';
 import * as hashes from '../../../src/core/hash-tree/leaf-hashes.js';
 import {
   joinRuns,
@@ -9,16 +8,17 @@ import {
   splitRuns,
   type LeafRun,
 } from '../../../src/core/hash-tree/leaf-runs.js';
-import type { RecordContent, StoredRecord } from '../../../src/core/version/record.js';
+import { LEAF_COUNT, leafOf, PAGE_LEAVES } from '../../../src/core/hash-tree/leaf.js';
 import { decodeRecord, encodeRecord } from '../../../src/core/version/record-codec.js';
-import { itemHash } from '../../../src/node/store/hash-tree/item-hash.js';
+import type { RecordContent, StoredRecord } from '../../../src/core/version/record.js';
+import { itemHash } from '../../../src/store/hash-tree/item-hash.js';
 import {
   decodeDelta,
   encodeDelta,
   TreeDelta,
   type LeafDelta,
-} from '../../../src/node/store/hash-tree/tree-delta.js';
-import { decodePage, encodePage } from '../../../src/node/store/hash-tree/tree-page.js';
+} from '../../../src/store/hash-tree/tree-delta.js';
+import { decodePage, encodePage } from '../../../src/store/hash-tree/tree-page.js';
 import { contents, dataKeys } from '../arbitrary-records.js';
 
 function stored(dataKey: Uint8Array, content: RecordContent): StoredRecord {

@@ -6,7 +6,7 @@ import { Placement } from '../../../src/core/ring/placement.js';
 import { Ring } from '../../../src/core/ring/ring.js';
 import { slotOf } from '../../../src/core/ring/token.js';
 import { Pacer } from '../../../src/env/pacer.js';
-import { findUnownedRanges } from '../../../src/node/store/clear/find-unowned-ranges.js';
+import { findUnownedRanges } from '../../../src/store/clear/find-unowned-ranges.js';
 import { ClearUnderTest } from '../../support/store/clear-harness.js';
 import { keyToken, ringCase } from '../arbitrary-rings.js';
 

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { BatchOperation, Storage } from '../../../src/env/storage.js';
+import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import {
   readMarkers,
   SequenceMarkers,
   type MarkerWindow,
-} from '../../../src/node/store/sequence-markers.js';
-import { markerKey, sequenceOf } from '../../../src/node/store/system-keys.js';
-import { MemoryDisk } from '../../../src/sim/memory-disk.js';
+} from '../../../src/store/sequence-markers.js';
+import { markerKey, sequenceOf } from '../../../src/store/system-keys.js';
 
 const MB = 1024 * 1024;
 const WINDOW = 8 * MB;

@@ -1,9 +1,9 @@
 import { describe, beforeEach, expect, it } from 'vitest';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import {
   backUp,
   BackupCluster,

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
 

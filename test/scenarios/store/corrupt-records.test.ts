@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { expected } from '../../../src/core/errors.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 
 const KEY = 'k';

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
 import { DATA_KEYS, decodeDataKey } from '../../../src/core/version/data-key.js';
-import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { damageLastFrame, lastFrameOf, loseStore } from '../../../src/sim/faults/data-loss.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { createNamespace } from '../../../src/sim/serial/serial-calls.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
-import { defined } from '../../support/defined.js';
+import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import { defined } from '../../support/defined.js';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const MODES = ['lww', 'siblings', 'serial'] as const;

@@ -3,8 +3,8 @@ import { tokenOf } from '../../../src/core/ring/token.js';
 import { encodeReceipt, STATE_KIND, stateKey } from '../../../src/core/serial/state-format.js';
 import { ballotAt } from '../../../src/node/serial/paxos-rules.js';
 import { encodeId, encodeResult } from '../../../src/node/serial/receipts.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { ADD } from '../../support/serial/scenarios.js';
 import { A, SerialCluster, X } from '../../support/serial/serial-cluster.js';
 

@@ -10,8 +10,8 @@ import { clusterViewOf } from '../../../src/node/metadata/cluster-view.js';
 import { SCAN_LIMITS } from '../../../src/node/scan/scan-limits.js';
 import { isBelow } from '../../../src/node/scan/scan-range.js';
 import { WideRead } from '../../../src/node/scan/wide-read.js';
-import { dataBound } from '../../../src/node/store/data-range.js';
 import { compareBytes, utf8Encode } from '../../../src/stdx/bytes.js';
+import { dataBound } from '../../../src/store/data-range.js';
 
 const view = clusterViewOf(largeCluster(1_200));
 const { members } = view.metadata;

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import type { CheckedPart, TableCheck } from '../../../src/env/storage.js';
-import { Scrubber } from '../../../src/node/store/scrub/scrubber.js';
-import { TableWatch } from '../../../src/node/store/scrub/table-watch.js';
+import { Scrubber } from '../../../src/store/scrub/scrubber.js';
+import { TableWatch } from '../../../src/store/scrub/table-watch.js';
 import { StoreUnderTest } from '../../support/store/store-harness.js';
 
 const HOUR_MS = 3_600_000;

@@ -1,15 +1,15 @@
 import { expect, it } from 'vitest';
 import { eachTurn } from '../../../src/host/turn.js';
-import { Collector } from '../../../src/node/store/log/collector.js';
-import { KeyFiles } from '../../../src/node/store/log/key-files.js';
-import { LOG_LIMITS as limits } from '../../../src/node/store/log/log-limits.js';
-import { SegmentHolds } from '../../../src/node/store/log/segment-holds.js';
-import { SegmentTable, type Segment } from '../../../src/node/store/log/segment-table.js';
-import { STORE_OPTIONS } from '../../../src/node/store/store-options.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
+import { Collector } from '../../../src/store/log/collector.js';
+import { KeyFiles } from '../../../src/store/log/key-files.js';
+import { LOG_LIMITS as limits } from '../../../src/store/log/log-limits.js';
+import { SegmentHolds } from '../../../src/store/log/segment-holds.js';
+import { SegmentTable, type Segment } from '../../../src/store/log/segment-table.js';
+import { STORE_OPTIONS } from '../../../src/store/store-options.js';
 
 /** Counts how often a segment is taken from the list. */
 class CountingTable extends SegmentTable {

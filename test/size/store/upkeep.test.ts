@@ -1,14 +1,14 @@
 import { beforeEach, expect, it } from 'vitest';
 import { SLOT_COUNT } from '../../../src/core/ring/token.js';
 import { Pacer } from '../../../src/env/pacer.js';
-import { removeData } from '../../../src/node/store/clear/remove-data.js';
-import { buildIndexes } from '../../../src/node/store/indexes/index-builder.js';
-import { expiryBound } from '../../../src/node/store/indexes/index-keys.js';
-import { LogDisk } from '../../../src/node/store/log/log-disk.js';
-import { Store } from '../../../src/node/store/store.js';
-import { INDEXED_KEY } from '../../../src/node/store/system-keys.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
+import { removeData } from '../../../src/store/clear/remove-data.js';
+import { buildIndexes } from '../../../src/store/indexes/index-builder.js';
+import { expiryBound } from '../../../src/store/indexes/index-keys.js';
+import { LogDisk } from '../../../src/store/log/log-disk.js';
+import { Store } from '../../../src/store/store.js';
+import { INDEXED_KEY } from '../../../src/store/system-keys.js';
 import { StoreUnderTest } from '../../support/store/store-harness.js';
 
 const KEYS = 100;

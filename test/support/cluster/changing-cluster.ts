@@ -5,12 +5,12 @@ import type {
 } from '../../../src/core/rebalance/topology-views.js';
 import { decodeDataKey, DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import type { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
 /** The keys written to every cluster before its ring changes. */

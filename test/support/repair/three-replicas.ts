@@ -13,13 +13,13 @@ import type { RepairPartner } from '../../../src/node/repair/repair-partner.js';
 import { RepairReplica } from '../../../src/node/repair/repair-replica.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';
 import type { ClusterView } from '../../../src/node/services.js';
-import { readCopy } from '../../../src/node/store/background-store.js';
-import type { SpanLimits } from '../../../src/node/store/hash-tree/span-table.js';
-import type { ApplyOutcome } from '../../../src/node/store/mutation.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { readCopy } from '../../../src/store/background-store.js';
+import type { SpanLimits } from '../../../src/store/hash-tree/span-table.js';
+import type { ApplyOutcome } from '../../../src/store/mutation.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { clusterOfSize, idOf } from '../metadata/states.js';
 import { TreeUnderTest } from '../store/tree-harness.js';
 

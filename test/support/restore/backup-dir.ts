@@ -35,8 +35,6 @@ import {
   segmentsFolder,
 } from '../../../src/host/backup/layout.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
-import { decodeSegmentHeader, SEGMENT_HEADER } from '../../../src/node/store/log/segment.js';
 import { withBackup, type BackupRequest } from '../../../src/restore/io/open-backup.js';
 import type { NodeRun } from '../../../src/sim/node-run.js';
 import { replacing } from '../../../src/sim/run/replacing.js';
@@ -44,6 +42,8 @@ import { Scheduler } from '../../../src/sim/scheduler.js';
 import type { ClusterObserver } from '../../../src/sim/sim-cluster.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
+import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';
+import { decodeSegmentHeader, SEGMENT_HEADER } from '../../../src/store/log/segment.js';
 import type { BootedCluster } from '../cluster/booted-cluster.js';
 import { ChangingCluster } from '../cluster/changing-cluster.js';
 

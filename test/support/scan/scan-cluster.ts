@@ -6,12 +6,12 @@ import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { repairReplyBytes } from '../../../src/node/repair/repair-size.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import type { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { compareBytes, utf8Encode } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { ChangingCluster } from '../cluster/changing-cluster.js';
 
 /** An empty cluster whose replicas can be made to differ, and which records its scan traffic. */

@@ -7,8 +7,6 @@ import type { KeyValue } from '../../../src/core/serial/serial-messages.js';
 import { STATE_KEYS, STATE_KIND } from '../../../src/core/serial/state-format.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import {
   checkPartition,
@@ -25,6 +23,8 @@ import {
 } from '../../../src/sim/serial/serial-calls.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { BootedCluster } from '../cluster/booted-cluster.js';
 
 /** A, B and C own the partition, and D is the spare node in dc1. X and Y, in dc2, only coordinate. */

@@ -5,10 +5,10 @@ import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../../src/core/versi
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { Pacer } from '../../../src/env/pacer.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';
-import { clearRanges } from '../../../src/node/store/clear/unowned-range-cleaner.js';
-import type { ApplyOutcome } from '../../../src/node/store/mutation.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { clearRanges } from '../../../src/store/clear/unowned-range-cleaner.js';
+import type { ApplyOutcome } from '../../../src/store/mutation.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { TreeUnderTest } from './tree-harness.js';
 
 /** A record at a chosen token, regardless of its key's hash. */

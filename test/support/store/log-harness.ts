@@ -1,22 +1,22 @@
 import { OPEN_KEYS } from '../../../src/core/serial/state-format.js';
 import type { Clock } from '../../../src/env/clock.js';
 import type { BatchOperation, Disk, KeyBounds, Storage } from '../../../src/env/storage.js';
-import { logBytesOf } from '../../../src/node/store/log/frame.js';
-import { decodeIndexEntry, type Place } from '../../../src/node/store/log/index-entry.js';
-import type { LogLimits } from '../../../src/node/store/log/log-limits.js';
-import type { LogStorage } from '../../../src/node/store/log/log-storage.js';
-import { openLogStorage } from '../../../src/node/store/log/open-log-storage.js';
-import { CHECKPOINT_KEY, decodeCheckpoint } from '../../../src/node/store/log/own-keys.js';
-import { RECORD_RANGES } from '../../../src/node/store/log/record-keys.js';
-import { segmentName } from '../../../src/node/store/log/segment.js';
-import { SegmentTable } from '../../../src/node/store/log/segment-table.js';
-import { unseal, seal } from '../../../src/node/store/system-keys.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { readU32be, utf8Decode, utf8Encode, writeU32be } from '../../../src/stdx/bytes.js';
 import type { Prng } from '../../../src/stdx/prng.js';
+import { logBytesOf } from '../../../src/store/log/frame.js';
+import { decodeIndexEntry, type Place } from '../../../src/store/log/index-entry.js';
+import type { LogLimits } from '../../../src/store/log/log-limits.js';
+import type { LogStorage } from '../../../src/store/log/log-storage.js';
+import { openLogStorage } from '../../../src/store/log/open-log-storage.js';
+import { CHECKPOINT_KEY, decodeCheckpoint } from '../../../src/store/log/own-keys.js';
+import { RECORD_RANGES } from '../../../src/store/log/record-keys.js';
+import { SegmentTable } from '../../../src/store/log/segment-table.js';
+import { segmentName } from '../../../src/store/log/segment.js';
+import { unseal, seal } from '../../../src/store/system-keys.js';
 import { turn } from './store-harness.js';
 
 /** Limits small enough that a few writes roll segments and take checkpoints. */

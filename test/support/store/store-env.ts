@@ -1,9 +1,9 @@
 import type { NodeEnv } from '../../../src/env/env.js';
 import type { Disk } from '../../../src/env/storage.js';
-import { openStore, type OpenedStore } from '../../../src/node/store/open-store.js';
-import { Store } from '../../../src/node/store/store.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
+import { openStore, type OpenedStore } from '../../../src/store/open-store.js';
+import { Store } from '../../../src/store/store.js';
 
 /**
  * Small buffers, so that logs are switched and tables written within a test. On a plain `LevelDisk`

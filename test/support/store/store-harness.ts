@@ -2,17 +2,9 @@ import type { KvError } from '../../../src/core/errors.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
-import type { StoredRecord } from '../../../src/core/version/record.js';
 import { decodeRecord, encodeRecord } from '../../../src/core/version/record-codec.js';
+import type { StoredRecord } from '../../../src/core/version/record.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import type {
-  ApplyOutcome,
-  Mutation,
-  ReadOutcome,
-  SystemWrite,
-} from '../../../src/node/store/mutation.js';
-import type { Derivation } from '../../../src/node/store/record-change.js';
-import { Store, type StoreParts } from '../../../src/node/store/store.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import type { DiskStep } from '../../../src/sim/memory-storage.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
@@ -21,6 +13,14 @@ import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import type {
+  ApplyOutcome,
+  Mutation,
+  ReadOutcome,
+  SystemWrite,
+} from '../../../src/store/mutation.js';
+import type { Derivation } from '../../../src/store/record-change.js';
+import { Store, type StoreParts } from '../../../src/store/store.js';
 import { UnlikelyBranches } from '../unlikely-branches.js';
 
 /** Resolves when all microtasks have run. */

@@ -1,13 +1,13 @@
-import { LEAF_COUNT, leafOf } from '../../../src/core/hash-tree/leaf.js';
 import { hashAt } from '../../../src/core/hash-tree/leaf-hashes.js';
+import { LEAF_COUNT, leafOf } from '../../../src/core/hash-tree/leaf.js';
 import { DATA_KEYS, decodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
-import { HashTree } from '../../../src/node/store/hash-tree/hash-tree.js';
-import { itemHash } from '../../../src/node/store/hash-tree/item-hash.js';
-import type { SpanLimits } from '../../../src/node/store/hash-tree/span-table.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { assert } from '../../../src/stdx/assert.js';
 import type { Hash64 } from '../../../src/stdx/hash64.js';
+import { HashTree } from '../../../src/store/hash-tree/hash-tree.js';
+import { itemHash } from '../../../src/store/hash-tree/item-hash.js';
+import type { SpanLimits } from '../../../src/store/hash-tree/span-table.js';
+import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { StoreUnderTest } from './store-harness.js';
 
 /** The whole ring. */

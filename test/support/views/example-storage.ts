@@ -7,7 +7,7 @@ import type {
   NamespaceTombstones,
   TombstonesView,
 } from '../../../src/core/views/storage-views.js';
-import { NO_JOB } from '../../../src/node/store/upkeep/storage-job.js';
+import { NO_JOB } from '../../../src/store/upkeep/storage-job.js';
 
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;

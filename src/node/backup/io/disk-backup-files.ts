@@ -14,6 +14,7 @@ import type { NodeEnv } from '../../../env/env.js';
 import { pause } from '../../../env/pause.js';
 import { deleteParts, unlistedFiles } from '../../../host/backup/delete-parts.js';
 import { fileFailure, systemCode, unlessMissing } from '../../../host/backup/file-errors.js';
+import { noteBackupDir } from '../../../host/backup/known-dirs.js';
 import {
   manifestPath,
   nodeFolder,
@@ -32,14 +33,13 @@ import {
 import { eachFileName, poolNames } from '../../../host/backup/segment-pool.js';
 import { makeDirectory, syncDirectory } from '../../../host/directories.js';
 import { nextTurn } from '../../../host/turn.js';
+import { volumeOf } from '../../../host/volume.js';
 import { toHex } from '../../../stdx/bytes.js';
 import { formatSize } from '../../../stdx/size.js';
-import { volumeOf } from '../../io/files/volume.js';
-import { LOG_FOLDER } from '../../store/log/log-disk.js';
-import { LOG_LIMITS } from '../../store/log/log-limits.js';
-import { segmentName } from '../../store/log/segment.js';
+import { LOG_FOLDER } from '../../../store/log/log-disk.js';
+import { LOG_LIMITS } from '../../../store/log/log-limits.js';
+import { segmentName } from '../../../store/log/segment.js';
 import { copySegment } from './copy-segment.js';
-import { noteBackupDir } from './known-dirs.js';
 import { pruneBackups } from './prune-backups.js';
 
 /** Errors of `link` after which a copy may work. */

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { KvError } from '../../../core/errors.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { descriptorLimit, machineMemoryBytes, poolThreads } from '../../../host/machine-limits.js';
+import { volumeFor } from '../../../host/volume.js';
 import { formatSize } from '../../../stdx/size.js';
-import { SHARD_FOLDER } from '../../store/store.js';
-import { volumeFor } from '../files/volume.js';
+import { SHARD_FOLDER } from '../../../store/store.js';
 import type { NodeConfig } from './node-config.js';
 import {
   clientsFor,

@@ -1,7 +1,7 @@
 import { open, readdir, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { makeDirectory, syncDirectory } from '../../../host/directories.js';
-import { volumeOf } from '../../io/files/volume.js';
+import { volumeOf } from '../../../host/volume.js';
 
 /** A position is `file number * FILE_SPAN + offset`. Files are never renamed, so it stays valid. */
 const FILE_SPAN = 2 ** 28;

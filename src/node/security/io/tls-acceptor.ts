@@ -1,7 +1,7 @@
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
-import { hasRoomForConnection } from '../../io/files/descriptors.js';
+import { hasRoomForConnection } from '../../../host/descriptors.js';
 import { inboundOf, remoteOf, type Inbound } from './tls-inbound.js';
 
 /** The trusted authorities, a certificate and its key, as PEM text. */

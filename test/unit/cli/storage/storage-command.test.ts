@@ -5,7 +5,7 @@ import { followJob } from '../../../../src/cli/storage/storage-command.js';
 import { verdictExit, verdictLines } from '../../../../src/cli/storage/storage-verdict.js';
 import { parseTokenRange } from '../../../../src/cli/storage/token-range.js';
 import type { StorageJobView, VerdictView } from '../../../../src/core/views/storage-views.js';
-import { NO_JOB } from '../../../../src/node/store/upkeep/storage-job.js';
+import { NO_JOB } from '../../../../src/store/upkeep/storage-job.js';
 
 const running: StorageJobView = {
   ...{ ...NO_JOB, node: 'n1', kind: 'verify', state: 'running' },

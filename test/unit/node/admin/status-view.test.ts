@@ -10,7 +10,7 @@ import type { ViewContext } from '../../../../src/node/admin/context.js';
 import { rangesView } from '../../../../src/node/admin/ranges-view.js';
 import { statusView } from '../../../../src/node/admin/status-view.js';
 import { clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
-import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
+import { fourNodes, ViewsUnderTest } from '../../store/clear/views-under-test.js';
 
 /** Returns the status that n1 reports when the given nodes are down and no other node responds. */
 function statusOf(

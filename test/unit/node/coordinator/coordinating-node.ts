@@ -19,14 +19,14 @@ import type {
   Readiness,
   ReplicaService,
 } from '../../../../src/node/services.js';
-import { ExpiryClock } from '../../../../src/node/store/expiry-clock.js';
-import { Store } from '../../../../src/node/store/store.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import type { SimNetwork } from '../../../../src/sim/network.js';
 import { LogRecorder, MetricsRecorder } from '../../../../src/sim/recorders.js';
 import type { Scheduler } from '../../../../src/sim/scheduler.js';
 import type { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
+import { ExpiryClock } from '../../../../src/store/expiry-clock.js';
+import { Store } from '../../../../src/store/store.js';
 import { UnlikelyBranches } from '../../../support/unlikely-branches.js';
 
 /** Sees a request before the replica does. Returns true if it handles or drops the request. */

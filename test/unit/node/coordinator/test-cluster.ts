@@ -9,16 +9,16 @@ import type { ClientRequest, ClientResult } from '../../../../src/core/operation
 import { tokenOf } from '../../../../src/core/ring/token.js';
 import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { encodeDataKey } from '../../../../src/core/version/data-key.js';
-import type { StoredRecord } from '../../../../src/core/version/record.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
+import type { StoredRecord } from '../../../../src/core/version/record.js';
 import type { Version } from '../../../../src/core/version/version.js';
 import { eachTurn } from '../../../../src/host/turn.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
-import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { SimNetwork } from '../../../../src/sim/network.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../../src/store/store.js';
 import { addressOf, CoordinatingNode, type TestWorld } from './coordinating-node.js';
 
 export interface TestClusterOptions {

@@ -1,16 +1,16 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { DirtySlots } from '../../../../src/node/hints/dirty-slots.js';
-import { encodeHintKey } from '../../../../src/node/hints/hint.js';
 import type { HintBounds } from '../../../../src/node/hints/hint-bounds.js';
 import {
   HintStore,
   type KeepOutcome,
   type StoredHint,
 } from '../../../../src/node/hints/hint-store.js';
-import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
+import { encodeHintKey } from '../../../../src/node/hints/hint.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../../src/store/store.js';
 import { StoreUnderTest, turn } from '../../../support/store/store-harness.js';
 
 const N2 = '00000000000000a2';

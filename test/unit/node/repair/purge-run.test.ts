@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { purgeOf, type PurgeEnd } from '../../../../src/node/repair/purge-run.js';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
-import { ReadLimit } from '../../../../src/node/store/read-limit.js';
+import { ReadLimit } from '../../../../src/store/read-limit.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';
 
 const ALL = { from: 0, to: SLOT_COUNT, value: 1e6 };

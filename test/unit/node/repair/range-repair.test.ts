@@ -5,7 +5,7 @@ import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { pause } from '../../../../src/env/pause.js';
 import { forgottenAgeMs } from '../../../../src/node/repair/forgotten-age.js';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
-import { pageIdOf } from '../../../../src/node/store/hash-tree/tree-keys.js';
+import { pageIdOf } from '../../../../src/store/hash-tree/tree-keys.js';
 import { ThreeReplicas } from '../../../support/repair/three-replicas.js';
 
 const ALL = [0, 1, 2];

@@ -3,10 +3,10 @@ import type { MetadataChange } from '../../../../src/core/metadata/cluster-metad
 import { eachTurn } from '../../../../src/host/turn.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { Recovery } from '../../../../src/node/repair/recovery.js';
-import { DroppedFrames } from '../../../../src/node/store/loss/dropped-frames.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
+import { DroppedFrames } from '../../../../src/store/loss/dropped-frames.js';
 import { after, clusterOfSize, idOf, nodeOf } from '../../../support/metadata/states.js';
 
 it('the last live replica serves reads while an empty node replaces the dead one', async () => {

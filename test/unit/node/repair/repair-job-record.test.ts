@@ -5,9 +5,9 @@ import {
   type RepairJobRecord,
 } from '../../../../src/node/repair/repair-job-record.js';
 import { RepairJobStore } from '../../../../src/node/repair/repair-job-store.js';
-import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
-import { REPAIR_JOBS, repairJobKey } from '../../../../src/node/store/system-keys.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../../src/store/store.js';
+import { REPAIR_JOBS, repairJobKey } from '../../../../src/store/system-keys.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';
 
 const JOB: RepairJobRecord = {

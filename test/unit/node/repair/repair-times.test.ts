@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { RepairTimes } from '../../../../src/node/repair/repair-times.js';
-import { repairTimesKey } from '../../../../src/node/store/system-keys.js';
+import { repairTimesKey } from '../../../../src/store/system-keys.js';
 import { BadBlockDisk } from '../../../support/store/bad-block-disk.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';
 

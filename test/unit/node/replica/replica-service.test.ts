@@ -12,11 +12,11 @@ import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import type { Version } from '../../../../src/core/version/version.js';
 import { forgottenAgeMs } from '../../../../src/node/repair/forgotten-age.js';
 import { Replica } from '../../../../src/node/replica/replica-service.js';
-import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import type { CoordinatingNode } from '../coordinator/coordinating-node.js';
+import { SHARD_FOLDER } from '../../../../src/store/store.js';
 import { version } from '../../../support/coordinator/requests.js';
+import type { CoordinatingNode } from '../coordinator/coordinating-node.js';
 import { TestCluster } from '../coordinator/test-cluster.js';
 
 let cluster: TestCluster;

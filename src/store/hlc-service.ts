@@ -1,0 +1,347 @@
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { ClusterSettings } from '../core/settings.js';
+import { Hlc, LOGICAL_MAX } from '../core/version/hlc.js';
+import { VersionTime } from '../core/version/version-time.js';
+import type { Stamp, Version } from '../core/version/version.js';
+import type { Buggify } from '../env/buggify.js';
+import type { Clock, Timer } from '../env/clock.js';
+import type { HlcService } from '../node/services.js';
+import type { WriterId } from './shard-recovery.js';
+
+/** Persists the clock ceiling and supplies the writer id. Implemented by `Store`. */
+interface CeilingStore {
+  /** The ceiling reserved by the previous run. Every timestamp it issued is lower. */
+  ceilingMs(): number;
+  reserveCeiling(ceilingMs: number): Promise<void>;
+  writerId(): WriterId;
+}
+
+export interface HlcParts {
+  readonly clock: Clock;
+  readonly buggify: Buggify;
+  readonly store: CeilingStore;
+  readonly settings: () => Pick<ClusterSettings, 'clockSkewMaxMs'>;
+  /**
+   * Offset of the local clock from the peers', positive when ahead. Undefined until a peer's clock
+   * is sampled.
+   */
+  readonly clockOffsetMs: () => number | undefined;
+  /**
+   * Wall time estimated from the local and peer clocks. Undefined until a peer's clock is sampled.
+   */
+  readonly commonWallMs: () => number | undefined;
+  /** Whether there are other nodes to compare clocks with. */
+  readonly hasPeers: () => boolean;
+  /** Called every `hlcTickMs`, once the clock has been compared. */
+  readonly onTick?: (() => void) | undefined;
+}
+
+/**
+ * A node's hybrid logical clock, which never issues a timestamp twice, even after a crash with the
+ * wall clock set back.
+ *
+ * Every timestamp is below a ceiling that was made durable first. The ceiling is raised well ahead
+ * in the background, and the next run starts from it. If a raise is late (a stalled disk, or a
+ * process paused for seconds), timestamps stay just below the ceiling. They then lag the wall clock
+ * but remain unique and increasing. A clean close lowers the ceiling to the last timestamp, so the
+ * next run need not start ahead of the wall clock.
+ *
+ * Timestamps and ceilings never follow a wrong wall clock, because all nodes merge each other's
+ * readings and an HLC never goes back. Until the clock is started and compared with a peer's, it
+ * advances only by observed timestamps and issues none. While the wall clock is outside the skew
+ * bound, it follows the peers' time and issues no timestamps.
+ *
+ * If most clocks are wrong, nothing can tell. After their correction the clock follows `VersionTime`.
+ */
+export class DurableHlc implements HlcService {
+  readonly #parts: HlcParts;
+  readonly #writer: WriterId;
+  readonly #hlc: Hlc;
+  /** The ceiling of the previous run. */
+  readonly #startMs: number;
+  readonly #versionTime = new VersionTime();
+  /** The last result of `versionMs`, and the time for which it holds. */
+  #versionMs = 0;
+  #versionAtMs = -1;
+  #ceilingMs: number;
+  #reserving = false;
+  #failed: KvError | undefined;
+  /** Set once `start` is called, by which time the members are known. */
+  #follows = false;
+  #started = false;
+  #compared = false;
+  #closed = false;
+  #timer: Timer | undefined;
+
+  constructor(parts: HlcParts) {
+    this.#parts = parts;
+    this.#writer = parts.store.writerId();
+    this.#ceilingMs = this.#startMs = parts.store.ceilingMs();
+    this.#hlc = new Hlc({ ms: this.#ceilingMs, logical: 0 });
+  }
+
+  /**
+   * Starts following the wall time. Once it resolves and the clock has been compared, timestamps
+   * can be issued.
+   * @throws KvError KV_STORE_FAILED
+   */
+  async start(): Promise<void> {
+    this.#follows = true;
+    if (this.leadMs() > 0) this.follow(this.#peekMs());
+    const ceilingMs = this.isCompared() ? Math.max(this.#ceilingMs, this.#wantedMs()) : 0;
+    if (ceilingMs > this.#ceilingMs) await this.#parts.store.reserveCeiling(ceilingMs);
+    if (this.#closed) return;
+    this.#ceilingMs = Math.max(this.#ceilingMs, ceilingMs);
+    this.#started = true;
+    this.#tick();
+  }
+
+  /**
+   * Whether a peer's clock has been sampled since startup, or the node had no peers. Once true, it
+   * stays true.
+   */
+  isCompared(): boolean {
+    if (!this.#compared && this.#follows)
+      this.#compared = this.#parts.clockOffsetMs() !== undefined || !this.#parts.hasPeers();
+    return this.#compared;
+  }
+
+  read(): Stamp {
+    // A ceiling behind the newly sampled clocks holds time back until it is raised.
+    const timeMs = this.isCompared() ? this.versionMs() : 0;
+    if (timeMs >= this.#ceilingMs) this.#raise();
+    return this.#hlc.read(this.#heldMs(timeMs));
+  }
+
+  ownMs(): number {
+    return this.isCompared() ? this.#timeMs() : this.#parts.clock.wallMs();
+  }
+
+  versionMs(): number {
+    const timeMs = this.ownMs();
+    if (!this.isCompared()) return timeMs;
+    if (timeMs !== this.#versionAtMs) {
+      const monoMs = this.#parts.clock.monotonicMs();
+      this.#versionMs = this.#versionTime.advance(this.#peekMs(timeMs), monoMs);
+      this.#versionAtMs = timeMs;
+    }
+    return this.#versionMs;
+  }
+
+  leadMs(): number {
+    if (!this.isCompared()) return 0;
+    const timeMs = this.#timeMs();
+    const leadMs = (timeMs === this.#versionAtMs ? this.#versionMs : this.#peekMs(timeMs)) - timeMs;
+    return leadMs > this.#parts.settings().clockSkewMaxMs / 2 ? leadMs : 0;
+  }
+
+  follow(versionMs: number): void {
+    this.#versionTime.advance(versionMs, this.#parts.clock.monotonicMs());
+    this.#versionAtMs = -1;
+  }
+
+  observe(stamp: Stamp): void {
+    this.#hlc.observe(stamp);
+    if (this.isCompared() && stamp.ms + LIMITS.hlcReserveMs / 2 > this.#ceilingMs) this.#raise();
+  }
+
+  issue(): Version {
+    this.#refuseSkew();
+    const heldMs = this.#heldMs(this.versionMs());
+    if (!this.#hlc.issuable(heldMs, this.#ceilingMs)) throw this.#late();
+    const { ms, logical } = this.#hlc.issue(heldMs);
+    return { ms, logical, writerHi: this.#writer.hi, writerLo: this.#writer.lo };
+  }
+
+  /** Issues ascending versions within one millisecond. @throws KvError as `issue` does */
+  issueMany(count: number): readonly Version[] {
+    let first = this.issue();
+    if (first.logical + count - 1 > LOGICAL_MAX) {
+      this.#hlc.observe({ ms: first.ms, logical: LOGICAL_MAX });
+      first = this.issue();
+    }
+    const { ms, logical, writerHi, writerLo } = first;
+    const versions = [first];
+    for (let i = 1; i < count; i++) versions.push({ ms, logical: logical + i, writerHi, writerLo });
+    this.#hlc.observe(versions[count - 1]!);
+    return versions;
+  }
+
+  /** Whether an observed timestamp is below every ceiling that a restart could find. */
+  isReserved({ ms }: Stamp): boolean {
+    return !this.#closed && ms < this.#ceilingMs;
+  }
+
+  /** Whether time is about to reach the ceiling, because the disk has not stored a higher one. */
+  isCeilingLate(): boolean {
+    return this.#reserving && this.versionMs() + LIMITS.hlcReserveMs / 8 >= this.#ceilingMs;
+  }
+
+  /** Stops issuing timestamps and raising the ceiling. Idempotent. */
+  stop(): void {
+    this.#closed = true;
+    this.#timer?.cancel();
+  }
+
+  /**
+   * Stops the clock and sets the ceiling just above the last timestamp.
+   * @throws KvError KV_STORE_FAILED
+   */
+  async close(): Promise<void> {
+    this.stop();
+    if (!this.#started) return;
+    await this.#parts.store.reserveCeiling(this.#hlc.read(0).ms + 1);
+  }
+
+  /**
+   * The time to follow: the local wall clock, or the peers' time while the local clock is outside
+   * the skew bound.
+   */
+  #timeMs(): number {
+    if (!this.isCompared()) return 0;
+    const { clock, settings, clockOffsetMs, commonWallMs } = this.#parts;
+    const offsetMs = clockOffsetMs() ?? 0;
+    const wallMs = clock.wallMs();
+    if (Math.abs(offsetMs) <= settings().clockSkewMaxMs) return wallMs;
+    return commonWallMs() ?? wallMs;
+  }
+
+  /** Returns version time without committing to it, so a wrong time that was never used is forgotten. */
+  #peekMs(timeMs = this.#timeMs()): number {
+    const { clock, settings } = this.#parts;
+    const reachedMs = Math.max(timeMs, this.#versionTime.at(clock.monotonicMs()));
+    // What no tolerated skew explains is from before the clocks went back. A timestamp may add up a
+    // client's skew and a node's, whereas a ceiling allows for only one.
+    const { ms } = this.#hlc.read(0);
+    const toleratedMs = (ms === this.#startMs ? 1 : 2) * settings().clockSkewMaxMs;
+    const usedMs = ms - LIMITS.hlcReserveMs;
+    return usedMs - reachedMs > toleratedMs ? usedMs : reachedMs;
+  }
+
+  /**
+   * The time to follow, capped below the ceiling. Before `start`, this is lower than any reading.
+   */
+  #heldMs(timeMs: number): number {
+    return Math.min(timeMs, this.#ceilingMs - 1);
+  }
+
+  #refuseSkew(): void {
+    if (this.#closed) throw new KvError('KV_NOT_READY', "this node's clock has stopped");
+    if (this.#failed !== undefined) throw this.#failed;
+    if (!this.#started || !this.isCompared()) throw uncompared();
+    const { clockSkewMaxMs } = this.#parts.settings();
+    const offsetMs = this.#parts.clockOffsetMs() ?? 0;
+    if (Math.abs(offsetMs) > clockSkewMaxMs) throw skewed(offsetMs, clockSkewMaxMs);
+    const versionMs = this.versionMs();
+    const aheadMs = this.#hlc.peek(this.#heldMs(versionMs)).ms - versionMs;
+    if (aheadMs > clockSkewMaxMs) throw boundExceeded(aheadMs, clockSkewMaxMs);
+    if (-aheadMs > clockSkewMaxMs) throw this.#late();
+  }
+
+  #tick(): void {
+    if (this.isCompared()) {
+      this.#keepReserve();
+      this.#parts.onTick?.();
+    }
+    this.#timer = this.#parts.clock.after(LIMITS.hlcTickMs, () => {
+      this.#tick();
+    });
+  }
+
+  #keepReserve(): void {
+    const { buggify } = this.#parts;
+    // Wait until half the reserve is used, because each raise is a synced write, even on an idle
+    // node.
+    const isDue = this.#wantedMs() - this.#ceilingMs >= LIMITS.hlcReserveMs / 2;
+    if (isDue ? !buggify('clock.late-reserve') : buggify('clock.early-reserve')) this.#raise();
+    this.#lower();
+  }
+
+  /**
+   * The target ceiling: one reserve above the current time or the highest observed timestamp, which
+   * is capped at the skew bound.
+   */
+  #wantedMs(): number {
+    const timeMs = this.isCompared() ? this.#peekMs() : 0;
+    const aheadMs = Math.min(
+      this.#hlc.peek(this.#heldMs(timeMs)).ms,
+      timeMs + this.#parts.settings().clockSkewMaxMs,
+    );
+    return Math.max(timeMs, aheadMs) + LIMITS.hlcReserveMs;
+  }
+
+  #raise(): void {
+    const ceilingMs = this.#wantedMs();
+    if (this.#started && ceilingMs > this.#ceilingMs) this.#reserve(ceilingMs);
+  }
+
+  /**
+   * Lowers a ceiling that a wrong clock reserved before peers were sampled, unless timestamps have
+   * come close to it.
+   */
+  #lower(): void {
+    const ceilingMs = Math.max(this.#wantedMs(), this.#hlc.peek(0).ms + 1);
+    const isFar = this.#ceilingMs - ceilingMs > this.#parts.settings().clockSkewMaxMs;
+    if (!isFar || this.#reserving) return;
+    // Lower it before the write is durable, so that timestamps stay below both ceilings that a
+    // crash could leave.
+    this.#ceilingMs = ceilingMs;
+    this.#reserve(ceilingMs);
+  }
+
+  #reserve(ceilingMs: number): void {
+    if (this.#reserving || this.#closed) return;
+    this.#reserving = true;
+    this.#parts.store.reserveCeiling(ceilingMs).then(
+      () => {
+        this.#reserving = false;
+        if (!this.#closed) this.#ceilingMs = ceilingMs;
+      },
+      (cause: unknown) => {
+        const message = 'cannot issue versions: the clock ceiling could not be persisted';
+        this.#failed = new KvError('KV_STORE_FAILED', message, { cause });
+      },
+    );
+  }
+
+  /**
+   * Raises the ceiling immediately, and returns the error for a timestamp that would lag too far or
+   * exceed the ceiling.
+   */
+  #late(): KvError {
+    this.#raise();
+    return new KvError(
+      'KV_NOT_READY',
+      'the clock ceiling is not durable yet; retry, or use another node',
+    );
+  }
+}
+
+function seconds(ms: number): string {
+  return `${(Math.abs(ms) / 1000).toFixed(1)} s`;
+}
+
+function uncompared(): KvError {
+  return new KvError(
+    'KV_NOT_READY',
+    "this node's clock has not been compared with its peers yet; retry, or use another node",
+  );
+}
+
+function skewed(offsetMs: number, boundMs: number): KvError {
+  const direction = offsetMs > 0 ? 'ahead of' : 'behind';
+  return new KvError(
+    'KV_CLOCK_SKEW',
+    `this node's clock is ${seconds(offsetMs)} ${direction} its peers (limit ${seconds(boundMs)}); ` +
+      'correct the clock so that the node can coordinate requests',
+  );
+}
+
+function boundExceeded(aheadMs: number, boundMs: number): KvError {
+  return new KvError(
+    'KV_CLOCK_SKEW',
+    `the next version would be ${seconds(aheadMs)} ahead of this node's clock (limit ${seconds(boundMs)}); ` +
+      'correct the clock on this node, or on the client or node that wrote the newest records',
+  );
+}

@@ -1,0 +1,58 @@
+import type { DecodedHead } from '../../core/version/record-codec.js';
+import type { RecordHead } from '../../core/version/record.js';
+import type { BatchOperation } from '../../env/storage.js';
+import type { Derivation, RecordChange } from '../record-change.js';
+import { expiryKey, stampValue, tombstoneKey } from './index-keys.js';
+
+/**
+ * Maintains the expiry and tombstone indexes in the same batches as the records. The expiry index
+ * lists every record that has an expiry and still has its value. A change always writes the entries
+ * of the new record, even if they exist, so swapping a record for itself indexes it.
+ *
+ * If the replaced record was unreadable, its expiry is unknown and its expiry entry stays. Code
+ * that scans this index must check the record before acting, and remove an entry that matches none.
+ */
+export const RECORD_INDEXES: Derivation = {
+  derive: (changes) => {
+    const operations: BatchOperation[] = [];
+    for (const change of changes)
+      for (const entry of entriesOfRecord(change)) operations.push(entry);
+    return operations;
+  },
+};
+
+/** Returns the index operations for one record change. */
+export function entriesOfRecord({
+  dataKey,
+  before,
+  after,
+}: {
+  readonly dataKey: Uint8Array;
+  readonly before: RecordChange['before'];
+  readonly after: RecordHead | undefined;
+}): BatchOperation[] {
+  const operations: BatchOperation[] = [];
+  const [wasAtMs, isAtMs] = [valueExpiresAtMs(before), valueExpiresAtMs(after)];
+  if (wasAtMs !== undefined && wasAtMs !== isAtMs)
+    operations.push({ type: 'del', key: expiryKey({ expiresAtMs: wasAtMs, dataKey }) });
+  if (isAtMs !== undefined)
+    operations.push({ type: 'put', key: expiryKey({ expiresAtMs: isAtMs, dataKey }), value: NONE });
+  if (after?.tombstone === true)
+    operations.push({ type: 'put', key: tombstoneKey(dataKey), value: stampValue(after.version) });
+  else if (mayBeTombstone(before)) operations.push({ type: 'del', key: tombstoneKey(dataKey) });
+  return operations;
+}
+
+const NONE = new Uint8Array(0);
+
+/**
+ * Returns when a record's value expires, or undefined if the record has no expiry, has no value or
+ * is unreadable.
+ */
+export function valueExpiresAtMs(copy: DecodedHead | undefined): number | undefined {
+  return typeof copy !== 'object' || copy.tombstone ? undefined : copy.expiresAtMs;
+}
+
+function mayBeTombstone(copy: DecodedHead | undefined): boolean {
+  return typeof copy === 'object' ? copy.tombstone : copy !== undefined;
+}

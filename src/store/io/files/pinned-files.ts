@@ -1,0 +1,116 @@
+import type { BigIntStats } from 'node:fs';
+import { lstat, readdir, stat } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import type { PinnedSpace } from '../../../core/views/pinned-views.js';
+import type { MeasurePinnedFiles } from '../../../env/pinned-files.js';
+import { systemCode } from '../../../host/backup/file-errors.js';
+import { knownBackupDirs } from '../../../host/backup/known-dirs.js';
+import { nodeFolder, segmentsFolder } from '../../../host/backup/layout.js';
+import { LOG_FOLDER } from '../../log/log-disk.js';
+import { segmentName } from '../../log/segment.js';
+import { SHARD_FOLDER } from '../../store.js';
+
+/** The most neighbours of the data directory that are searched for backups. */
+const NEIGHBOURS = 256;
+/** A path with one of these errors holds nothing of this node. */
+const ABSENT = ['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'];
+
+type Node = Parameters<MeasurePinnedFiles>[0];
+
+/** Measures backups, audit files and the ballast. It makes one file system call at a time. */
+export class PinnedFiles {
+  readonly #dataDir: string;
+  #nearby: readonly string[] | undefined;
+
+  constructor(dataDir: string) {
+    this.#dataDir = resolve(dataDir);
+  }
+
+  readonly measure: MeasurePinnedFiles = async (node) => {
+    const { dev } = await stat(this.#dataDir, { bigint: true });
+    const at = (...names: readonly string[]): string => join(this.#dataDir, ...names);
+    const ballastBytes = Number((await statOf(at('ballast')))?.size ?? 0);
+    const cost = { files: 0 };
+    const spaces = [
+      ...(await this.#backups(node, dev, cost)),
+      await folderSpace('audit', at('audit'), dev),
+      await folderSpace('salvage', at(SHARD_FOLDER, 'lost'), dev),
+      { kind: 'ballast', path: at('ballast'), bytes: ballastBytes, sharedBytes: 0 },
+    ];
+    return { spaces, ...cost };
+  };
+
+  /** A file that several directories link counts once, for the first of them. */
+  async #backups(
+    node: Node,
+    dev: bigint,
+    cost: { files: number },
+  ): Promise<readonly PinnedSpace[]> {
+    this.#nearby ??= await this.#findNearby(node);
+    const known = await knownBackupDirs(this.#dataDir);
+    const seen = new Set<bigint>();
+    const found: PinnedSpace[] = [];
+    for (const path of new Set([...known, ...this.#nearby])) {
+      const space = { kind: 'backup', path, bytes: 0, sharedBytes: 0 };
+      const folder = nodeFolder(path, node);
+      for (const part of [folder, segmentsFolder(folder)])
+        for await (const [name, file] of filesIn(part, dev)) {
+          cost.files += 1;
+          if (seen.has(file.ino)) continue;
+          seen.add(file.ino);
+          space[(await this.#isInLog(name, file)) ? 'sharedBytes' : 'bytes'] += Number(file.size);
+        }
+      found.push(space);
+    }
+    return found;
+  }
+
+  /** Earlier releases did not note their directories, so look inside and beside the data directory. */
+  async #findNearby(node: Node): Promise<readonly string[]> {
+    const found: string[] = [];
+    for (const parent of [this.#dataDir, dirname(this.#dataDir)]) {
+      const entries = (await unlessAbsent(readdir(parent, { withFileTypes: true }))) ?? [];
+      const folders = entries.filter((entry) => entry.isDirectory()).slice(0, NEIGHBOURS);
+      for (const dir of [parent, ...folders.map(({ name }) => join(parent, name))])
+        if ((await statOf(nodeFolder(dir, node))) !== undefined) found.push(dir);
+    }
+    return found;
+  }
+
+  async #isInLog(name: string, { nlink, ino }: BigIntStats): Promise<boolean> {
+    const number = Number.parseInt(name, 10);
+    if (nlink === 1n || Number.isNaN(number)) return false;
+    return (await statOf(join(this.#dataDir, LOG_FOLDER, segmentName(number))))?.ino === ino;
+  }
+}
+
+async function folderSpace(kind: string, path: string, dev: bigint): Promise<PinnedSpace> {
+  let bytes = 0;
+  for await (const [, { size }] of filesIn(path, dev)) bytes += Number(size);
+  return { kind, path, bytes, sharedBytes: 0 };
+}
+
+/** Yields the files of a folder, unless it is on another device. */
+async function* filesIn(
+  folder: string,
+  dev: bigint,
+): AsyncGenerator<readonly [string, BigIntStats], void, undefined> {
+  if ((await unlessAbsent(stat(folder, { bigint: true })))?.dev !== dev) return;
+  for (const name of (await unlessAbsent(readdir(folder))) ?? []) {
+    const file = await statOf(join(folder, name));
+    if (file?.isFile() === true) yield [name, file];
+  }
+}
+
+function statOf(path: string): Promise<BigIntStats | undefined> {
+  return unlessAbsent(lstat(path, { bigint: true }));
+}
+
+async function unlessAbsent<T>(operation: Promise<T>): Promise<T | undefined> {
+  try {
+    return await operation;
+  } catch (error) {
+    if (ABSENT.includes(systemCode(error))) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,191 @@
+import { KvError } from '../core/errors.js';
+import { PACE } from '../core/pace-limits.js';
+import { DATA_KEY_HEADER, DATA_KEYS, namespaceOfData } from '../core/version/data-key.js';
+import { valueBytesOf, type DecodedHead } from '../core/version/record-codec.js';
+import type { NodeEnv } from '../env/env.js';
+import { Pacer } from '../env/pacer.js';
+import type { BatchOperation, Storage } from '../env/storage.js';
+import { compareBytes, readU48be, writeU48be } from '../stdx/bytes.js';
+import { keyAfter } from './background-store.js';
+import type { TreeStore } from './hash-tree/page-scanner.js';
+import { decodeHead } from './read-many.js';
+import type { Derivation, RecordChange } from './record-change.js';
+import { KEY_COUNTS, keyCountKey, namespaceOfKey, seal, unseal } from './system-keys.js';
+
+const STEP_RECORDS = 1024;
+const NOTHING: readonly BatchOperation[] = [];
+const POSITION_KEY = KEY_COUNTS.gte;
+/** Bytes of each stored number. */
+const U48 = 6;
+
+interface Tally {
+  keys: number;
+  bytes: number;
+}
+
+/**
+ * Counts a shard's live keys and their bytes by namespace. A slow walk of the index finds the counts
+ * once, and each batch adjusts what the walk has passed.
+ *
+ * A batch stores the counts that it changed, or else the walk's position, with its sequence number.
+ * If the last batch stored neither, as under an older release, the walk starts over.
+ */
+export class KeyCounts implements Derivation {
+  readonly #storage: Storage;
+  readonly #tallies = new Map<number, Tally>();
+  /** The namespaces whose stored counts are out of date. */
+  readonly #unsaved = new Set<number>();
+  /** The first data key that is not counted yet; undefined once all are. */
+  #next: Uint8Array | undefined = DATA_KEYS.gte;
+  #isPositionSaved = false;
+  /** False once a record of unknown size was replaced. The next start then counts again. */
+  #isExact = true;
+  /** The changes ahead of the walk that the snapshot of the current step does not show. */
+  #missed: RecordChange[] | undefined;
+
+  private constructor(storage: Storage) {
+    this.#storage = storage;
+  }
+
+  /** Loads the counts of a storage whose last batch was `last`. */
+  static async open(storage: Storage, last: number): Promise<KeyCounts> {
+    const counts = new KeyCounts(storage);
+    let position: Uint8Array | undefined;
+    let sequence = 0;
+    for await (const { key, value } of storage.iterate(KEY_COUNTS)) {
+      const body = unseal(key, value);
+      sequence = body === undefined ? Infinity : Math.max(sequence, readU48be(body, 0));
+      if (key.length === POSITION_KEY.length) position = body?.slice(U48);
+      else
+        counts.#tallies.set(namespaceOfKey(key), {
+          keys: body === undefined ? 0 : readU48be(body, U48),
+          bytes: body === undefined ? 0 : readU48be(body, 2 * U48),
+        });
+    }
+    if (position !== undefined && sequence === last) {
+      counts.#next = position.length === 0 ? undefined : position;
+      counts.#isPositionSaved = true;
+    } else {
+      for (const namespace of counts.#tallies.keys()) counts.#unsaved.add(namespace);
+      counts.#tallies.clear();
+    }
+    return counts;
+  }
+
+  /** Returns undefined until the walk has passed the namespace. */
+  of(namespace: number): Readonly<Tally> | undefined {
+    const next = this.#next;
+    if (next === DATA_KEYS.gte || (next !== undefined && namespaceOfData(next) <= namespace))
+      return undefined;
+    const { keys = 0, bytes = 0 } = this.#tallies.get(namespace) ?? {};
+    return { keys: Math.max(0, keys), bytes: Math.max(0, bytes) };
+  }
+
+  derive(changes: readonly RecordChange[]): readonly BatchOperation[] {
+    for (const change of changes) {
+      const { dataKey, before, after } = change;
+      if (this.#next !== undefined && compareBytes(dataKey, this.#next) >= 0) {
+        this.#missed?.push(change);
+        continue;
+      }
+      if (typeof before === 'string') this.#isExact = false;
+      // Healing usually writes the same record again.
+      if (typeof before === 'string' && after !== undefined) continue;
+      this.#add(dataKey, before, -1);
+      this.#add(dataKey, after, 1);
+    }
+    return NOTHING;
+  }
+
+  extraOperations(sequence: number): readonly BatchOperation[] {
+    if (this.#next === DATA_KEYS.gte || !this.#isExact) return NOTHING;
+    const operations: BatchOperation[] = [];
+    let hasSequence = false;
+    for (const namespace of this.#unsaved) {
+      const key = keyCountKey(namespace);
+      const tally = this.#tallies.get(namespace);
+      if (tally === undefined || tally.keys <= 0) {
+        this.#tallies.delete(namespace);
+        operations.push({ type: 'del', key });
+        continue;
+      }
+      const body = new Uint8Array(3 * U48);
+      writeU48be(body, 0, sequence);
+      writeU48be(body, U48, tally.keys);
+      writeU48be(body, 2 * U48, Math.max(0, tally.bytes));
+      operations.push({ type: 'put', key, value: seal(key, body) });
+      hasSequence = true;
+    }
+    this.#unsaved.clear();
+    if (hasSequence && this.#isPositionSaved) return operations;
+    const body = new Uint8Array(U48 + (this.#next?.length ?? 0));
+    writeU48be(body, 0, sequence);
+    if (this.#next !== undefined) body.set(this.#next, U48);
+    operations.push({ type: 'put', key: POSITION_KEY, value: seal(POSITION_KEY, body) });
+    this.#isPositionSaved = true;
+    return operations;
+  }
+
+  /** Walks the index once, until the signal aborts. Never rejects with a KvError. */
+  async count(
+    store: Pick<TreeStore, 'atRest'>,
+    { clock, log }: Pick<NodeEnv, 'clock' | 'log'>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const pace = new Pacer({ clock }, PACE.keyCount);
+    try {
+      while (this.#next !== undefined && !signal.aborted) {
+        const from = this.#next;
+        await pace.work(signal, async () => {
+          await new Promise<void>((resolve, reject) => {
+            store.atRest((failed) =>
+              failed === undefined ? resolve(this.#step(from)) : reject(failed),
+            );
+          });
+          return { sizeBytes: 0 };
+        });
+      }
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      log.warn('could not count the stored keys', { error });
+    }
+  }
+
+  /**
+   * Starts between batches, so each change is either in the snapshot or in `#missed`. The counts
+   * and the position change together, because any batch may store them.
+   */
+  async #step(gte: Uint8Array): Promise<void> {
+    const missed: RecordChange[] = [];
+    const page: (readonly [Uint8Array, DecodedHead])[] = [];
+    const range = { gte, lt: DATA_KEYS.lt, limit: STEP_RECORDS };
+    this.#missed = missed;
+    try {
+      for await (const { key, head } of this.#storage.iterateHeads(range))
+        page.push([key, decodeHead(key, head)]);
+    } finally {
+      this.#missed = undefined;
+    }
+    for (const [key, record] of page) this.#add(key, record, 1);
+    const last = page[STEP_RECORDS - 1];
+    this.#next = last && keyAfter(last[0]);
+    this.#isPositionSaved = false;
+    this.derive(missed);
+  }
+
+  /** An unreadable record counts as a key with an empty value. */
+  #add(dataKey: Uint8Array, record: DecodedHead | undefined, sign: 1 | -1): void {
+    const isReadable = typeof record === 'object';
+    if (record === undefined || (isReadable && record.tombstone)) return;
+    const namespace = namespaceOfData(dataKey);
+    let tally = this.#tallies.get(namespace);
+    if (tally === undefined) {
+      tally = { keys: 0, bytes: 0 };
+      this.#tallies.set(namespace, tally);
+    }
+    this.#unsaved.add(namespace);
+    tally.keys += sign;
+    tally.bytes +=
+      sign * (dataKey.length - DATA_KEY_HEADER + (isReadable ? valueBytesOf(record) : 0));
+  }
+}

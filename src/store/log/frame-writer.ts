@@ -1,0 +1,166 @@
+import { assert } from '../../stdx/assert.js';
+import { writeU16be, writeU32be, writeU48be } from '../../stdx/bytes.js';
+import { unreachable } from '../../stdx/unreachable.js';
+import * as codec from './frame.js';
+import type { FrameOperation, Replaced } from './frame.js';
+import { HEAD_BYTES, headOf, INLINE_BYTES, type Place } from './index-entry.js';
+
+type PutOperation = Extract<FrameOperation, { readonly kind: 'put' }>;
+
+const MIN_BYTES = 64 * 1024;
+/** A buffer that grows beyond this size is not reused. */
+const KEPT_BYTES = 4 * 1024 * 1024;
+
+export interface FrameTarget {
+  readonly segment: number;
+  readonly seed: number;
+  readonly position: number;
+  readonly number: number;
+  readonly isFirst?: boolean | undefined;
+}
+
+/**
+ * Returns the record that a put or removal replaces. Called once per operation, in order, with the
+ * location of its value if it has one.
+ */
+export type Placed = (operation: FrameOperation, place: Place | undefined) => Replaced;
+
+/** Encodes frames one at a time into a reused buffer. */
+export class FrameWriter {
+  #buffer = new Uint8Array(MIN_BYTES);
+  /** The frame being encoded. */
+  #frame: Uint8Array = this.#buffer;
+  /** Offsets of the next directory entry and the next value in the body. */
+  #entryAt = 0;
+  #bodyAt = 0;
+
+  /** Encodes a frame. The result is valid until the next call. */
+  write(target: FrameTarget, operations: readonly FrameOperation[], placed: Placed): Uint8Array {
+    const { directoryBytes, bodyBytes } = sizeOf(operations);
+    const frame = this.#room(codec.FRAME_HEADER + directoryBytes + bodyBytes);
+    this.#frame = frame;
+    this.#entryAt = codec.FRAME_HEADER;
+    this.#bodyAt = codec.FRAME_HEADER + directoryBytes;
+    for (const operation of operations)
+      if (operation.kind === 'put') this.#put(target, operation, placed);
+      else this.#other(operation, placed(operation, undefined));
+    assert(this.#bodyAt === frame.length, 'the frame has its computed length');
+    writeU32be(frame, 0, codec.MAGIC);
+    writeU16be(frame, 4, target.isFirst === true ? codec.FLAG_FIRST : 0);
+    writeU48be(frame, 6, target.number);
+    writeU32be(frame, 12, directoryBytes);
+    writeU32be(frame, 16, bodyBytes);
+    const summed = frame.subarray(0, codec.FRAME_HEADER + directoryBytes);
+    const checksum = codec.checksumOf(summed, target.seed, target.position);
+    writeU32be(frame, codec.CHECKSUM_AT, checksum);
+    return frame;
+  }
+
+  #put({ segment, position }: FrameTarget, operation: PutOperation, placed: Placed): void {
+    const { key, value } = operation;
+    const isSmall = value.length < INLINE_BYTES;
+    this.#begin(isSmall ? codec.PUT : codec.PUT_LARGE, key);
+    const head = isSmall ? undefined : headOf(value);
+    const place = { segment, position: position + this.#bodyAt, length: value.length, head };
+    const replaced = placed(operation, place);
+    this.#u32(replaced.segment);
+    this.#u32(replaced.bytes);
+    this.#u32(value.length);
+    if (head !== undefined) this.#bytes(head);
+    this.#frame.set(value, this.#bodyAt);
+    this.#bodyAt += value.length;
+  }
+
+  #other(operation: Exclude<FrameOperation, PutOperation>, replaced: Replaced): void {
+    switch (operation.kind) {
+      case 'remove':
+        this.#begin(codec.REMOVE, operation.key);
+        this.#u32(replaced.segment);
+        this.#u32(replaced.bytes);
+        return;
+      case 'carried':
+        this.#begin(codec.CARRIED, operation.key);
+        this.#u32(operation.origin.segment);
+        this.#u32(operation.origin.position);
+        return;
+      case 'put-raw':
+        this.#begin(codec.PUT_RAW, operation.key);
+        this.#u32(operation.value.length);
+        this.#bytes(operation.value);
+        return;
+      case 'remove-raw':
+        this.#begin(codec.REMOVE_RAW, operation.key);
+        return;
+      case 'drop':
+        this.#begin(codec.DROP, NO_KEY);
+        this.#u32(operation.segment);
+        return;
+      default:
+        unreachable(operation);
+    }
+  }
+
+  #begin(op: number, key: Uint8Array): void {
+    this.#frame[this.#entryAt] = op;
+    // The second byte is reserved for a value codec.
+    this.#frame[this.#entryAt + 1] = 0;
+    writeU16be(this.#frame, this.#entryAt + 2, key.length);
+    this.#entryAt += codec.ENTRY;
+    this.#bytes(key);
+  }
+
+  #u32(value: number): void {
+    writeU32be(this.#frame, this.#entryAt, value);
+    this.#entryAt += 4;
+  }
+
+  #bytes(bytes: Uint8Array): void {
+    this.#frame.set(bytes, this.#entryAt);
+    this.#entryAt += bytes.length;
+  }
+
+  #room(length: number): Uint8Array {
+    if (this.#buffer.length < length) {
+      const grown = new Uint8Array(Math.max(length, 2 * this.#buffer.length));
+      if (grown.length > KEPT_BYTES) return grown.subarray(0, length);
+      this.#buffer = grown;
+    }
+    return this.#buffer.subarray(0, length);
+  }
+}
+
+const NO_KEY = new Uint8Array(0);
+
+function sizeOf(operations: readonly FrameOperation[]): {
+  readonly directoryBytes: number;
+  readonly bodyBytes: number;
+} {
+  let directoryBytes = 0;
+  let bodyBytes = 0;
+  for (const operation of operations) {
+    directoryBytes += codec.ENTRY + (operation.kind === 'drop' ? 0 : operation.key.length);
+    switch (operation.kind) {
+      case 'put': {
+        const isSmall = operation.value.length < INLINE_BYTES;
+        directoryBytes += codec.PUT_FIELDS + (isSmall ? 0 : HEAD_BYTES);
+        bodyBytes += operation.value.length;
+        break;
+      }
+      case 'remove':
+      case 'carried':
+        directoryBytes += 8;
+        break;
+      case 'put-raw':
+        directoryBytes += 4 + operation.value.length;
+        break;
+      case 'drop':
+        directoryBytes += 4;
+        break;
+      case 'remove-raw':
+        break;
+      default:
+        unreachable(operation);
+    }
+  }
+  return { directoryBytes, bodyBytes };
+}

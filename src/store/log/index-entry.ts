@@ -1,0 +1,102 @@
+import { RECORD_HEAD } from '../../core/version/record-codec.js';
+import { readU32be, writeU32be } from '../../stdx/bytes.js';
+import { crc32c } from '../../stdx/crc32c.js';
+import { transientBytes } from '../../stdx/transient-bytes.js';
+
+/** The location of a value in the log. */
+export interface Place {
+  readonly segment: number;
+  readonly position: number;
+  readonly length: number;
+  /**
+   * The first bytes and checksum of a large value. Undefined for a small value, which the index
+   * stores whole.
+   */
+  readonly head: Uint8Array | undefined;
+}
+
+export function isSamePlace(a: Place, b: Place): boolean {
+  return a.segment === b.segment && a.position === b.position;
+}
+
+/** A decoded index entry. */
+export interface IndexEntry {
+  readonly place: Place;
+  /** The value, when it is small. */
+  readonly value: Uint8Array | undefined;
+}
+
+/** Format 1 values start with a lower byte: 1 for records, at most 8 for hints. */
+const FIRST_TAG = 0x80;
+const INLINE = 0x81;
+const HEAD = 0x82;
+
+/**
+ * `tag | segment u32be | position u32be | length u32be | crc32c u32be`, followed by the value or
+ * its head.
+ */
+const FIXED = 13;
+const ENTRY = FIXED + 4;
+
+export const HEAD_BYTES = RECORD_HEAD.start + RECORD_HEAD.end;
+
+/** Values below this size are also stored in the index, so reading them takes one lookup. */
+export const INLINE_BYTES = 512;
+
+/** Encodes an index entry. For a large value, it uses `place.head` and ignores `value`. */
+export function encodeIndexEntry(key: Uint8Array, value: Uint8Array, place: Place): Uint8Array {
+  const content = place.head ?? value;
+  const entry = transientBytes(ENTRY + content.length);
+  entry[0] = place.head === undefined ? INLINE : HEAD;
+  writeU32be(entry, 1, place.segment);
+  writeU32be(entry, 5, place.position);
+  writeU32be(entry, 9, place.length);
+  entry.set(content, ENTRY);
+  writeU32be(entry, FIXED, checksumOf(key, entry, content));
+  return entry;
+}
+
+/** Returns the part of a large value that the index stores. */
+export function headOf(value: Uint8Array): Uint8Array {
+  const head = transientBytes(HEAD_BYTES);
+  const skipped = value.length - HEAD_BYTES;
+  for (let i = 0; i < HEAD_BYTES; i++) head[i] = value[i < RECORD_HEAD.start ? i : skipped + i]!;
+  return head;
+}
+
+/** Whether an index entry holds its value. */
+export function isInline(entry: Uint8Array): boolean {
+  return entry[0] === INLINE;
+}
+
+/** Whether the stored bytes are a format 1 value rather than an index entry. */
+export function isPlainValue(stored: Uint8Array): boolean {
+  return stored.length === 0 || stored[0]! < FIRST_TAG;
+}
+
+/**
+ * Decodes an index entry, or returns undefined if it is damaged. A small value has its own
+ * checksum, which is not verified here.
+ */
+export function decodeIndexEntry(key: Uint8Array, entry: Uint8Array): IndexEntry | undefined {
+  const hasValue = isInline(entry);
+  if (entry.length < ENTRY || (!hasValue && entry[0] !== HEAD)) return undefined;
+  const content = entry.subarray(ENTRY);
+  if (readU32be(entry, FIXED) !== checksumOf(key, entry, content)) return undefined;
+  const place = {
+    segment: readU32be(entry, 1),
+    position: readU32be(entry, 5),
+    length: readU32be(entry, 9),
+    head: hasValue ? undefined : content,
+  };
+  return { place, value: hasValue ? content : undefined };
+}
+
+/**
+ * Checksums the location and, for a large value, the key and head. A small value's own checksum
+ * covers its key.
+ */
+function checksumOf(key: Uint8Array, entry: Uint8Array, content: Uint8Array): number {
+  if (entry[0] === INLINE) return crc32c(entry, 0, FIXED);
+  return crc32c(content, crc32c(entry, crc32c(key), FIXED));
+}

@@ -1,0 +1,154 @@
+import { isOpenKey } from '../../core/serial/state-format.js';
+import type { BatchOperation, Storage } from '../../env/storage.js';
+import { StoreDamage } from '../../env/store-damage.js';
+import { cacheHash } from '../../stdx/byte-cache.js';
+import { byteText } from '../../stdx/byte-text.js';
+import type { BackgroundWrite, Move } from './evacuation.js';
+import type { FrameOperation } from './frame.js';
+import { decodeIndexEntry, isPlainValue, isSamePlace } from './index-entry.js';
+import type { KnownPlace, PlaceCache } from './place-cache.js';
+import type { ProposalEntries } from './proposal-entries.js';
+
+export interface LocatorParts {
+  readonly index: Storage;
+  readonly places: PlaceCache;
+  readonly proposals: ProposalEntries;
+  readonly isRebuildable: () => boolean;
+}
+
+/** A key of the frame being built. */
+export interface Located {
+  readonly key: Uint8Array;
+  readonly hash: number;
+  readonly isProposal: boolean;
+  /** The key is unlikely to be used soon, so caching it would only evict useful entries. */
+  readonly isCold: boolean;
+  /** The location of its latest record. */
+  place: KnownPlace;
+  /** Its last change to the index, once the frame has one. */
+  entry: BatchOperation | undefined;
+}
+
+/**
+ * Finds the records that the operations of one frame replace. No other frame may be in flight, so
+ * the index is current.
+ */
+export class Locator {
+  /** The frame's operations. */
+  readonly operations: FrameOperation[] = [];
+  /** The key of each record operation, by position. Operations on the same key share it. */
+  readonly records: (Located | undefined)[] = [];
+  readonly #parts: LocatorParts;
+  readonly #located = new Map<string, Located>();
+  #unknown: Located[] = [];
+
+  constructor(parts: LocatorParts) {
+    this.#parts = parts;
+  }
+
+  /** Builds `operations` and `records`. Returns a promise if it must read the index. */
+  locate(writes: readonly BackgroundWrite[]): Promise<void> | undefined {
+    if (writes.every(({ moves }) => moves.length === 0)) return this.#add(writes);
+    return this.#addMoves(writes.flatMap(({ moves }) => moves)).then(() => this.#add(writes));
+  }
+
+  #add(writes: readonly BackgroundWrite[]): Promise<void> | undefined {
+    for (const { operations } of writes)
+      for (const operation of operations) {
+        this.operations.push(operation);
+        this.records.push(this.#recordOf(operation));
+      }
+    return this.#unknown.length > 0 ? this.#lookUp() : undefined;
+  }
+
+  #recordOf(operation: FrameOperation): Located | undefined {
+    if (operation.kind === 'remove') return this.#find(operation.key, undefined);
+    if (operation.kind !== 'put') return undefined;
+    return this.#find(operation.key, operation.isNew === true ? 'none' : undefined);
+  }
+
+  /**
+   * Converts moves to puts, skipping records whose location has changed. These puts must go first
+   * in the frame, so that another write to the same key wins.
+   */
+  async #addMoves(moves: readonly Move[]): Promise<void> {
+    const records = moves.map((move) =>
+      this.#find(move.key, move.isUnchanged?.(move.key) === true ? move.from : undefined),
+    );
+    await this.#lookUp();
+    for (const [at, { key, value, from }] of moves.entries()) {
+      const { place } = records[at]!;
+      const isSame =
+        typeof place === 'object' && typeof from === 'object'
+          ? isSamePlace(place, from)
+          : place === from;
+      if (!isSame) continue;
+      this.operations.push({ kind: 'put', key, value });
+      this.records.push(records[at]);
+    }
+  }
+
+  /** Adds the records' changes to a batch for the index. Call it when the frame is durable. */
+  addEntries(entries: BatchOperation[]): void {
+    for (const [name, { entry, place, isProposal }] of this.#located)
+      if (entry !== undefined && !(isProposal && this.#parts.proposals.take(name, entry, place)))
+        entries.push(entry);
+  }
+
+  /** Call it when the index has that batch. */
+  finish(): void {
+    const changed: Located[] = [];
+    // The location of a skipped move may lack its head.
+    for (const record of this.#located.values())
+      if (record.entry !== undefined) changed.push(record);
+    this.#parts.places.written(changed);
+  }
+
+  /** `stated` is the location that the caller vouches for. */
+  #find(key: Uint8Array, stated: KnownPlace | undefined): Located {
+    const name = byteText(key);
+    const earlier = this.#located.get(name);
+    if (earlier !== undefined) return earlier;
+    const { places, proposals } = this.#parts;
+    const hash = cacheHash(key);
+    const isProposal = isOpenKey(key);
+    let known: KnownPlace | undefined;
+    if (isProposal) known = proposals.placeOf(name);
+    else if (stated !== 'none') known = places.locate(key, hash);
+    const isCold = isProposal || (known === undefined && stated !== undefined);
+    known ??= isProposal ? undefined : stated;
+    const record = { key, hash, isProposal, isCold, place: known ?? 'none', entry: undefined };
+    if (known === undefined) this.#unknown.push(record);
+    this.#located.set(name, record);
+    return record;
+  }
+
+  async #lookUp(): Promise<void> {
+    const { index, proposals, isRebuildable } = this.#parts;
+    const unknown = this.#unknown;
+    if (unknown.length === 0) return;
+    this.#unknown = [];
+    if (!proposals.isLoaded && unknown.some(({ isProposal }) => isProposal)) await proposals.load();
+    const held = await index.getMany(unknown.map(({ key }) => key));
+    for (const [at, record] of unknown.entries()) {
+      record.place = placeOf(record.key, held[at]);
+      if (record.place === 'none' && held[at] !== undefined && isRebuildable())
+        throw new StoreDamage('An index entry is damaged');
+    }
+  }
+}
+
+/** Returns a record's location if that needs no lookup. It omits the head of a large value. */
+export function knownPlace(
+  { places, proposals }: LocatorParts,
+  key: Uint8Array,
+): KnownPlace | undefined {
+  return isOpenKey(key) ? proposals.placeOf(byteText(key)) : places.locate(key, cacheHash(key));
+}
+
+/** Returns the location that an index entry points to. */
+export function placeOf(key: Uint8Array, held: Uint8Array | undefined): KnownPlace {
+  if (held === undefined) return 'none';
+  if (isPlainValue(held)) return 'index';
+  return decodeIndexEntry(key, held)?.place ?? 'none';
+}

@@ -1,0 +1,232 @@
+import { PACE } from '../../core/pace-limits.js';
+import type { MigrationFigures } from '../../core/views/log-views.js';
+import type { NodeEnv } from '../../env/env.js';
+import { Pacer } from '../../env/pacer.js';
+import { pause } from '../../env/pause.js';
+import type { KeyRange, Storage } from '../../env/storage.js';
+import { asError } from '../../stdx/as-error.js';
+import { formatSize } from '../../stdx/size.js';
+import { keyAfter } from '../background-store.js';
+import { damageText } from '../loss/check-tables.js';
+import type { BackgroundWrite, Move } from './evacuation.js';
+import { decodeIndexEntry } from './index-entry.js';
+import type { LogLimits } from './log-limits.js';
+import { WHOLE_KEY } from './own-keys.js';
+import { isWholeValue, RECORD_RANGES } from './record-keys.js';
+import type { SegmentTable } from './segment-table.js';
+
+export interface MigrationParts {
+  readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;
+  readonly index: Storage;
+  /** Folder of the index. */
+  readonly folder: string;
+  /** Stops the migration too. */
+  readonly onIndexDamage: (detail: string) => void;
+  readonly table: SegmentTable;
+  readonly limits: LogLimits;
+  /** The free space below which the node rejects writes. */
+  readonly reserveBytes: number;
+  /** Resolves when the write is durable. */
+  readonly write: (write: BackgroundWrite) => Promise<void>;
+}
+
+const MIB = 1024 * 1024;
+/**
+ * A moved value is stored twice until its tables are compacted, and the compaction needs room too.
+ * The migration pauses unless this many parts fit above the disk reserve.
+ */
+const ROOM_PARTS = 4;
+/** It may use the reserve for a remainder that is this many times smaller than the free space. */
+const SMALL_REMAINDER = 16;
+const AGAIN_MS = 10_000;
+/** The doubling retry interval for unreadable records. The scrub heals them within a week. */
+const HEALED_MS = { first: 60_000, max: 86_400_000 };
+/** Maximum age of the progress estimate. */
+const MEASURED_MS = 1_000;
+/** Bytes moved between compactions: a share of the store, within limits. */
+const PART = { share: 1 / 32, minBytes: MIB, maxBytes: 64 * MIB };
+const PAGE_ENTRIES = 256;
+
+type Span = Pick<KeyRange, 'gte' | 'lt'>;
+
+/**
+ * Moves the values of a format 1 store into the log in the background. An interrupted migration
+ * resumes at the next startup and skips values already moved.
+ */
+export class Migration {
+  readonly #parts: MigrationParts;
+  readonly #stopped = new AbortController();
+  readonly #pace: Pacer;
+  #running: Promise<void> = Promise.resolve();
+  #movedBytes = 0;
+  #partBytes = PART.maxBytes;
+  /** Records that the last full pass could not move. */
+  #unreadable = 0;
+  #figures: MigrationFigures | undefined;
+  #measuredMs = -MEASURED_MS;
+
+  constructor(parts: MigrationParts) {
+    this.#parts = parts;
+    this.#pace = new Pacer(parts.env, PACE.migration);
+  }
+
+  /** The progress, or undefined when every value is in the log. */
+  get figures(): MigrationFigures | undefined {
+    return this.#figures;
+  }
+
+  start(): void {
+    this.#running = this.#run().catch((thrown: unknown) => {
+      const error = asError(thrown);
+      if (this.#stopped.signal.aborted) return;
+      this.#waitFor('a node restart');
+      this.#parts.env.log.warn(
+        'could not move values into the record log; will retry at the next startup',
+        {
+          error,
+        },
+      );
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const { env, index, write } = this.#parts;
+    const { signal } = this.#stopped;
+    if ((await index.get(WHOLE_KEY)) !== undefined) return;
+    env.log.info('moving values into the record log in the background');
+    await this.#measure(RECORD_RANGES);
+    const shareBytes = (this.#figures?.leftBytes ?? 0) * PART.share;
+    this.#partBytes = Math.min(PART.maxBytes, Math.max(PART.minBytes, shareBytes));
+    await this.#checkTables();
+    for (let waitMs = HEALED_MS.first; ; waitMs = Math.min(2 * waitMs, HEALED_MS.max)) {
+      this.#unreadable = 0;
+      for (const [at, range] of RECORD_RANGES.entries())
+        await this.#moveRange(range, RECORD_RANGES.slice(at + 1));
+      if (signal.aborted) return;
+      if (this.#unreadable === 0) break;
+      this.#waitFor('corrupt records to be healed');
+      await pause(env.clock, waitMs, signal);
+    }
+    const operations = [{ kind: 'put-raw', key: WHOLE_KEY, value: new Uint8Array(0) }] as const;
+    await write({ moves: [], operations });
+    this.#figures = undefined;
+    env.log.info('all values are now in the record log', { movedBytes: this.#movedBytes });
+  }
+
+  /**
+   * Checks the tables first. LevelDB would skip a damaged block, and the migration's compactions
+   * would hide the loss permanently.
+   */
+  async #checkTables(): Promise<void> {
+    const { env, folder, onIndexDamage } = this.#parts;
+    const { signal } = this.#stopped;
+    for await (const table of env.disk.checkTables(folder)) {
+      if (!table.isReadable) onIndexDamage(damageText(folder, table));
+      await pause(env.clock, (1000 * table.bytes) / PACE.migration.bytesPerSecond, signal);
+      if (signal.aborted) return;
+    }
+  }
+
+  /** Migrates one range. `later` lists the ranges still to come, for the progress estimate. */
+  async #moveRange({ gte, lt }: Span, later: readonly Span[]): Promise<void> {
+    const { signal } = this.#stopped;
+    let partFrom = gte;
+    let partBytes = 0;
+    for (let next: Uint8Array | undefined = gte; next !== undefined && !signal.aborted;) {
+      await this.#measure([{ gte: next, lt }, ...later]);
+      // Waiting in the middle of a part would keep the room that its compaction frees.
+      if (partBytes === 0) await this.#awaitRoom();
+      const from: Uint8Array = next;
+      const page = await this.#pace.work(signal, () => this.#movePage({ gte: from, lt }));
+      partBytes += page.sizeBytes;
+      next = page.next;
+      if (partBytes === 0) continue;
+      if (partBytes < this.#partBytes && next !== undefined && (await this.#hasRoom())) continue;
+      await this.#parts.index.compact({ gte: partFrom, lt: next ?? lt });
+      [partFrom, partBytes] = [next ?? lt, 0];
+    }
+  }
+
+  async #movePage(range: Span): Promise<{
+    readonly sizeBytes: number;
+    readonly next: Uint8Array | undefined;
+  }> {
+    const moves: Move[] = [];
+    let sizeBytes = 0;
+    let last: Uint8Array | undefined;
+    let entries = 0;
+    for await (const { key, value } of this.#parts.index.iterate({
+      ...range,
+      limit: PAGE_ENTRIES,
+    })) {
+      last = key;
+      entries += 1;
+      const found = this.#outsideLog(key, value);
+      if (found === undefined) continue;
+      if (!isWholeValue(key, found.value, found.value.length)) {
+        // Leave it until other replicas heal it. In the log, a corrupt value would look like a torn
+        // write.
+        this.#unreadable += 1;
+        continue;
+      }
+      moves.push({ key, ...found });
+      sizeBytes += found.value.length;
+      if (sizeBytes >= this.#parts.limits.moveBytes) break;
+    }
+    if (moves.length > 0) await this.#parts.write({ moves, operations: [] });
+    this.#movedBytes += sizeBytes;
+    const isLast = entries < PAGE_ENTRIES && sizeBytes < this.#parts.limits.moveBytes;
+    return { sizeBytes, next: isLast || last === undefined ? undefined : keyAfter(last) };
+  }
+
+  /**
+   * Returns the value if it is not in the log: either a format 1 value, or a small value whose
+   * segment is lost.
+   */
+  #outsideLog(key: Uint8Array, held: Uint8Array): Omit<Move, 'key'> | undefined {
+    const entry = decodeIndexEntry(key, held);
+    if (entry === undefined) return { value: held, from: 'index' };
+    if (entry.value === undefined) return undefined;
+    const isLost = this.#parts.table.get(entry.place.segment) === undefined;
+    return isLost ? { value: entry.value, from: entry.place } : undefined;
+  }
+
+  #neededBytes(): number {
+    return Math.min(
+      this.#parts.reserveBytes + ROOM_PARTS * this.#partBytes,
+      ROOM_PARTS * PART.minBytes + SMALL_REMAINDER * (this.#figures?.leftBytes ?? 0),
+    );
+  }
+
+  async #hasRoom(): Promise<boolean> {
+    return ((await this.#parts.env.disk.freeBytes()) ?? Infinity) >= this.#neededBytes();
+  }
+
+  async #awaitRoom(): Promise<void> {
+    const { signal } = this.#stopped;
+    while (!signal.aborted && !(await this.#hasRoom())) {
+      this.#waitFor(`${formatSize(this.#neededBytes())} of free space`);
+      await pause(this.#parts.env.clock, AGAIN_MS, signal);
+    }
+    this.#waitFor('');
+  }
+
+  #waitFor(waitsFor: string): void {
+    this.#figures = { leftBytes: this.#figures?.leftBytes ?? 0, waitsFor };
+  }
+
+  async #measure(left: readonly Span[]): Promise<void> {
+    const { env, index } = this.#parts;
+    const nowMs = env.clock.monotonicMs();
+    if (nowMs - this.#measuredMs < MEASURED_MS) return;
+    this.#measuredMs = nowMs;
+    const sizes = await Promise.all(left.map((range) => index.approximateSize(range)));
+    const leftBytes = sizes.reduce((sum, bytes) => sum + bytes, 0);
+    this.#figures = { waitsFor: this.#figures?.waitsFor ?? '', leftBytes };
+  }
+}

@@ -1,0 +1,121 @@
+import { isOpenKey, OPEN_KEYS } from '../../core/serial/state-format.js';
+import type { BatchOperation, KeyRange, Storage, StorageEntry } from '../../env/storage.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { compareBytes } from '../../stdx/bytes.js';
+import { ChurnMap } from '../../stdx/churn-map.js';
+import type { Eventually } from '../../stdx/eventually.js';
+import type { KnownPlace } from './place-cache.js';
+
+/** More held entries than this are written to the index. */
+const HELD_ENTRIES = 2_048;
+
+interface Held {
+  readonly entry: Extract<BatchOperation, { type: 'put' }>;
+  readonly place: KnownPlace;
+}
+
+/**
+ * Keeps the index entries of open proposals in memory. Most are removed within milliseconds, and
+ * then never reach the index. Read the index through this class to see them.
+ *
+ * An entry is held only while the index has none for its key, so the index never shows a stale one.
+ * A checkpoint spills all of them, so after a crash the replay restores those that were held.
+ */
+export class ProposalEntries {
+  readonly #index: Storage;
+  readonly #held = new ChurnMap<string, Held>();
+  /** The proposal keys in the index. Undefined until they are loaded. */
+  #stored: Set<string> | undefined;
+
+  constructor(index: Storage) {
+    this.#index = index;
+  }
+
+  get isLoaded(): boolean {
+    return this.#stored !== undefined;
+  }
+
+  get isFull(): boolean {
+    return this.#held.size > HELD_ENTRIES;
+  }
+
+  /** Call it between frames, before the first `take`. */
+  async load(): Promise<void> {
+    const stored = new Set<string>();
+    for await (const { key } of this.#index.iterate(OPEN_KEYS)) stored.add(byteText(key));
+    this.#stored = stored;
+  }
+
+  /** Returns the location under a key's `byteText`, or undefined if only the index knows it. */
+  placeOf(name: string): KnownPlace | undefined {
+    return this.#held.get(name)?.place ?? (this.#stored?.has(name) === false ? 'none' : undefined);
+  }
+
+  /** Applies a durable change in memory. Returns false if the index must apply it instead. */
+  take(name: string, entry: BatchOperation, place: KnownPlace): boolean {
+    if (this.#stored?.has(name) !== false) {
+      if (entry.type === 'del') this.#stored?.delete(name);
+      return false;
+    }
+    if (entry.type === 'del') this.#held.delete(name);
+    else this.#held.set(name, { entry, place });
+    return true;
+  }
+
+  /** Writes all held entries to the index. Call it between frames. */
+  async spill(): Promise<void> {
+    if (this.#held.size === 0) return;
+    const held = this.#held.entries();
+    await this.#index.write(
+      held.map(([, { entry }]) => entry),
+      { sync: false },
+    );
+    for (const [name] of held) {
+      this.#stored?.add(name);
+      this.#held.delete(name);
+    }
+  }
+
+  get(key: Uint8Array): Eventually<Uint8Array | undefined> {
+    const held = isOpenKey(key) ? this.#held.get(byteText(key)) : undefined;
+    return held?.entry.value ?? this.#index.get(key);
+  }
+
+  getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
+    const reading = this.#index.getMany(keys);
+    if (this.#held.size === 0 || !keys.some(isOpenKey)) return reading;
+    const held = keys.map((key) => this.#held.get(byteText(key))?.entry.value);
+    return reading.then((stored) => stored.map((value, at) => held[at] ?? value));
+  }
+
+  /** Iterates over a snapshot taken at the call. */
+  iterate(range: KeyRange): AsyncIterable<StorageEntry> {
+    const stored = this.#index.iterate(range);
+    const held: StorageEntry[] = [];
+    if (compareBytes(range.gte, OPEN_KEYS.lt) < 0 && compareBytes(OPEN_KEYS.gte, range.lt) < 0)
+      for (const [, { entry }] of this.#held.entries())
+        if (compareBytes(entry.key, range.gte) >= 0 && compareBytes(entry.key, range.lt) < 0)
+          held.push(entry);
+    return held.length === 0 ? stored : merged(stored, held, range);
+  }
+}
+
+/** An entry that is being spilled may be in both sources. */
+async function* merged(
+  stored: AsyncIterable<StorageEntry>,
+  held: StorageEntry[],
+  { reverse = false, limit = Infinity }: KeyRange,
+): AsyncGenerator<StorageEntry, void, undefined> {
+  const compare = (a: StorageEntry, b: StorageEntry): number =>
+    reverse ? compareBytes(b.key, a.key) : compareBytes(a.key, b.key);
+  held.sort(compare);
+  let next = 0;
+  let left = limit;
+  for await (const entry of stored) {
+    for (; next < held.length && compare(held[next]!, entry) <= 0; next++)
+      if (compare(held[next]!, entry) < 0 && left-- > 0) yield held[next]!;
+    if (left-- <= 0) return;
+    yield entry;
+  }
+  yield* held.slice(next, next + left);
+}

@@ -1,0 +1,167 @@
+import type { HeadEntry, LogFolder, StorageEntry, ValueHead } from '../../env/storage.js';
+import { StoreDamage } from '../../env/store-damage.js';
+import { whenReady, type Eventually } from '../../stdx/eventually.js';
+import {
+  decodeIndexEntry,
+  isInline,
+  isPlainValue,
+  type IndexEntry,
+  type Place,
+} from './index-entry.js';
+import { isRecordKey, isWholeValue } from './record-keys.js';
+import { segmentName } from './segment.js';
+
+/** Maximum concurrent log reads per call. Reads share the process's thread pool with syncs. */
+const READS_AT_ONCE = 16;
+
+export interface ValueReaderParts {
+  readonly files: Pick<LogFolder, 'read'>;
+  /** Reads a key's current index entry. */
+  readonly current: (key: Uint8Array) => Eventually<Uint8Array | undefined>;
+}
+
+/**
+ * Resolves index entries to values. An unreadable value is returned as an empty array. No record or
+ * hint is empty, so the caller sees it as corrupt and other replicas heal it.
+ */
+export class ValueReader {
+  readonly #parts: ValueReaderParts;
+
+  constructor(parts: ValueReaderParts) {
+    this.#parts = parts;
+  }
+
+  /** Returns the values of the keys in order, given their bytes in the index. */
+  async values(
+    keys: readonly Uint8Array[],
+    held: readonly (Uint8Array | undefined)[],
+  ): Promise<(Uint8Array | undefined)[]> {
+    const values: (Uint8Array | undefined)[] = [];
+    let waiting: Promise<void>[] = [];
+    for (const [at, key] of keys.entries()) {
+      const stored = held[at] && valueOrPlace(key, held[at]);
+      const isHere = stored === undefined || stored instanceof Uint8Array;
+      const value = isHere ? stored : this.valueAt(key, stored);
+      values.push(value instanceof Promise ? undefined : value);
+      if (value instanceof Promise) waiting.push(value.then((later) => void (values[at] = later)));
+      if (waiting.length < READS_AT_ONCE) continue;
+      await Promise.all(waiting);
+      waiting = [];
+    }
+    if (waiting.length > 0) await Promise.all(waiting);
+    return values;
+  }
+
+  /** Resolves a page of index entries. */
+  async entries(page: readonly StorageEntry[]): Promise<StorageEntry[]> {
+    const keys = page.map(({ key }) => key);
+    const values = await this.values(
+      keys,
+      page.map(({ value }) => value),
+    );
+    const resolved: StorageEntry[] = [];
+    // Skip records that were removed, along with their segment, after the snapshot.
+    for (const [at, value] of values.entries())
+      if (value !== undefined) resolved.push({ key: keys[at]!, value });
+    return resolved;
+  }
+
+  /**
+   * Reads a large value. On failure it rereads the index once, because the collector may have moved
+   * the value and deleted its segment.
+   */
+  valueAt(key: Uint8Array, place: Place): Eventually<Uint8Array | undefined> {
+    return whenReady(readAt(this.#parts.files, place), (value) =>
+      value === UNREADABLE ? this.#readMoved(key, place) : value,
+    );
+  }
+
+  async #readMoved(key: Uint8Array, { segment }: Place): Promise<Uint8Array | undefined> {
+    const held = await this.#parts.current(key);
+    const stored = held && valueOrPlace(key, held);
+    if (stored === undefined || stored instanceof Uint8Array) return stored;
+    return stored.segment === segment ? UNREADABLE : await readAt(this.#parts.files, stored);
+  }
+}
+
+function readAt(
+  files: ValueReaderParts['files'],
+  { segment, position, length }: Place,
+): Eventually<Uint8Array> {
+  const value = files.read(segmentName(segment), position, length);
+  if (!(value instanceof Promise)) return value.length === length ? value : UNREADABLE;
+  return value.then(
+    (later) => (later.length === length ? later : UNREADABLE),
+    (error: unknown) => {
+      if (error instanceof StoreDamage) return UNREADABLE;
+      throw error;
+    },
+  );
+}
+
+/** Whether the log holds a value with a valid checksum for this key at `place`. */
+export async function isWholeInLog(
+  files: ValueReaderParts['files'],
+  key: Uint8Array,
+  place: Place,
+): Promise<boolean> {
+  return isWholeValue(key, await readAt(files, place), place.length);
+}
+
+const UNREADABLE = new Uint8Array(0);
+
+/**
+ * Decodes bytes from the index into an entry, or returns them unchanged if the value is not in the
+ * log.
+ */
+function entryOf(key: Uint8Array, held: Uint8Array): IndexEntry | Uint8Array {
+  if (!isRecordKey(key) || isPlainValue(held)) return held;
+  return decodeIndexEntry(key, held) ?? UNREADABLE;
+}
+
+/** Returns the value that the index holds, or the location of a large one. */
+export function valueOrPlace(key: Uint8Array, held: Uint8Array): Uint8Array | Place {
+  const entry = entryOf(key, held);
+  return entry instanceof Uint8Array ? entry : (entry.value ?? entry.place);
+}
+
+/** Returns a value's head from its bytes in the index. */
+export function headOf(key: Uint8Array, held: Uint8Array): ValueHead {
+  const entry = entryOf(key, held);
+  return entry instanceof Uint8Array
+    ? { length: entry.length, bytes: entry }
+    : { length: entry.place.length, bytes: entry.value ?? entry.place.head ?? UNREADABLE };
+}
+
+/** Maps index entries to heads. `onError` sees the error that ends the iteration. */
+export function headsIn(
+  entries: AsyncIterable<StorageEntry>,
+  onError: (error: unknown) => void,
+): AsyncIterableIterator<HeadEntry> {
+  const source = entries[Symbol.asyncIterator]();
+  const toHead = (next: IteratorResult<StorageEntry>): IteratorResult<HeadEntry> => {
+    if (next.done === true) return { done: true, value: undefined };
+    const { key, value } = next.value;
+    return { done: false, value: { key, head: headOf(key, value) } };
+  };
+  const rethrow = (error: unknown): never => {
+    onError(error);
+    throw error;
+  };
+  // An async generator would need three times as many promises.
+  const heads: AsyncIterableIterator<HeadEntry> = {
+    [Symbol.asyncIterator]: () => heads,
+    next: () => source.next().then(toHead, rethrow),
+    return: async () => {
+      await source.return?.();
+      return { done: true, value: undefined };
+    },
+  };
+  return heads;
+}
+
+/** Estimates the length of the value that an index entry describes. */
+export function lengthOf({ key, value }: StorageEntry): number {
+  if (!isRecordKey(key) || isPlainValue(value) || isInline(value)) return value.length;
+  return decodeIndexEntry(key, value)?.place.length ?? value.length;
+}

@@ -1,0 +1,141 @@
+import { SlotMap, type SlotRun } from '../../core/repair/slot-map.js';
+import { SLOT_COUNT, slotOf } from '../../core/ring/token.js';
+import { decodeStateKey } from '../../core/serial/state-format.js';
+import { DATA_KEY_HEADER, decodeDataKey } from '../../core/version/data-key.js';
+import type { Clock } from '../../env/clock.js';
+import type { Disk } from '../../env/storage.js';
+import { equalBytes, utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import { frameEntries, type Frame } from '../log/frame.js';
+import { isDataKey } from '../log/record-keys.js';
+import { CEILING_KEY, EXPIRED_KEY, seal, unseal } from '../system-keys.js';
+
+export interface DroppedFramesEnv {
+  readonly disk: Pick<Disk, 'readFile' | 'replaceFile'>;
+  readonly clock: Pick<Clock, 'wallMs'>;
+}
+
+type Slots = readonly (readonly [namespace: number, slot: number])[] | 'all';
+
+interface Note {
+  /** When the first frame was dropped, in Unix ms. */
+  readonly atMs: number;
+  readonly slots: Slots;
+  /** Whether the store has yet to use up the batch number of the latest dropped frame. */
+  readonly owesBatch: boolean;
+}
+
+/** Stored outside the log, because it must be durable before the log is truncated. */
+const FILE = 'dropped';
+const SEAL = utf8Encode(FILE);
+
+/**
+ * The slots that may lack an acknowledged write, because startup dropped the last frame of the log.
+ *
+ * A node cannot tell a frame that a crash tore, and that it never acknowledged, from one that was
+ * damaged after its sync. Only the other owners know, so it must compare these slots with them.
+ */
+export class DroppedFrames {
+  readonly #env: DroppedFramesEnv;
+  #note: Note | undefined;
+  /** By namespace; 1 marks a slot that is still to be compared. */
+  readonly #slots = new Map<number, SlotMap>();
+
+  private constructor(env: DroppedFramesEnv, note: Note | undefined) {
+    this.#env = env;
+    this.#note = note;
+    if (note === undefined || note.slots === 'all') return;
+    for (const [namespace, slot] of note.slots)
+      this.#slotsOf(namespace).set({ from: slot, to: slot + 1 }, 1);
+  }
+
+  static async read(env: DroppedFramesEnv): Promise<DroppedFrames> {
+    return new DroppedFrames(env, await readNote(env));
+  }
+
+  /** When a frame was dropped, in Unix ms. Undefined if none was, or after `forget`. */
+  get atMs(): number | undefined {
+    return this.#note?.atMs;
+  }
+
+  /** Whether any of these slots is still to be compared. */
+  touches(namespace: number, runs: readonly SlotRun[]): boolean {
+    if (this.#note === undefined) return false;
+    const slots = this.#slotsOf(namespace);
+    return runs.some((run) => slots.within(run).some(({ value }) => value !== 0));
+  }
+
+  /** Records a repair among all owners. A restart before `forget` repeats the comparison. */
+  markCompared(namespace: number, runs: readonly SlotRun[]): void {
+    if (this.#note !== undefined) for (const run of runs) this.#slotsOf(namespace).set(run, 0);
+  }
+
+  /**
+   * Writes one batch in place of the dropped one. A peer that has seen its number would otherwise
+   * take this disk for an old image.
+   * @throws KvError KV_STORE_FAILED
+   */
+  async replaceBatch(writeBatch: () => Promise<void>): Promise<void> {
+    if (this.#note?.owesBatch !== true) return;
+    await writeBatch();
+    await writeNote(this.#env, { ...this.#note, owesBatch: false });
+  }
+
+  /** Durably ends the comparison. @throws KvError KV_STORE_FAILED */
+  async forget(): Promise<void> {
+    if (this.#note !== undefined) await this.#env.disk.replaceFile(FILE, new Uint8Array(0));
+    this.#note = undefined;
+  }
+
+  #slotsOf(namespace: number): SlotMap {
+    let slots = this.#slots.get(namespace);
+    if (slots === undefined) {
+      slots = new SlotMap([
+        { from: 0, to: SLOT_COUNT, value: Number(this.#note?.slots === 'all') },
+      ]);
+      this.#slots.set(namespace, slots);
+    }
+    return slots;
+  }
+}
+
+/**
+ * Durably notes the slots of a frame that is about to be dropped, or all slots if its keys are
+ * unreadable.
+ * @throws KvError KV_STORE_FAILED
+ */
+export async function noteDroppedFrame(
+  env: DroppedFramesEnv,
+  frame: Frame | 'unreadable',
+): Promise<void> {
+  const { atMs = env.clock.wallMs(), slots: earlier = [] } = (await readNote(env)) ?? {};
+  const added = frame === 'unreadable' ? 'all' : slotsIn(frame);
+  const slots = earlier === 'all' || added === 'all' ? 'all' : [...earlier, ...added];
+  await writeNote(env, { atMs, slots, owesBatch: true });
+}
+
+function slotsIn(frame: Frame): Slots {
+  const slots: [number, number][] = [];
+  for (const { operation } of frameEntries(frame)) {
+    if (operation.kind === 'drop') continue;
+    const { key } = operation;
+    // Promises and expiries in every slot rest on these two.
+    if (equalBytes(key, CEILING_KEY) || equalBytes(key, EXPIRED_KEY)) return 'all';
+    const isRecord = isDataKey(key) && key.length >= DATA_KEY_HEADER;
+    const address = isRecord ? decodeDataKey(key) : decodeStateKey(key);
+    if (address !== undefined) slots.push([address.namespace, slotOf(address.token)]);
+  }
+  return slots;
+}
+
+async function readNote({ disk, clock }: DroppedFramesEnv): Promise<Note | undefined> {
+  const file = await disk.readFile(FILE);
+  if (file === undefined || file.length === 0) return undefined;
+  const body = unseal(SEAL, file);
+  if (body === undefined) return { atMs: clock.wallMs(), slots: 'all', owesBatch: false };
+  // The checksum shows that `writeNote` wrote it.
+  return JSON.parse(utf8Decode(body)) as Note;
+}
+
+async function writeNote({ disk }: DroppedFramesEnv, note: Note): Promise<void> {
+  await disk.replaceFile(FILE, seal(SEAL, utf8Encode(JSON.stringify(note))));
+}

@@ -1,0 +1,180 @@
+import { KvError } from '../../core/errors.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { Disk, Storage, StorageOptions } from '../../env/storage.js';
+import { StoreDamage } from '../../env/store-damage.js';
+import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import { hasRecordLog } from '../format.js';
+import { recoverShard, type RecoveredShard } from '../shard-recovery.js';
+import { noteDamage } from './check-tables.js';
+import { resetAfterDataLoss } from './reset-after-data-loss.js';
+
+export interface ShardParts {
+  readonly env: Pick<NodeEnv, 'disk' | 'random' | 'log' | 'clock' | 'clients'>;
+  readonly folder: string;
+  readonly options: StorageOptions;
+  /** Whether the shard must already exist. If so, an empty shard means total data loss. */
+  readonly isExpected?: boolean | undefined;
+  /**
+   * Allows opening a store that has lost data, and receives a description of the loss. Without it,
+   * such a store does not open.
+   */
+  readonly acceptLoss?: ((what: string) => void) | undefined;
+  /** Counts as a loss although the store is whole. */
+  readonly isRolledBack?: boolean | undefined;
+}
+
+/** A shard that has all its batches, or that was reset after losing some. */
+export interface OpenShard {
+  readonly storage: Storage;
+  readonly recovered: RecoveredShard;
+}
+
+/**
+ * @throws KvError KV_STORE_FAILED, with advice, when data is damaged or missing; KV_DATA_DIR_LOCKED
+ */
+export async function openShard(parts: ShardParts): Promise<OpenShard> {
+  const { disk, log } = parts.env;
+  const { state } = await readLoss(disk);
+  try {
+    if (parts.isRolledBack === true) {
+      await noteDamage(parts);
+      throw new StoreDamage('The data directory was rolled back');
+    }
+    // A partly reset store must not be treated as intact.
+    if (state === 'begun') throw new StoreDamage('A start with --accept-loss was interrupted');
+    const opened = await openWhole(parts);
+    if (parts.acceptLoss === undefined) return opened;
+    await readOrClose(opened.storage);
+    log.warn(
+      'no loss to accept: the store has no gaps; only peers can detect writes lost from its very end',
+    );
+    return opened;
+  } catch (error) {
+    if (!(error instanceof StoreDamage) || parts.acceptLoss === undefined) throw advised(error);
+    return await openWithout(parts, error, parts.acceptLoss);
+  }
+}
+
+async function openWhole(parts: ShardParts): Promise<OpenShard> {
+  const { env, folder, options, isExpected } = parts;
+  // Accepting a loss reads the whole store, and reading a damaged table can abort the process.
+  if (parts.acceptLoss !== undefined) await noteDamage(parts);
+  const storage = await env.disk.openStorage(folder, options);
+  try {
+    return { storage, recovered: await recoverShard(storage, env.random, isExpected) };
+  } catch (error) {
+    await storage.close();
+    throw error;
+  }
+}
+
+async function openWithout(
+  parts: ShardParts,
+  { message }: StoreDamage,
+  report: (what: string) => void,
+): Promise<OpenShard> {
+  const { disk, random } = parts.env;
+  const noted = await readLoss(disk);
+  // An interrupted reset keeps its count, because the node has not contacted any peer since.
+  const count = noted.state === 'begun' ? noted.count : noted.count + 1;
+  await noteLoss(disk, { state: 'begun', count });
+  // An interrupted reset may have left a log that opens but whose index points to lost values.
+  if (noted.state === 'begun' && (await hasRecordLog(disk)))
+    await disk.salvageStorage(parts.folder);
+  const storage = await openReadable(parts);
+  try {
+    await resetAfterDataLoss(storage, parts.env, count);
+    const recovered = await recoverShard(storage, random);
+    await noteLoss(disk, { state: 'done', count });
+    report(message);
+    return { storage, recovered };
+  } catch (error) {
+    await storage.close();
+    throw error;
+  }
+}
+
+/** Opens the storage, salvaging it if any part is unreadable. */
+async function openReadable({ env, folder, options }: ShardParts): Promise<Storage> {
+  const { disk } = env;
+  try {
+    return await opened();
+  } catch (error) {
+    if (!(error instanceof StoreDamage)) throw error;
+    // The loss is reported only once, after the reset. Salvage can take minutes, so log that it has
+    // started.
+    env.log.info('salvaging the readable parts of the store');
+    await disk.salvageStorage(folder);
+    return await opened();
+  }
+
+  async function opened(): Promise<Storage> {
+    const storage = await disk.openStorage(folder, options);
+    await readOrClose(storage);
+    return storage;
+  }
+}
+
+const ALL = { gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) };
+
+/**
+ * Reads the whole storage, and closes it on failure so that it can be reopened.
+ * @throws StoreDamage when any part is unreadable
+ */
+async function readOrClose(storage: Storage): Promise<void> {
+  try {
+    const entries = storage.iterate(ALL)[Symbol.asyncIterator]();
+    while ((await entries.next()).done !== true);
+  } catch (error) {
+    await storage.close();
+    throw error;
+  }
+}
+
+/** Adds recovery advice to a `StoreDamage` error. Returns other errors unchanged. */
+export function advised(damage: unknown): unknown {
+  if (!(damage instanceof StoreDamage)) return damage;
+  const message =
+    `${damage.message}: this node has lost acknowledged writes. ` +
+    'Check the disk, then replace the node, or start it with --accept-loss to repair it from the other replicas';
+  return new KvError('KV_STORE_FAILED', message, {
+    cause: damage,
+    hints: ['kv status', '--accept-loss'],
+  });
+}
+
+/**
+ * The state of the latest reset after data loss, and the number of accepted losses including that
+ * one.
+ */
+interface LossNote {
+  readonly state: 'none' | 'begun' | 'done';
+  readonly count: number;
+}
+
+/** Stored outside the shards, because it must outlive them. */
+const LOSS_FILE = 'loss';
+/**
+ * The count assumed when the file has none. It is an upper bound on the losses that such a node has
+ * accepted.
+ */
+const UNCOUNTED = 16;
+
+/** Reads the directory's record of accepted losses. */
+async function readLoss(disk: Pick<Disk, 'readFile'>): Promise<LossNote> {
+  const file = await disk.readFile(LOSS_FILE);
+  if (file === undefined) return { state: 'none', count: 0 };
+  const [, state, count] = /^(begun|done)(?: (\d+))?\n$/.exec(utf8Decode(file)) ?? [];
+  return {
+    state: state === 'begun' ? 'begun' : 'done',
+    count: count === undefined ? UNCOUNTED : Number(count),
+  };
+}
+
+/** Resolves when the note is durable. */
+async function noteLoss(
+  disk: Pick<Disk, 'replaceFile'>,
+  { state, count }: LossNote,
+): Promise<void> {
+  await disk.replaceFile(LOSS_FILE, utf8Encode(`${state} ${count}\n`));
+}

@@ -1,0 +1,413 @@
+import { KvError } from '../../core/errors.js';
+import { idleRatioWhenLate, PACE, type Pace } from '../../core/pace-limits.js';
+import { RING_SIZE } from '../../core/ring/token.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import {
+  DATA_KEY_HEADER,
+  DATA_KEYS,
+  decodeDataKey,
+  type DataKey,
+} from '../../core/version/data-key.js';
+import type { NodeReport } from '../../core/views/node-views.js';
+import type { ScrubView } from '../../core/views/storage-views.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { Counter, Metrics } from '../../env/metrics.js';
+import { Pacer } from '../../env/pacer.js';
+import { pause } from '../../env/pause.js';
+import type { LogUpkeep } from '../../env/storage.js';
+import { StoreDamage } from '../../env/store-damage.js';
+import type { EventSink } from '../../node/services.js';
+import { toHex } from '../../stdx/bytes.js';
+import { midSentence } from '../../stdx/wording.js';
+import { BackgroundLoop } from '../background-loop.js';
+import { keyAfter, readCopy, writeSystemKeys, type BackgroundStore } from '../background-store.js';
+import type { PurgeWatermarks } from '../purge-watermarks.js';
+import { decodeHead } from '../read-many.js';
+import { LogPass, type ScrubbedLog } from './log-pass.js';
+import { placeAtStart, placeOperations, readPlaces, type ScrubPlace } from './scrub-place.js';
+import { unreadablePart } from './unreadable-part.js';
+
+export interface ScrubberParts {
+  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
+  readonly store: BackgroundStore & { readonly watermarks: Pick<PurgeWatermarks, 'resetRun'> };
+  /** The store's record log, if it has one. */
+  readonly log?: (ScrubbedLog & Pick<LogUpkeep, 'isRebuildable' | 'reportIndexDamage'>) | undefined;
+  /** Returns the approximate bytes that one pass reads. */
+  readonly sizeBytes: () => number;
+  /** Returns a namespace's keys on this node, if they are counted. */
+  readonly keysOf?: ((namespace: number) => number | undefined) | undefined;
+  readonly events: EventSink;
+  /** Target duration of one pass over all records. */
+  readonly cycleMs: number;
+  /** Returns the ids of the current namespaces. */
+  readonly namespaces: () => readonly number[];
+  /** Requests that a corrupt local record be replaced from the other replicas. */
+  readonly heal: (copy: DataKey) => void;
+}
+
+/** Delay between heal requests, each of which reads from the other replicas. */
+const HEAL_STEP_MS = 100;
+/**
+ * Shares of the cycle: when a pass should end, how far behind it rests least, and when it is late.
+ */
+const SCHEDULE = { end: 0.95, urgent: 0.02, late: 1.25 };
+/** The rate limit, as a multiple of the rate that the cycle needs. */
+const CATCH_UP = 2;
+
+/**
+ * Slowly reads every record and heals corrupt ones before too many replicas of a record are
+ * affected. Corruption in rarely read records would otherwise go unnoticed.
+ *
+ * A pass reads the index in key order and the log in segment order, side by side, so all its reads
+ * are sequential. It spreads them over a cycle, pauses less when it falls behind, and resumes after
+ * a restart.
+ */
+export class Scrubber extends BackgroundLoop {
+  readonly #parts: ScrubberParts;
+  readonly #metrics: ScrubMetrics;
+  readonly #pace: Pacer;
+  readonly #pending = new Map<string, DataKey>();
+  readonly #found = { records: 0, rotten: 0, unreadable: 0 };
+  #place: ScrubPlace;
+  #logPass: LogPass;
+  #isPlaced = false;
+  /** Records in the next page. It shrinks after an unreadable page, to locate the damage. */
+  #limit = PAGE_RECORDS;
+  #notedMs = 0;
+  #notedPlace: ScrubPlace | undefined;
+  #checkedMs = 0;
+
+  constructor(parts: ScrubberParts) {
+    super(parts.env, 'the scrub was interrupted; will retry');
+    const { clock, metrics } = parts.env;
+    this.#parts = parts;
+    this.#place = placeAtStart(clock.wallMs());
+    this.#metrics = scrubMetrics(metrics, () => this.#ageSeconds());
+    this.#logPass = new LogPass(parts.log);
+    this.#pace = new Pacer(parts.env, () => this.#bounds());
+  }
+
+  /** Queues a record to be checked ahead of the scan, and healed if it is corrupt. */
+  suspect(copy: DataKey): void {
+    if (this.#pending.size < STORE_LIMITS.scrubMaxPending) this.#pending.set(keyName(copy), copy);
+  }
+
+  view(): ScrubView {
+    const { beganAtMs, endedAtMs, endedRecords } = this.#place;
+    return {
+      progress: this.#progress(),
+      beganAtMs,
+      cycleMs: this.#parts.cycleMs,
+      endedAtMs: endedAtMs === 0 ? undefined : endedAtMs,
+      endedRecords,
+      ...this.#found,
+    };
+  }
+
+  /** The age of the last full pass, and how long the current one is overdue if it is late. */
+  report(): Pick<NodeReport, 'scrubAgeMs' | 'scrubOverdueMs'> {
+    const { env, cycleMs } = this.#parts;
+    const sinceMs = env.clock.wallMs() - this.#place.beganAtMs;
+    const isLate = !this.#isDone() && sinceMs > cycleMs * SCHEDULE.late;
+    return {
+      scrubAgeMs: this.#place.endedAtMs === 0 ? undefined : this.#ageSeconds() * 1000,
+      scrubOverdueMs: isLate ? sinceMs - cycleMs : undefined,
+    };
+  }
+
+  protected async run(): Promise<void> {
+    const { env, cycleMs } = this.#parts;
+    // Load the positions at once too, so that the status shows them during the delay.
+    await this.#resume().catch((error: unknown) => this.logFailure(error));
+    await pause(env.clock, Math.min(STORE_LIMITS.scrubFirstMs, cycleMs / 100), this.stopping);
+    await this.repeat(
+      () => this.#turn(),
+      (restMs) => (restMs instanceof KvError ? STORE_LIMITS.scrubAgainMs : restMs),
+    );
+    if (this.#isPlaced) await this.#end();
+  }
+
+  /** Loads the positions of an earlier run. */
+  async #resume(): Promise<void> {
+    const saved = await readPlaces(this.#parts.store);
+    this.#place = saved?.place ?? this.#place;
+    this.#logPass = new LogPass(this.#parts.log, saved?.log);
+  }
+
+  /**
+   * Saves the position for the next run. If the store has failed, that run resumes from an earlier
+   * position.
+   */
+  async #end(): Promise<void> {
+    try {
+      await this.#note();
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      this.#parts.env.log.debug('could not save the scrub position', { error });
+    }
+  }
+
+  /**
+   * Rechecks known corrupt records and scrubs one page, if due. Returns the delay until the next
+   * step, in ms.
+   */
+  async #turn(): Promise<number> {
+    const { env, log, cycleMs } = this.#parts;
+    if (!this.#isPlaced) await this.#resume();
+    this.#isPlaced = true;
+    await this.#recheck();
+    const { beganAtMs, endedAtMs } = this.#place;
+    const nowMs = env.clock.wallMs();
+    if (!this.#isDone()) {
+      if (this.#aheadMs() <= 0) await this.#read();
+    } else if (endedAtMs > nowMs) {
+      // Do not wait for a clock that was set back to catch up.
+      this.#place = { ...this.#place, beganAtMs: Math.min(beganAtMs, nowMs), endedAtMs: nowMs };
+    } else if (nowMs - beganAtMs >= cycleMs) {
+      // A pass that fell due while the node was down starts behind its schedule.
+      const dueMs = Math.max(beganAtMs + cycleMs, endedAtMs, nowMs - cycleMs);
+      this.#place = placeAtStart(Math.min(nowMs, dueMs), this.#place);
+      this.#logPass = new LogPass(log);
+    }
+    if (this.#isDone() || this.#isNoteDue()) await this.#note();
+    const restMs = this.#isDone() ? beganAtMs + cycleMs - nowMs : this.#aheadMs();
+    return Math.min(Math.max(1, restMs), STORE_LIMITS.scrubAgainMs);
+  }
+
+  /** Reads a page of the index or of the log, whichever is behind. */
+  async #read(): Promise<void> {
+    const { next } = this.#place;
+    const pass = this.#logPass;
+    const isIndexDue =
+      next !== undefined && (pass.isDone || this.#indexProgress() <= pass.progress);
+    const suspects = await (isIndexDue ? this.#readIndex(next) : this.#readLog());
+    const end = { endedAtMs: this.#parts.env.clock.wallMs(), endedRecords: this.#place.records };
+    // A new object also marks the position in the log as unsaved.
+    this.#place = { ...this.#place, ...(this.#isDone() ? end : {}) };
+    for (const key of suspects)
+      if (!this.stopping.aborted) await this.#heal(decodeDataKey(key), true);
+  }
+
+  async #readLog(): Promise<readonly Uint8Array[]> {
+    const page = await this.#pace.work(this.stopping, () => this.#logPass.read());
+    this.#metrics.bytes.inc(page.sizeBytes);
+    return page.suspects;
+  }
+
+  async #readIndex(from: Uint8Array): Promise<readonly Uint8Array[]> {
+    const { store, log } = this.#parts;
+    const limit = this.#pace.step(this.#limit);
+    try {
+      const page = await this.#pace.work(this.stopping, () => scrubPage(store, from, limit));
+      this.#limit = Math.min(2 * this.#limit, PAGE_RECORDS);
+      this.#metrics.records.inc(page.records);
+      this.#metrics.bytes.inc(page.sizeBytes);
+      this.#found.records += page.records;
+      const records = this.#place.records + page.records;
+      this.#place = { ...this.#place, records, next: page.next };
+      return page.corrupt;
+    } catch (error) {
+      if (!(error instanceof StoreDamage)) throw error;
+      if (log?.isRebuildable() === true) {
+        log.reportIndexDamage(error.message);
+        throw error;
+      }
+      if (this.#limit === 1) await this.#skip(from, error);
+      this.#limit = this.#limit === 1 ? PAGE_RECORDS : Math.ceil(this.#limit / 8);
+      return [];
+    }
+  }
+
+  #bounds(): Pace {
+    const { cycleMs, sizeBytes } = this.#parts;
+    const needed = sizeBytes() / (cycleMs / 1000);
+    const lateness = -this.#aheadMs() / (cycleMs * SCHEDULE.urgent);
+    return {
+      smaller: lateness < 1 ? PACE.scrub.smaller : 1,
+      idleRatio: idleRatioWhenLate(PACE.scrub, lateness),
+      bytesPerSecond: Math.max(PACE.scrub.bytesPerSecond, CATCH_UP * needed),
+    };
+  }
+
+  /** Heals a record only if it is still corrupt, because it may have been overwritten. */
+  async #heal(copy: DataKey, isNew: boolean): Promise<void> {
+    const { env, store, heal } = this.#parts;
+    const name = keyName(copy);
+    const deadlineMs = env.clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
+    const { kind } = await readCopy(store, copy, deadlineMs);
+    if (kind === 'found' || kind === 'missing') this.#pending.delete(name);
+    if (kind !== 'corrupt') return;
+    if (isNew && !this.#pending.has(name)) {
+      this.#found.rotten += 1;
+      this.#metrics.corrupt.inc();
+    }
+    if (this.#pending.size < STORE_LIMITS.scrubMaxPending) this.#pending.set(name, copy);
+    heal(copy);
+    await pause(env.clock, HEAL_STEP_MS, this.stopping);
+  }
+
+  async #recheck(): Promise<void> {
+    const nowMs = this.#parts.env.clock.monotonicMs();
+    if (nowMs - this.#checkedMs < STORE_LIMITS.scrubAgainMs) return;
+    this.#checkedMs = nowMs;
+    for (const copy of [...this.#pending.values()]) {
+      if (this.stopping.aborted) return;
+      await this.#heal(copy, false);
+    }
+  }
+
+  /**
+   * Skips an unreadable region. Its contents are unknown, so the watermarks of its slots are reset.
+   */
+  async #skip(from: Uint8Array, error: StoreDamage): Promise<void> {
+    const { events, store } = this.#parts;
+    const { slots, next } = await unreadablePart(store, from, this.#parts.namespaces());
+    this.#found.unreadable += 1;
+    this.#metrics.unreadable.inc();
+    events.emit({
+      kind: 'store',
+      severity: 'bad',
+      message: `part of the store is unreadable (${midSentence(error.message)}): replace this node, or restart it with --accept-loss`,
+    });
+    for (const { namespace, ...run } of slots) await store.watermarks.resetRun(namespace, run);
+    this.#place = { ...this.#place, next };
+  }
+
+  #isDone(): boolean {
+    return this.#place.next === undefined && this.#logPass.isDone;
+  }
+
+  /** The fraction of the pass that is done. */
+  #progress(): number {
+    return Math.min(this.#indexProgress(), this.#logPass.progress);
+  }
+
+  /** Each namespace is a part of the index in proportion to its keys, or an equal part until all are counted. */
+  #indexProgress(): number {
+    const { next } = this.#place;
+    if (next === undefined) return 1;
+    if (next.length < DATA_KEY_HEADER) return 0;
+    const { namespace, token } = decodeDataKey(next);
+    // The position may be in a dropped namespace, which is no longer listed.
+    const ids = [namespace, ...this.#parts.namespaces().filter((id) => id !== namespace)];
+    const keys = ids.map((id) => this.#parts.keysOf?.(id));
+    const isCounted = !keys.includes(undefined);
+    let [done, total] = [0, 0];
+    for (const [at, id] of ids.entries()) {
+      const weight = 1 + (isCounted ? (keys[at] ?? 0) : 0);
+      total += weight;
+      if (id <= namespace) done += weight * (id < namespace ? 1 : token / RING_SIZE);
+    }
+    return done / total;
+  }
+
+  /** How far the scrub is ahead of the schedule that spreads it over the cycle. */
+  #aheadMs(): number {
+    const { beganAtMs } = this.#place;
+    const sinceMs = this.#parts.env.clock.wallMs() - beganAtMs;
+    // Do not wait for a clock that was set back to catch up.
+    if (sinceMs < 0) this.#place = { ...this.#place, beganAtMs: beganAtMs + sinceMs };
+    return this.#progress() * this.#parts.cycleMs * SCHEDULE.end - Math.max(0, sinceMs);
+  }
+
+  #isNoteDue(): boolean {
+    return this.#parts.env.clock.monotonicMs() - this.#notedMs >= STORE_LIMITS.scrubNoteMs;
+  }
+
+  async #note(): Promise<void> {
+    const { env, store } = this.#parts;
+    if (this.#notedPlace === this.#place) return;
+    this.#notedMs = env.clock.monotonicMs();
+    const deadlineMs = this.#notedMs + STORE_LIMITS.backgroundSwapMs;
+    const operations = placeOperations(this.#place, this.#logPass.place);
+    const place = this.#place;
+    const outcome = await writeSystemKeys(store, {
+      operations,
+      priority: 'background',
+      deadlineMs,
+    });
+    if (outcome.kind === 'failed') throw outcome.error;
+    if (outcome.kind === 'written') this.#notedPlace = place;
+  }
+
+  #ageSeconds(): number {
+    const { endedAtMs } = this.#place;
+    if (endedAtMs === 0) return -1;
+    // The clock may have been set back since.
+    return Math.max(0, this.#parts.env.clock.wallMs() - endedAtMs) / 1000;
+  }
+}
+
+function keyName({ namespace, key }: DataKey): string {
+  return `${namespace} ${toHex(key)}`;
+}
+
+interface ScrubMetrics {
+  readonly records: Counter;
+  readonly bytes: Counter;
+  readonly corrupt: Counter;
+  readonly unreadable: Counter;
+}
+
+/**
+ * Registers the scrub metrics of one shard. `ageSeconds` returns the time since the last full pass
+ * ended.
+ */
+function scrubMetrics(metrics: Metrics, ageSeconds: () => number): ScrubMetrics {
+  const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
+  metrics.gaugeFrom(
+    {
+      name: 'kv_store_scrub_age_seconds',
+      help: 'Time since the last full scrub finished, or -1 if none has.',
+    },
+    ageSeconds,
+  );
+  return {
+    records: counter('kv_store_scrubbed_records_total', 'Records checked by the scrub.'),
+    bytes: counter('kv_store_scrubbed_bytes_total', 'Bytes checked by the scrub.'),
+    corrupt: counter(
+      'kv_store_scrub_rotten_total',
+      'Corrupt records found by the scrub. They are healed from other replicas.',
+    ),
+    unreadable: counter(
+      'kv_store_scrub_unreadable_total',
+      'Regions of the store that the scrub could not read.',
+    ),
+  };
+}
+
+/** Maximum records per page. */
+const PAGE_RECORDS = 512;
+
+interface ScrubbedPage {
+  readonly records: number;
+  readonly sizeBytes: number;
+  /** The data keys of records that failed their checksum. */
+  readonly corrupt: readonly Uint8Array[];
+  /** The start of the next page, or undefined after the last record. */
+  readonly next: Uint8Array | undefined;
+}
+
+/**
+ * Reads up to `limit` index entries starting at `from`, and lists the corrupt ones.
+ * @throws KvError, or StoreDamage when part of the range is unreadable
+ */
+async function scrubPage(
+  store: Pick<BackgroundStore, 'scanHeads'>,
+  from: Uint8Array,
+  limit: number,
+): Promise<ScrubbedPage> {
+  const corrupt: Uint8Array[] = [];
+  let records = 0;
+  let sizeBytes = 0;
+  let last: Uint8Array | undefined;
+  for await (const { key, head } of store.scanHeads({ ...DATA_KEYS, gte: from, limit })) {
+    last = key;
+    records += 1;
+    sizeBytes += key.length + head.bytes.length;
+    if (decodeHead(key, head) === 'corrupt') corrupt.push(key);
+    if (sizeBytes >= STORE_LIMITS.scrubPageBytes) break;
+  }
+  const isFull = records === limit || sizeBytes >= STORE_LIMITS.scrubPageBytes;
+  return { records, sizeBytes, corrupt, next: isFull && last ? keyAfter(last) : undefined };
+}

@@ -1,0 +1,151 @@
+import { expected, KvError } from '../core/errors.js';
+import { STORE_LIMITS } from '../core/store-limits.js';
+import { decodeRecord } from '../core/version/record-codec.js';
+import type { RecordHead } from '../core/version/record.js';
+import type { Clock } from '../env/clock.js';
+import type { Storage, ValueHead } from '../env/storage.js';
+import { FifoQueue } from '../stdx/fifo-queue.js';
+import type { ReadOutcome } from './mutation.js';
+import { decodeHead, unreadable, type Raw } from './read-many.js';
+import { newerFormat } from './store-refusals.js';
+import type { BatchRules } from './write-batch.js';
+
+export interface ReaderParts {
+  readonly storage: Storage;
+  readonly clock: Clock;
+  readonly rules: BatchRules;
+}
+
+interface PendingRead {
+  readonly dataKey: Uint8Array;
+  readonly deadlineMs: number | undefined;
+  readonly done: (outcome: ReadOutcome) => void;
+  /** Distinguishes a full read from a `PendingHead`. */
+  readonly headOnly?: false | undefined;
+}
+
+/**
+ * A request for a record's head. It does not read a large value, so it cannot detect corruption
+ * there.
+ */
+interface PendingHead extends Omit<PendingRead, 'done' | 'headOnly'> {
+  readonly headOnly: true;
+  readonly done: (outcome: ReadOutcome<RecordHead>) => void;
+}
+
+type Pending = PendingRead | PendingHead;
+
+/**
+ * Serves each read on its own: at once from memory, or else when the disk answers, so that no read
+ * waits for a slower one. The storage exposes a write only after it is synced, so a read never sees
+ * data that a crash could undo.
+ */
+export class StoreReader {
+  readonly #parts: ReaderParts;
+  readonly #queue = new FifoQueue<Pending>();
+  /** How many more reads may wait for the disk before the next ones queue. */
+  #freeReads: number;
+
+  constructor(parts: ReaderParts, diskReads: number = STORE_LIMITS.diskReads) {
+    this.#parts = parts;
+    this.#freeReads = diskReads;
+  }
+
+  /** Calls `done` exactly once, possibly before it returns. */
+  read(pending: Pending, skipsCache = false): void {
+    if (!skipsCache && this.#serveFromCache(pending)) return;
+    if (this.#freeReads > 0) this.#start(pending);
+    else if (this.#queue.size < STORE_LIMITS.readQueueKeys) this.#queue.push(pending);
+    else pending.done({ kind: 'overloaded' });
+  }
+
+  #serveFromCache(pending: Pending): boolean {
+    const { cache } = this.#parts.rules;
+    const { dataKey } = pending;
+    if (pending.headOnly === true) {
+      const head = cache?.head(dataKey);
+      if (head !== undefined) pending.done(this.#outcome(dataKey, head));
+      return head !== undefined;
+    }
+    const record = cache?.record(dataKey);
+    if (record !== undefined) pending.done(this.#outcome(dataKey, record));
+    return record !== undefined;
+  }
+
+  #start(pending: Pending): void {
+    const { storage, rules } = this.#parts;
+    const batches = rules.cache?.batches ?? 0;
+    if (pending.headOnly === true) {
+      const head = storage.getHead(pending.dataKey);
+      if (!(head instanceof Promise)) this.#serveHead(pending, head, batches);
+      else this.#wait(pending, head, (later) => this.#serveHead(pending, later, batches));
+    } else {
+      const value = storage.get(pending.dataKey);
+      if (!(value instanceof Promise)) this.#serveRecord(pending, value, batches);
+      else this.#wait(pending, value, (later) => this.#serveRecord(pending, later, batches));
+    }
+  }
+
+  #wait<T>(
+    { done }: Pending,
+    reading: Promise<T>,
+    respond: (copy: T | 'unreadable') => void,
+  ): void {
+    this.#freeReads -= 1;
+    void reading.catch(unreadable).then(
+      (copy) => {
+        this.#startQueued();
+        respond(copy);
+      },
+      (error: unknown) => {
+        this.#startQueued();
+        done({ kind: 'failed', error: expected(error) });
+      },
+    );
+  }
+
+  /** Hands the place of a finished read to the queue. */
+  #startQueued(): void {
+    this.#freeReads += 1;
+    while (this.#freeReads > 0) {
+      const pending = this.#queue.shift();
+      if (pending === undefined) return;
+      if (this.#parts.clock.monotonicMs() > (pending.deadlineMs ?? Infinity)) pending.done(late());
+      else this.#start(pending);
+    }
+  }
+
+  #serveRecord({ dataKey, done }: PendingRead, copy: Raw<Uint8Array>, batches: number): void {
+    const record = copy === 'unreadable' ? 'corrupt' : copy && decodeRecord(dataKey, copy);
+    if (typeof record === 'object') this.#parts.rules.cache?.offerRecord(dataKey, record, batches);
+    done(this.#outcome(dataKey, record));
+  }
+
+  #serveHead({ dataKey, done }: PendingHead, copy: Raw<ValueHead>, batches: number): void {
+    const head = copy === 'unreadable' ? 'corrupt' : copy && decodeHead(dataKey, copy);
+    if (typeof head === 'object') this.#parts.rules.cache?.offerHead(dataKey, head, batches);
+    done(this.#outcome(dataKey, head));
+  }
+
+  #outcome<R extends RecordHead>(
+    dataKey: Uint8Array,
+    record: R | 'corrupt' | 'unknown-format' | undefined,
+  ): ReadOutcome<R> {
+    if (record === undefined) return { kind: 'missing' };
+    if (record === 'unknown-format') return { kind: 'failed', error: newerFormat() };
+    const { rules } = this.#parts;
+    if (record === 'corrupt') {
+      rules.onCorrupt(dataKey);
+      return { kind: 'corrupt' };
+    }
+    // A tombstone at or below the watermark must read the same whether or not it has been purged.
+    if (record.tombstone && record.version.ms <= rules.watermarkMsOf(dataKey))
+      return { kind: 'missing' };
+    return { kind: 'found', record };
+  }
+}
+
+function late(): Extract<ReadOutcome, { readonly kind: 'failed' }> {
+  const message = 'the read timed out waiting for the disk';
+  return { kind: 'failed', error: new KvError('KV_READ_TIMEOUT', message) };
+}

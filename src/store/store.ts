@@ -1,0 +1,542 @@
+import type { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import { slotOf } from '../core/ring/token.js';
+import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../core/version/data-key.js';
+import { decodeRecord, isSetRecord } from '../core/version/record-codec.js';
+import type { RecordHead } from '../core/version/record.js';
+import type { NodeEnv } from '../env/env.js';
+import type { PacerEnv } from '../env/pacer.js';
+import type {
+  HeadEntry,
+  KeyRange,
+  Storage,
+  StorageEntry,
+  StorageOptions,
+} from '../env/storage.js';
+import type { Readiness } from '../node/services.js';
+import { transientBytes } from '../stdx/transient-bytes.js';
+import { writeWithRetry } from './background-store.js';
+import { CorruptRecords } from './corrupt-records.js';
+import type { SpaceUse } from './disk-reserve.js';
+import { RECORD_INDEXES } from './indexes/record-indexes.js';
+import { KeyCounts } from './key-counts.js';
+import { DroppedFrames } from './loss/dropped-frames.js';
+import { advised, openShard, type ShardParts } from './loss/open-shard.js';
+import { noteRun } from './loss/run-note.js';
+import type {
+  ApplyOutcome,
+  Mutation,
+  ReadOutcome,
+  RecordQuery,
+  Swap,
+  SystemWrite,
+  Update,
+} from './mutation.js';
+import { PurgeWatermarks } from './purge-watermarks.js';
+import { readMany, type Raw } from './read-many.js';
+import { RecordBytes } from './record-bytes.js';
+import { RecordCache } from './record-cache.js';
+import type { Derivation } from './record-change.js';
+import { SequenceMarkers, markerWindowBytes } from './sequence-markers.js';
+import type { RecoveredShard, WriterId } from './shard-recovery.js';
+import { SetMerge } from './siblings/set-changes.js';
+import { ShardSiblings } from './siblings/shard-siblings.js';
+import { storeMetrics } from './store-metrics.js';
+import { STORE_OPTIONS } from './store-options.js';
+import { StoreReader } from './store-reader.js';
+import { closing, damagedIndex, garbled, newerFormat } from './store-refusals.js';
+import { sizeOf, StoreWriter } from './store-writer.js';
+import type { BatchRules } from './write-batch.js';
+
+/** The folder of the first shard in a data directory. */
+export const SHARD_FOLDER = 'shard-0';
+
+export interface StoreParts {
+  readonly env: PacerEnv & Pick<NodeEnv, 'random' | 'disk' | 'metrics' | 'log' | 'buggify'>;
+  readonly readiness: Pick<Readiness, 'fail'>;
+  readonly folder?: string | undefined;
+  readonly acceptLoss?: ShardParts['acceptLoss'];
+  readonly isRolledBack?: ShardParts['isRolledBack'];
+  readonly isExpected?: ShardParts['isExpected'];
+  readonly options?: StorageOptions | undefined;
+  /** Size of the record cache. 0 or undefined disables it. */
+  readonly cacheBytes?: number | undefined;
+  /** Admits a record's bytes, or returns an error if the disk has no room for that use. */
+  readonly refuses?: ((use: SpaceUse, bytes: number) => KvError | undefined) | undefined;
+  /**
+   * Opens the derived state that is written in the same batches as the records. `sequence` is the
+   * shard's last batch.
+   */
+  readonly derivations?: (storage: Storage, sequence: number) => Promise<readonly Derivation[]>;
+}
+
+/** The storage engine operations that maintenance jobs use. */
+export type StoreEngine = Pick<
+  Storage,
+  'figures' | 'logFigures' | 'logUpkeep' | 'compact' | 'flush' | 'approximateSize'
+>;
+
+interface OpenedShard {
+  readonly recovered: RecoveredShard;
+  readonly derivations: readonly Derivation[];
+  readonly watermarks: PurgeWatermarks;
+  readonly size: RecordBytes;
+  readonly counts: KeyCounts;
+  readonly droppedFrames: DroppedFrames;
+}
+
+/** Bytes charged per queued record, in addition to its size. */
+const QUEUE_OVERHEAD = 64;
+
+/**
+ * Stores the records of one shard. An acknowledged write is durable and stays visible until a newer
+ * one replaces it. The store rejects writes when it cannot guarantee this: after a failed write, it
+ * acknowledges nothing until a restart.
+ */
+export class Store {
+  /** The purge watermarks of the shard's slots. */
+  readonly watermarks: PurgeWatermarks;
+  /** Records recently found corrupt. */
+  readonly corruptRecords: CorruptRecords;
+  readonly siblings: ShardSiblings;
+  readonly counts: KeyCounts;
+  readonly droppedFrames: DroppedFrames;
+  readonly #parts: StoreParts;
+  readonly #storage: Storage;
+  readonly #recovered: RecoveredShard;
+  readonly #writer: StoreWriter;
+  readonly #reader: StoreReader;
+  readonly #options: StorageOptions;
+  readonly #size: RecordBytes;
+  #openedSequence = 0;
+  #closing = false;
+  #indexDamage: KvError | undefined;
+  #damageNoted: Promise<void> | undefined;
+  #load = { diskBytes: 0, atWritten: 0, atMs: 0, isRefreshing: false };
+
+  private constructor(parts: StoreParts, storage: Storage, opened: OpenedShard) {
+    const { recovered, derivations, watermarks, size } = opened;
+    const { clock, buggify } = parts.env;
+    this.#parts = parts;
+    this.#storage = storage;
+    this.#recovered = recovered;
+    this.#options = parts.options ?? STORE_OPTIONS;
+    this.watermarks = watermarks;
+    this.#size = size;
+    this.counts = opened.counts;
+    this.droppedFrames = opened.droppedFrames;
+    this.corruptRecords = new CorruptRecords(clock);
+    this.siblings = new ShardSiblings(parts.env.random, recovered.siblings);
+    const metrics = storeMetrics(parts.env.metrics, {
+      queueBytes: () => this.#writer.queueBytes,
+      sequence: () => this.#writer.sequence,
+      corrupt: () => this.corruptRecords.report(),
+      log: () => storage.logFigures(),
+    });
+    parts.env.metrics.gaugeFrom(
+      { name: 'kv_store_keys_with_siblings', help: 'Stored keys with more than one value.' },
+      () => this.keysWithSiblings(),
+    );
+    const upkeep = storage.logUpkeep();
+    void upkeep?.indexDamage().then((detail) => {
+      this.reportIndexDamage(detail);
+    });
+    const { cacheBytes = 0 } = parts;
+    const cache = cacheBytes === 0 ? undefined : new RecordCache(cacheBytes, parts.env.metrics);
+    const rules: BatchRules = {
+      cache,
+      watermarkMsOf: (dataKey) => watermarks.ofKey(dataKey),
+      onCorrupt: (dataKey) => {
+        metrics.corrupt.inc();
+        cache?.invalidate(dataKey);
+        this.corruptRecords.note(dataKey);
+        this.#distrust(dataKey);
+        upkeep?.checkEntry(dataKey).catch((error: unknown) => {
+          parts.env.log.warn('could not check the index entry of a corrupt record', { error });
+        });
+      },
+    };
+    this.#writer = new StoreWriter({
+      storage,
+      clock,
+      buggify,
+      metrics,
+      rules,
+      derivations: [
+        RECORD_INDEXES,
+        this.corruptRecords,
+        size,
+        this.siblings,
+        this.counts,
+        ...derivations,
+      ],
+      markers: new SequenceMarkers(
+        recovered.markers,
+        // A record log finds gaps by its frame numbers, and needs only the last marker.
+        upkeep === undefined ? markerWindowBytes(this.#options.writeBufferBytes) : 0,
+      ),
+      onFailed: (error) => {
+        this.#failed(error);
+      },
+    });
+    this.#reader = new StoreReader({ storage, clock, rules }, this.#options.diskReads);
+    watermarks.writeWith((operations) => writeWithRetry(this, operations, clock));
+  }
+
+  /**
+   * Opens or creates the shard, and checks that no batch is missing.
+   * @throws KvError KV_STORE_FAILED, KV_DATA_DIR_LOCKED
+   */
+  static async open(parts: StoreParts): Promise<Store> {
+    const options = parts.options ?? STORE_OPTIONS;
+    const { folder = SHARD_FOLDER } = parts;
+    const { storage, recovered } = await openShard({ ...parts, folder, options });
+    try {
+      const { last } = recovered.markers;
+      const size = await RecordBytes.open(storage, last);
+      const counts = await KeyCounts.open(storage, last);
+      const derivations = (await parts.derivations?.(storage, last)) ?? [];
+      const watermarks = await PurgeWatermarks.read(storage, (namespace) => {
+        parts.env.log.warn('the purge watermarks of a namespace are damaged; resetting them to 0', {
+          namespace,
+        });
+      });
+      const droppedFrames = await DroppedFrames.read(parts.env);
+      const opened = { recovered, derivations, watermarks, size, counts, droppedFrames };
+      const store = new Store(parts, storage, opened);
+      await droppedFrames.replaceBatch(() => store.reserveCeiling(recovered.ceilingMs));
+      store.#openedSequence = store.sequence();
+      await store.#measureLoad();
+      return store;
+    } catch (error) {
+      await storage.close();
+      throw advised(error);
+    }
+  }
+
+  /**
+   * Merges a record. Calls `done` exactly once: when the outcome is durable, or immediately on
+   * rejection.
+   */
+  apply(mutation: Mutation, done: (outcome: ApplyOutcome) => void): void {
+    const dataKey = encodeDataKey(mutation, transientBytes);
+    const record = decodeRecord(dataKey, mutation.record);
+    const refusal = this.#refusal();
+    if (refusal !== undefined) done({ kind: 'failed', error: refusal });
+    else if (record === 'corrupt') done({ kind: 'failed', error: garbled() });
+    else if (record === 'unknown-format') done({ kind: 'failed', error: newerFormat() });
+    else if (isSetRecord(record)) {
+      const nowMs = this.#parts.env.clock.wallMs();
+      // Only the merge can tell whether a set with values adds any.
+      const refusesValues = (): KvError | undefined => this.#parts.refuses?.(useOf(mutation), 0);
+      const update = new SetMerge({ record, repair: mutation.repair, nowMs, refusesValues });
+      // The head only sizes the batch. The writer reads the record again, and reports any problem.
+      const sized = (head: ReadOutcome<RecordHead>): void => {
+        const heldBytes = head.kind === 'found' ? head.record.encodedBytes : 0;
+        const sizeBytes = record.encodedBytes;
+        this.update({ update, sizeBytes, heldBytes, use: 'delete', ...mutation }, done);
+      };
+      this.#reader.read({
+        dataKey,
+        deadlineMs: mutation.deadlineMs,
+        headOnly: true,
+        done: sized,
+      });
+    } else {
+      const sizeBytes = dataKey.length + record.encoded.length + QUEUE_OVERHEAD;
+      const { repair, reportsNew, deadlineMs, priority } = mutation;
+      const error = this.#parts.refuses?.(record.tombstone ? 'delete' : useOf(mutation), sizeBytes);
+      if (error !== undefined) done({ kind: 'failed', error });
+      else
+        this.#writer.enqueue(
+          { kind: 'merge', dataKey, record, repair, reportsNew, deadlineMs, sizeBytes, done },
+          priority,
+        );
+    }
+  }
+
+  /** Computes a key's record from the stored one. Calls `done` as `apply` does. */
+  update(change: Update, done: (outcome: ApplyOutcome) => void): void {
+    const error =
+      this.#refusal() ?? this.#parts.refuses?.(change.use, change.sizeBytes + QUEUE_OVERHEAD);
+    if (error !== undefined) done({ kind: 'failed', error });
+    else {
+      const { update, deadlineMs, priority, heldBytes = 0 } = change;
+      const dataKey = encodeDataKey(change);
+      const sizeBytes = dataKey.length + change.sizeBytes + QUEUE_OVERHEAD;
+      this.#writer.enqueue(
+        { kind: 'update', dataKey, update, deadlineMs, sizeBytes, heldBytes, done },
+        priority,
+      );
+    }
+  }
+
+  /**
+   * Replaces or removes a record if it is still the expected one, at background priority. Calls
+   * `done` as `apply` does.
+   */
+  swap(change: Swap, done: (outcome: ApplyOutcome) => void): void {
+    const dataKey = encodeDataKey(change);
+    const by = change.by === undefined ? undefined : decodeRecord(dataKey, change.by);
+    const error = this.#refusal();
+    if (error !== undefined) done({ kind: 'failed', error });
+    else if (by === 'corrupt') done({ kind: 'failed', error: garbled() });
+    else if (by === 'unknown-format') done({ kind: 'failed', error: newerFormat() });
+    else {
+      const { expected, deadlineMs, refuses } = change;
+      const sizeBytes = dataKey.length + (by?.encoded.length ?? 0) + QUEUE_OVERHEAD;
+      const pending = { dataKey, expected, by, deadlineMs, refuses, sizeBytes, done };
+      this.#writer.enqueue({ kind: 'swap', ...pending }, 'background');
+    }
+  }
+
+  /** Writes non-record keys in an upcoming batch. Calls `done` as `apply` does. */
+  writeSystem(write: SystemWrite, done: (outcome: ApplyOutcome) => void): void {
+    const error = this.#refusal();
+    if (error !== undefined) done({ kind: 'failed', error });
+    else {
+      const { operations, records, priority, deadlineMs, refuses } = write;
+      let sizeBytes = sizeOf(operations) + QUEUE_OVERHEAD;
+      for (const { record } of records ?? []) sizeBytes += record.encodedBytes;
+      this.#writer.enqueue(
+        { kind: 'system', operations, records, deadlineMs, refuses, sizeBytes, done },
+        priority,
+      );
+    }
+  }
+
+  /** Reads durable values as stored, past the cache. @throws KvError if the store has stopped */
+  async readSystem(keys: readonly Uint8Array[]): Promise<readonly Raw<Uint8Array>[]> {
+    const values = await readMany(this.#storage, keys);
+    const error = this.#refusal();
+    if (error !== undefined) throw error;
+    return values;
+  }
+
+  /** Iterates in key order over a snapshot taken at the call, which excludes in-flight writes. */
+  scan(range: KeyRange): AsyncIterable<StorageEntry> {
+    if (this.#indexDamage !== undefined) throw this.#indexDamage;
+    return this.#storage.iterate(range);
+  }
+
+  /** Like `scan`, but reads only the index, which has the heads of large records. */
+  scanHeads(range: KeyRange): AsyncIterable<HeadEntry> {
+    const error = this.#refusal();
+    if (error !== undefined) throw error;
+    return this.#storage.iterateHeads(range);
+  }
+
+  /** Reads a record. It sees every write acknowledged earlier, and none that a crash could undo. */
+  read(query: RecordQuery, done: (outcome: ReadOutcome) => void): void {
+    const error = this.#refusal();
+    if (error !== undefined) done({ kind: 'failed', error });
+    else
+      this.#reader.read(
+        {
+          dataKey: encodeDataKey(query),
+          deadlineMs: query.deadlineMs,
+          done,
+        },
+        query.skipsCache,
+      );
+  }
+
+  /**
+   * Like `read`, but skips the value of a large record. The head is enough to compare records, but
+   * does not reveal a corrupt value.
+   */
+  readHead(query: RecordQuery, done: (outcome: ReadOutcome<RecordHead>) => void): void {
+    const error = this.#refusal();
+    if (error !== undefined) done({ kind: 'failed', error });
+    else {
+      const { deadlineMs } = query;
+      this.#reader.read(
+        {
+          dataKey: encodeDataKey(query),
+          deadlineMs,
+          headOnly: true,
+          done,
+        },
+        query.skipsCache,
+      );
+    }
+  }
+
+  /**
+   * Calls `run` between batches, when all derived changes are durable and `scan` shows exactly that
+   * state.
+   */
+  atRest(run: (failed: KvError | undefined) => void): void {
+    this.#writer.atRest(run);
+  }
+
+  /**
+   * The last durable batch when the shard was opened. It is never below a sequence that an earlier
+   * run reported.
+   */
+  openedSequence(): number {
+    return this.#openedSequence;
+  }
+
+  /**
+   * The last durable batch. A peer that has seen a higher sequence knows that this disk was rolled
+   * back.
+   */
+  sequence(): number {
+    return this.#writer.sequence;
+  }
+
+  /** The 64-bit id in every version that this shard issues, as two halves. */
+  writerId(): WriterId {
+    return this.#recovered.writerId;
+  }
+
+  /** The clock ceiling when the shard was opened. Every timestamp from earlier runs is lower. */
+  ceilingMs(): number {
+    return this.#recovered.ceilingMs;
+  }
+
+  /** The expiry watermark when the shard was opened. */
+  expiredMs(): number {
+    return this.#recovered.expiredMs ?? 0;
+  }
+
+  formerExpiredMs(): number {
+    return this.#recovered.formerExpiredMs ?? 0;
+  }
+
+  /**
+   * When a data loss was accepted, in Unix ms, if it was still unrepaired when the shard was
+   * opened.
+   */
+  lossMs(): number | undefined {
+    return this.#recovered.lossMs;
+  }
+
+  /** Persists a clock ceiling. @throws KvError KV_STORE_FAILED */
+  async reserveCeiling(ceilingMs: number): Promise<void> {
+    await this.#writer.reserve(ceilingMs);
+  }
+
+  /** Bytes of mutations queued or in flight. */
+  queueBytes(): number {
+    return this.#writer.queueBytes;
+  }
+
+  /** Keys that have more than one value. */
+  keysWithSiblings(): number {
+    return this.siblings.count;
+  }
+
+  /** Bytes of all records, with their keys. */
+  recordBytes(): number {
+    return this.#size.bytes;
+  }
+
+  /**
+   * Estimates the records' size on disk: the last measurement, plus writes that came later or may
+   * still be in memory.
+   */
+  diskBytes(): number {
+    const { diskBytes, atWritten, atMs, isRefreshing } = this.#load;
+    const stale = this.#parts.env.clock.monotonicMs() - atMs >= LIMITS.loadRefreshMs;
+    if (stale && !isRefreshing && !this.#closing) this.#refreshLoad();
+    const unmeasured = this.#writer.writtenBytes - atWritten;
+    return diskBytes + unmeasured + (atWritten % this.#options.writeBufferBytes);
+  }
+
+  /**
+   * The storage engine, for statistics and maintenance. Use the other methods to access records.
+   */
+  get engine(): StoreEngine {
+    return this.#storage;
+  }
+
+  /** Bytes of keys and values written to the engine since startup. */
+  writtenBytes(): number {
+    return this.#writer.writtenBytes;
+  }
+
+  /** Human-readable engine statistics. */
+  async properties(): Promise<Readonly<Record<string, string>>> {
+    return await this.#storage.properties();
+  }
+
+  /** Rejects new requests, finishes accepted writes and closes the storage. */
+  async close(): Promise<void> {
+    const isClean = this.#refusal() === undefined;
+    this.#closing = true;
+    await this.#writer.drained();
+    const operations = isClean ? this.siblings.atClose() : [];
+    // The writer reports a failure, after which the next run draws new writer ids.
+    if (operations.length > 0)
+      await new Promise((done) => {
+        const pending = { operations, deadlineMs: undefined, refuses: undefined, done };
+        this.#writer.enqueue({ kind: 'system', sizeBytes: sizeOf(operations), ...pending }, 'live');
+      });
+    await this.#storage.close();
+    await this.#damageNoted;
+  }
+
+  get isIndexDamaged(): boolean {
+    return this.#indexDamage !== undefined;
+  }
+
+  /**
+   * Stops the store, because a damaged index can hide records or expose older ones. The next
+   * startup rebuilds the index.
+   */
+  reportIndexDamage(detail: string): void {
+    if (this.#indexDamage !== undefined) return;
+    const { env, readiness } = this.#parts;
+    const upkeep = this.#storage.logUpkeep();
+    this.#indexDamage = damagedIndex(detail, upkeep?.isRebuildable() === true);
+    upkeep?.reportIndexDamage(detail);
+    readiness.fail(this.#indexDamage);
+    this.#damageNoted = noteRun(env.disk, { state: 'damaged', detail }).catch((error: unknown) => {
+      env.log.warn('could not record the index damage for the next startup', { error });
+    });
+  }
+
+  #refusal(): KvError | undefined {
+    return this.#closing ? closing() : this.#indexDamage;
+  }
+
+  /**
+   * Resets the watermark of a corrupt record's slot, because the lost record may be older than the
+   * watermark.
+   */
+  #distrust(dataKey: Uint8Array): void {
+    const { namespace, token } = decodeDataKey(dataKey);
+    this.watermarks.reset(namespace, slotOf(token)).catch((error: unknown) => {
+      this.#parts.env.log.warn('could not persist the watermark reset of a damaged slot', {
+        error,
+      });
+    });
+  }
+
+  #refreshLoad(): void {
+    this.#load.isRefreshing = true;
+    this.#measureLoad().catch((error: unknown) => {
+      this.#load.isRefreshing = false;
+      this.#parts.env.log.warn('could not measure the size of the store', { error });
+    });
+  }
+
+  async #measureLoad(): Promise<void> {
+    const atWritten = this.#writer.writtenBytes;
+    const diskBytes = await this.#storage.approximateSize(DATA_KEYS);
+    const atMs = this.#parts.env.clock.monotonicMs();
+    this.#load = { diskBytes, atWritten, atMs, isRefreshing: false };
+  }
+
+  #failed(error: KvError): void {
+    if (this.#indexDamage !== undefined) return;
+    this.#parts.env.log.error('the store failed and no longer acknowledges writes', { error });
+    this.#parts.readiness.fail(error);
+  }
+}
+
+function useOf({ isMoving }: Mutation): SpaceUse {
+  return isMoving === true ? 'move' : 'write';
+}

@@ -1,0 +1,192 @@
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import { decodeDataKey } from '../../core/version/data-key.js';
+import { decodeRecord, type DecodedRecord } from '../../core/version/record-codec.js';
+import type { RecordHead } from '../../core/version/record.js';
+import type { Clock } from '../../env/clock.js';
+import type { Pacer } from '../../env/pacer.js';
+import { pause } from '../../env/pause.js';
+import type { StorageEntry } from '../../env/storage.js';
+import { compareBytes } from '../../stdx/bytes.js';
+import {
+  backgroundDeadline,
+  dropEntry,
+  keyAfter,
+  swapCopy,
+  takeEntries,
+  writeSystemKeys,
+  type BackgroundStore,
+} from '../background-store.js';
+import { readStampValue, readTombstoneKey } from '../indexes/index-keys.js';
+import type { ApplyOutcome } from '../mutation.js';
+import type { ReadLimit } from '../read-limit.js';
+import { tombstoneRanges, type TombstoneScope } from './tombstone-ranges.js';
+
+/** Index entries per page. Tombstones above the watermark cost only this index read. */
+const PAGE_ENTRIES = 256;
+/** How long a page waits for the read limit. */
+const TURN_MS = 4_000;
+
+export interface PurgeParts {
+  readonly store: BackgroundStore;
+  readonly clock: Clock;
+  readonly pace: Pacer;
+  /** Set for the purges of repair, whose pages count as its reading. */
+  readonly limit?: ReadLimit | undefined;
+}
+
+export interface TombstonePurge extends TombstoneScope {
+  /**
+   * Tombstones with timestamps up to and including this millisecond may be purged, because no older
+   * record can return.
+   */
+  readonly upToMs: number;
+  /** Where an earlier purge of the same scope stopped. Undefined starts from the beginning. */
+  readonly from?: Uint8Array | undefined;
+}
+
+export interface PurgeCount {
+  readonly purged: number;
+  /** Tombstones seen that were too recent to purge. */
+  readonly kept: number;
+  readonly purgedBytes: number;
+  /** False if the purge was cancelled before it finished. Its work so far is not undone. */
+  readonly isWhole: boolean;
+  /** Where to resume a cancelled purge. */
+  readonly next: Uint8Array | undefined;
+}
+
+/**
+ * Purges the tombstones in a scope up to a watermark. A tombstone is removed only if it is
+ * unchanged since it was read, so concurrent overwrites survive. The caller must ensure that no
+ * older record can return from any source.
+ * @throws KvError KV_STORE_FAILED, KV_OVERLOADED
+ */
+export async function purgeTombstones(
+  parts: PurgeParts,
+  purge: TombstonePurge,
+  signal: AbortSignal,
+): Promise<PurgeCount> {
+  const total = { purged: 0, kept: 0, purgedBytes: 0 };
+  for (const { gte, lt } of tombstoneRanges(purge)) {
+    if (purge.from !== undefined && compareBytes(purge.from, lt) >= 0) continue;
+    let from: Uint8Array | undefined = later(gte, purge.from);
+    while (from !== undefined) {
+      if (signal.aborted) return { ...total, isWhole: false, next: from };
+      const range = { gte: from, lt, limit: PAGE_ENTRIES };
+      const page: PurgedPage = await parts.pace.work(signal, () =>
+        purgePage(parts, range, purge.upToMs),
+      );
+      total.purged += page.purged;
+      total.kept += page.kept;
+      total.purgedBytes += page.purgedBytes;
+      if (page.isHeldUp) await pause(parts.clock, STORE_LIMITS.purgeAgainMs, signal);
+      from = page.next;
+    }
+  }
+  return { ...total, isWhole: true, next: undefined };
+}
+
+function later(key: Uint8Array, other: Uint8Array | undefined): Uint8Array {
+  return other !== undefined && compareBytes(other, key) > 0 ? other : key;
+}
+
+interface PurgedPage extends Omit<PurgeCount, 'isWhole' | 'next'> {
+  readonly sizeBytes: number;
+  readonly next: Uint8Array | undefined;
+  /** The store had no capacity for a change. The next page retries it first. */
+  readonly isHeldUp: boolean;
+}
+
+/**
+ * The result for one entry: bytes purged, `kept` (too recent), `gone` (no tombstone to purge) or
+ * `again` (retry).
+ */
+type PurgeEnd = number | 'kept' | 'gone' | 'again';
+
+async function purgePage(
+  parts: PurgeParts,
+  range: Parameters<typeof takeEntries>[1],
+  upToMs: number,
+): Promise<PurgedPage> {
+  const entries = await readPage(parts, range);
+  const ends = await Promise.all(entries.map((entry) => purgeEntry(parts, entry, upToMs)));
+  const undone = ends.indexOf('again');
+  const last = entries.at(-1);
+  const done = undone < 0 ? ends : ends.slice(0, undone);
+  const purged = ends.filter((end) => typeof end === 'number');
+  return {
+    purged: purged.length,
+    purgedBytes: purged.reduce((sum, bytes) => sum + bytes, 0),
+    kept: done.filter((end) => end === 'kept').length,
+    sizeBytes: entries.reduce((sum, { key }) => sum + key.length, 0),
+    next: undone >= 0 ? entries[undone]?.key : last && keyAfter(last.key),
+    isHeldUp: undone >= 0,
+  };
+}
+
+async function readPage(
+  { store, clock, limit }: PurgeParts,
+  range: Parameters<typeof takeEntries>[1],
+): Promise<readonly StorageEntry[]> {
+  if (limit === undefined) return await takeEntries(store, range);
+  return await limit.read(clock.monotonicMs() + TURN_MS, async (cost) => {
+    const entries = await takeEntries(store, range);
+    cost.entries += entries.length;
+    for (const { key, value } of entries) cost.bytes += key.length + value.length;
+    return entries;
+  });
+}
+
+async function purgeEntry(
+  parts: PurgeParts,
+  { key, value }: StorageEntry,
+  upToMs: number,
+): Promise<PurgeEnd> {
+  const stamp = readStampValue(value);
+  if (stamp !== undefined && stamp.ms > upToMs) return 'kept';
+  const dataKey = readTombstoneKey(key);
+  if (dataKey === undefined) return await drop(parts, key);
+  const copy = await copyOf(parts, dataKey);
+  if (typeof copy === 'string') return 'gone';
+  if (copy?.tombstone !== true) {
+    const stale = { entry: key, belongsTo: isTombstone, deadlineMs: backgroundDeadline(parts) };
+    return endOf(await dropEntry(parts.store, dataKey, stale));
+  }
+  if (copy.version.ms > upToMs) return 'kept';
+  const deadlineMs = backgroundDeadline(parts);
+  const change = { expected: copy, by: undefined, deadlineMs, ...decodeDataKey(dataKey) };
+  const outcome = await swapCopy(parts.store, change);
+  if (outcome.kind === 'written') return dataKey.length + copy.encoded.length;
+  return outcome.kind === 'superseded' ? 'gone' : endOf(outcome);
+}
+
+/** Reads the stored record with a scan, because a normal read hides purgeable tombstones. */
+async function copyOf(
+  { store }: PurgeParts,
+  dataKey: Uint8Array,
+): Promise<DecodedRecord | undefined> {
+  const [entry] = await takeEntries(store, { gte: dataKey, lt: keyAfter(dataKey), limit: 1 });
+  return entry && decodeRecord(dataKey, entry.value);
+}
+
+function isTombstone({ tombstone }: RecordHead): boolean {
+  return tombstone;
+}
+
+async function drop(parts: PurgeParts, key: Uint8Array): Promise<PurgeEnd> {
+  const operations = [{ type: 'del', key }] as const;
+  const write = {
+    operations,
+    priority: 'background',
+    deadlineMs: backgroundDeadline(parts),
+  } as const;
+  return endOf(await writeSystemKeys(parts.store, write));
+}
+
+/** @throws KvError when the store is closing or has failed */
+function endOf(outcome: ApplyOutcome): PurgeEnd {
+  if (outcome.kind === 'overloaded') return 'again';
+  if (outcome.kind !== 'failed') return 'gone';
+  if (outcome.error.code === 'KV_WRITE_TIMEOUT') return 'again';
+  throw outcome.error;
+}

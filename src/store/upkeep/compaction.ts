@@ -1,0 +1,177 @@
+import { RING_SIZE } from '../../core/ring/token.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import type { LogFigures } from '../../core/views/log-views.js';
+import type { TokenSpan } from '../../core/views/storage-views.js';
+import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
+import type { KeyRange, Storage, StorageFigures } from '../../env/storage.js';
+import { compareBytes } from '../../stdx/bytes.js';
+import { dataBound } from '../data-range.js';
+import type { StoreEngine } from '../store.js';
+import { tombstoneRanges } from '../tombstones/tombstone-ranges.js';
+import type { JobProgress } from './storage-job.js';
+
+export interface CompactionParts {
+  readonly engine: StoreEngine;
+  readonly clock: Clock;
+}
+
+/**
+ * Reclaims the space of replaced and deleted records. It garbage-collects the log, then compacts
+ * the scope's tables in parts, pausing after each for as long as it took. Stopping between parts
+ * keeps the work done so far.
+ * @throws KvError KV_STORE_FAILED
+ */
+export async function compact(
+  { engine, clock }: CompactionParts,
+  scope: CompactionScope,
+  job: JobProgress,
+): Promise<void> {
+  // Flush first, or data still in memory would count as growth.
+  await engine.flush();
+  const parts = await planCompaction(engine, scope);
+  // Segments mix all tokens, so a compaction of one range leaves the log alone.
+  const log = scope.range === undefined ? engine.logFigures() : undefined;
+  job.plan(
+    parts.length,
+    parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, garbageOf(log)),
+  );
+  job.note({ beforeBytes: await storeBytes(engine) });
+  if (log !== undefined) await reclaim({ engine, clock }, log, job);
+  for (const part of parts) {
+    if (job.signal.aborted) break;
+    const startMs = clock.monotonicMs();
+    await engine.compact(part);
+    job.step(part.sizeBytes);
+    const restMs = (clock.monotonicMs() - startMs) * STORE_LIMITS.compactIdleRatio;
+    if (part !== parts.at(-1)) await pause(clock, restMs, job.signal);
+  }
+  job.note({ afterBytes: await storeBytes(engine) });
+}
+
+const RECLAIM_POLL_MS = 200;
+
+/** Garbage-collects the log, and reports the bytes that it frees. */
+async function reclaim(
+  { engine, clock }: CompactionParts,
+  before: LogFigures,
+  job: JobProgress,
+): Promise<void> {
+  let doneBytes = 0;
+  const reach = (bytes: number): void => {
+    const more = Math.max(0, Math.min(bytes, garbageOf(before)) - doneBytes);
+    doneBytes += more;
+    job.advance(more);
+  };
+  const poll = (): void => {
+    const { freedBytes, movedBytes } = engine.logFigures() ?? before;
+    reach(freedBytes - before.freedBytes - (movedBytes - before.movedBytes));
+    timer = clock.after(RECLAIM_POLL_MS, poll);
+  };
+  let timer = clock.after(RECLAIM_POLL_MS, poll);
+  try {
+    await engine.logUpkeep()?.reclaim(job.signal);
+  } finally {
+    timer.cancel();
+  }
+  if (!job.signal.aborted) reach(Infinity);
+}
+
+function garbageOf(log: LogFigures | undefined): number {
+  return log === undefined ? 0 : Math.max(0, log.bytes - log.neededBytes);
+}
+
+/** Writes data that is only in memory and in the log to tables. @throws KvError KV_STORE_FAILED */
+export async function flush(engine: StoreEngine, job: JobProgress): Promise<void> {
+  job.plan(1, 0);
+  job.note({ beforeBytes: tableBytes(await engine.figures()) });
+  await engine.flush();
+  job.step(0);
+  job.note({ afterBytes: tableBytes(await engine.figures()) });
+}
+
+async function storeBytes(engine: StoreEngine): Promise<number> {
+  return tableBytes(await engine.figures()) + (engine.logFigures()?.bytes ?? 0);
+}
+
+/** The size of all tables. */
+export function tableBytes({ levels }: StorageFigures): number {
+  return levels.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+/** A key range compacted in one step, with its approximate size on disk. */
+interface CompactionPart extends Pick<KeyRange, 'gte' | 'lt'> {
+  readonly sizeBytes: number;
+}
+
+/** Selects the records in a token range, or the whole store if `range` is undefined. */
+export interface CompactionScope {
+  readonly namespaces: readonly number[];
+  readonly range: TokenSpan | undefined;
+}
+
+/**
+ * The ring is measured in this many cells. Adjacent cells are merged until they are large enough
+ * for a part.
+ */
+const CELLS = 256;
+
+/**
+ * Splits a scope into parts, in key order. Each is large enough to be worth compacting and small
+ * enough for the job to stop promptly.
+ */
+export async function planCompaction(
+  engine: Pick<Storage, 'approximateSize'>,
+  scope: CompactionScope,
+): Promise<readonly CompactionPart[]> {
+  const parts: CompactionPart[] = [];
+  for (const cells of scope.range === undefined ? [allCells(scope)] : rangeCells(scope)) {
+    let open: CompactionPart | undefined;
+    for (const { gte, lt } of cells) {
+      const sizeBytes = await engine.approximateSize({ gte, lt });
+      open = { gte: open?.gte ?? gte, lt, sizeBytes: (open?.sizeBytes ?? 0) + sizeBytes };
+      if (open.sizeBytes < STORE_LIMITS.compactPartBytes) continue;
+      parts.push(open);
+      open = undefined;
+    }
+    if (open !== undefined) parts.push(open);
+  }
+  return parts;
+}
+
+type Cell = Pick<KeyRange, 'gte' | 'lt'>;
+
+/** Splits the whole key space at the cell boundaries of each namespace. */
+function allCells({ namespaces }: CompactionScope): readonly Cell[] {
+  const cuts = namespaces.flatMap((namespace) =>
+    Array.from({ length: CELLS }, (_, i) => dataBound(namespace, (i * RING_SIZE) / CELLS)),
+  );
+  return cellsBetween([FIRST, ...cuts.sort(compareBytes), LAST]);
+}
+
+/** Returns the cells for a token range's records and tombstone index entries. */
+function rangeCells({ namespaces, range }: CompactionScope): readonly (readonly Cell[])[] {
+  if (range === undefined) return [];
+  const { start, end } = range;
+  const head = { start, end: RING_SIZE };
+  const spans = start < end ? [range] : end === 0 ? [head] : [{ start: 0, end }, head];
+  return namespaces.flatMap((namespace) => [
+    ...spans.map((span) => cellsBetween(cutsOf(namespace, span))),
+    tombstoneRanges({ namespace, range }),
+  ]);
+}
+
+function cutsOf(namespace: number, { start, end }: TokenSpan): readonly Uint8Array[] {
+  const cell = RING_SIZE / CELLS;
+  const cuts = [dataBound(namespace, start)];
+  for (let at = Math.floor(start / cell) * cell + cell; at < end; at += cell)
+    cuts.push(dataBound(namespace, at));
+  return [...cuts, dataBound(namespace, end)];
+}
+
+function cellsBetween(cuts: readonly Uint8Array[]): readonly Cell[] {
+  return cuts.slice(1).map((lt, i) => ({ gte: cuts[i] ?? lt, lt }));
+}
+
+const FIRST = Uint8Array.of(0);
+const LAST = Uint8Array.of(0xff);

@@ -1,0 +1,121 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { compareBytes, toHex } from '../../../../src/stdx/bytes.js';
+import {
+  expiryBound,
+  expiryKey,
+  readExpiryKey,
+  readStampValue,
+  readTombstoneKey,
+  stampValue,
+  tombstoneKey,
+} from '../../../../src/store/indexes/index-keys.js';
+import { SHARD_FOLDER } from '../../../../src/store/store.js';
+import { indexEntries, wantedEntries } from '../../../support/store/index-contents.js';
+import { dataKeyOf, StoreUnderTest } from '../../../support/store/store-harness.js';
+
+let under: StoreUnderTest;
+
+beforeEach(async () => {
+  under = await StoreUnderTest.open();
+});
+
+const xEntry = (expiresAtMs: number): string =>
+  `${toHex(expiryKey({ expiresAtMs, dataKey: dataKeyOf() }))}=`;
+const tEntry = (ms: number): string =>
+  `${toHex(tombstoneKey(dataKeyOf()))}=${toHex(stampValue({ ms, logical: 0 }))}`;
+
+describe('index keys', () => {
+  it('start with their sort field and round-trip', () => {
+    const dataKey = dataKeyOf();
+    const key = expiryKey({ expiresAtMs: 0x0102_0304_0506, dataKey });
+    expect(toHex(key)).toBe(`78010203040506${toHex(dataKey)}`);
+    expect(readExpiryKey(key)).toEqual({ expiresAtMs: 0x0102_0304_0506, dataKey });
+    expect(toHex(tombstoneKey(dataKey))).toBe(`74${toHex(dataKey).slice(2)}`);
+    expect(readTombstoneKey(tombstoneKey(dataKey))).toEqual(dataKey);
+    expect(compareBytes(expiryBound(7), expiryKey({ expiresAtMs: 7, dataKey }))).toBeLessThan(0);
+    expect(compareBytes(expiryKey({ expiresAtMs: 6, dataKey }), expiryBound(7))).toBeLessThan(0);
+  });
+
+  it('decode to undefined when malformed', () => {
+    const key = expiryKey({ expiresAtMs: 5, dataKey: dataKeyOf() });
+    expect(readExpiryKey(key.subarray(0, 16))).toBeUndefined();
+    expect(readExpiryKey(key.subarray(7))).toBeUndefined();
+    expect(readTombstoneKey(key)).toBeUndefined();
+    expect(readTombstoneKey(tombstoneKey(dataKeyOf()).subarray(0, 9))).toBeUndefined();
+    expect(readStampValue(Uint8Array.of(1))).toBeUndefined();
+    expect(readStampValue(stampValue({ ms: 9, logical: 65_535 }))).toEqual({
+      ms: 9,
+      logical: 65_535,
+    });
+  });
+});
+
+describe('the record indexes', () => {
+  it('omit a value without an expiry', async () => {
+    await under.apply({ ms: 1 });
+    expect(indexEntries(under)).toEqual([]);
+  });
+
+  it('list a value under its expiry until a newer version replaces it', async () => {
+    await under.apply({ ms: 1, expiresAtMs: 50 });
+    expect(indexEntries(under)).toEqual([xEntry(50)]);
+    await under.apply({ ms: 2, expiresAtMs: 90 });
+    expect(indexEntries(under)).toEqual([xEntry(90)]);
+    await under.apply({ ms: 3, expiresAtMs: 90 });
+    expect(indexEntries(under)).toEqual([xEntry(90)]);
+    await under.apply({ ms: 1, expiresAtMs: 60 });
+    expect(indexEntries(under)).toEqual([xEntry(90)]);
+    await under.apply({ ms: 4 });
+    expect(indexEntries(under)).toEqual([]);
+  });
+
+  it('list a tombstone with its newest timestamp until it is purged or overwritten', async () => {
+    await under.apply({ ms: 1, tombstone: true });
+    await under.apply({ ms: 2, tombstone: true });
+    expect(indexEntries(under)).toEqual([tEntry(2)]);
+    await under.swap({ ms: 2, tombstone: true }, undefined);
+    expect(indexEntries(under)).toEqual([]);
+    await under.apply({ ms: 3, tombstone: true });
+    await under.apply({ ms: 4 });
+    expect(indexEntries(under)).toEqual([]);
+  });
+
+  it('move a swept record from the expiry index to the tombstone index', async () => {
+    await under.apply({ ms: 1, expiresAtMs: 50 });
+    await under.swap({ ms: 1, expiresAtMs: 50 }, { ms: 1, expiresAtMs: 50, tombstone: true });
+    expect(indexEntries(under)).toEqual([tEntry(1)]);
+  });
+
+  it('reflect only the last change to a key in a batch', async () => {
+    await Promise.all([
+      under.apply({ ms: 1, expiresAtMs: 50 }),
+      under.apply({ ms: 2, tombstone: true }),
+      under.apply({ ms: 3, expiresAtMs: 70 }),
+    ]);
+    expect(indexEntries(under)).toEqual([xEntry(70)]);
+  });
+});
+
+describe('replacing an unreadable record', () => {
+  const corrupt = (): void => {
+    under.disk.damage(SHARD_FOLDER, dataKeyOf(), (value) => {
+      value[20]! ^= 4;
+      return value;
+    });
+  };
+
+  it('removes its tombstone entry, which depends only on the key', async () => {
+    await under.apply({ ms: 1, tombstone: true });
+    corrupt();
+    await under.apply({ ms: 2, repair: true });
+    expect(indexEntries(under)).toEqual([]);
+  });
+
+  it('leaves its expiry entry beside the new one', async () => {
+    await under.apply({ ms: 1, expiresAtMs: 50 });
+    corrupt();
+    await under.apply({ ms: 2, repair: true, expiresAtMs: 70 });
+    expect(indexEntries(under)).toEqual([xEntry(50), xEntry(70)]);
+    expect(wantedEntries(under)).toEqual([xEntry(70)]);
+  });
+});
