@@ -7,7 +7,7 @@ import { LIMITS } from '../src/core/limits.js';
 import { DEFAULT_SETTINGS } from '../src/core/settings.js';
 import { encodeDataKey, type DataKey } from '../src/core/version/data-key.js';
 import { encodeRecord } from '../src/core/version/record-codec.js';
-import { tuneHeap } from '../src/node/io/process/heap.js';
+import { tuneHeap } from '../src/server/process/heap.js';
 import { MetricsRecorder } from '../src/sim/recorders.js';
 import { eachAtOnce } from '../src/stdx/at-once.js';
 import { Prng } from '../src/stdx/prng.js';

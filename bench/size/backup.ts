@@ -13,6 +13,7 @@ import {
 } from '../../src/core/backup/manifest.js';
 import { canonicalJson } from '../../src/core/metadata/canonical-json.js';
 import type { ClusterMetadata } from '../../src/core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../src/core/metadata/cluster-view.js';
 import type { Transfer } from '../../src/env/backup-files.js';
 import { manifestPath, nodeFolder, segmentPath } from '../../src/host/backup/layout.js';
 import { readBackups } from '../../src/host/backup/read-backups.js';
@@ -24,8 +25,7 @@ import {
   NOTHING_YET,
   type PartState,
 } from '../../src/node/backup/part-messages.js';
-import { SystemClock } from '../../src/node/io/system-clock.js';
-import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
+import { SystemClock } from '../../src/server/process/system-clock.js';
 import { LogRecorder } from '../../src/sim/recorders.js';
 import { Scheduler } from '../../src/sim/scheduler.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';

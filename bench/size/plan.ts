@@ -1,5 +1,6 @@
 import type { ControlReply, ControlRequest } from '../../src/core/messages.js';
 import type { ClusterMetadata, MetadataChange } from '../../src/core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../src/core/metadata/cluster-view.js';
 import {
   decodeSnapshot,
   encodeEntry,
@@ -13,7 +14,6 @@ import {
   deltasFor,
   makeDigests,
 } from '../../src/node/membership/gossip.js';
-import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
 import { chooseTokens } from '../../src/node/metadata/token-choice.js';
 import { repairGroups } from '../../src/node/repair/repair-groups.js';
 import { controlCodec } from '../../src/rpc/wire/control-codec.js';

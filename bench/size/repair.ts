@@ -1,13 +1,13 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { clusterViewOf } from '../../src/core/metadata/cluster-view.js';
 import type { RepairRequestBody, RepairReply } from '../../src/core/repair/repair-messages.js';
 import { SLOT_SIZE, slotOf, tokenOf } from '../../src/core/ring/token.js';
 import { encodeDataKey } from '../../src/core/version/data-key.js';
 import { encodeRecord } from '../../src/core/version/record-codec.js';
 import { pause } from '../../src/env/pause.js';
 import { RepairRequest, RepairResponse } from '../../src/generated/kv/peer/v1/peer.js';
-import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
 import { purgeOf } from '../../src/node/repair/purge-run.js';
 import { RangeRepair } from '../../src/node/repair/range-repair.js';
 import { REPAIR_LIMITS } from '../../src/node/repair/repair-limits.js';

@@ -1,10 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Wait } from '../../src/core/backup/snapshot.js';
+import { clusterViewOf } from '../../src/core/metadata/cluster-view.js';
 import { DEFAULT_NAMESPACE } from '../../src/core/metadata/namespaces.js';
 import { tokenOf } from '../../src/core/ring/token.js';
 import { encodeDataKey } from '../../src/core/version/data-key.js';
 import { encodeRecord } from '../../src/core/version/record-codec.js';
-import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
 import type { BackupLog, BackupLogs } from '../../src/restore/backup-log.js';
 import { mergeLogs } from '../../src/restore/merge-logs.js';
 import { sortLogs, type ReadParts } from '../../src/restore/sort-logs.js';

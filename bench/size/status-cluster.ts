@@ -6,6 +6,7 @@ import {
   type Member,
   type MetadataChange,
 } from '../../src/core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../src/core/metadata/cluster-view.js';
 import { applyEntry } from '../../src/core/metadata/transformations.js';
 import type { PlanReport } from '../../src/core/rebalance/plan-views.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
@@ -25,7 +26,6 @@ import { reportReply } from '../../src/node/admin/brief-report.js';
 import { ClusterReports, reportsIn } from '../../src/node/admin/cluster-reports.js';
 import { EventLog } from '../../src/node/admin/event-log.js';
 import type { HealthMetricsParts } from '../../src/node/admin/health-metrics.js';
-import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
 import { TopologyAdmin } from '../../src/node/rebalance/topology-admin.js';
 import { SecurityAdmin } from '../../src/node/security/security-admin.js';
 import type { ClusterView } from '../../src/node/services.js';

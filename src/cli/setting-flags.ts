@@ -1,6 +1,6 @@
 import { Flags, type Interfaces } from '@oclif/core';
-import type { SettingsSchema, SettingSources } from '../node/io/config/gather-settings.js';
-import { variableOf } from '../node/io/config/node-settings.js';
+import type { SettingsSchema, SettingSources } from '../server/settings/gather-settings.js';
+import { variableOf } from '../server/settings/node-settings.js';
 import type { Variables } from '../stdx/variables.js';
 
 /** Builds a flag for each setting. The help shows its environment variable and default. */

@@ -1,5 +1,5 @@
 import { isOfService } from '../host/kubernetes.js';
-import { ROUTER_PREFIX, variableOf } from '../node/io/config/node-settings.js';
+import { ROUTER_PREFIX, variableOf } from '../server/settings/node-settings.js';
 import { nearest } from '../stdx/nearest.js';
 import { readVariable, type Variables } from '../stdx/variables.js';
 

@@ -1,8 +1,8 @@
 import { BaseCommand } from '../cli/base-command.js';
 import { pathFlag } from '../cli/flags.js';
 import { settingFlags, settingSources } from '../cli/setting-flags.js';
-import { ROUTER_PREFIX, variableOf } from '../node/io/config/node-settings.js';
 import { ROUTER_SCHEMA, routerConfig } from '../router/io/router-settings.js';
+import { ROUTER_PREFIX, variableOf } from '../server/settings/node-settings.js';
 
 /** Runs a router in this process until a signal stops it. */
 export default class RouterCommand extends BaseCommand {

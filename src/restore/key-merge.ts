@@ -1,9 +1,9 @@
+import { isSame } from '../core/serial/paxos-rules.js';
 import { setOf } from '../core/siblings/set-codec.js';
 import { covers, EMPTY_SET, reconcileSets, type SiblingSet } from '../core/siblings/sibling-set.js';
 import { compareHeads } from '../core/version/reconcile.js';
 import type { RecordHead, StoredRecord } from '../core/version/record.js';
 import type { Version } from '../core/version/version.js';
-import { isSame } from '../node/serial/paxos-rules.js';
 import { headOfEvent, type KeyEvent } from './log-events.js';
 import type { PartitionCut } from './partition-cut.js';
 

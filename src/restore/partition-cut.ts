@@ -1,5 +1,5 @@
+import { isAbove, isSame } from '../core/serial/paxos-rules.js';
 import type { Version } from '../core/version/version.js';
-import { isAbove, isSame } from '../node/serial/paxos-rules.js';
 import type { VoteEvent } from './log-events.js';
 
 interface CutParts {

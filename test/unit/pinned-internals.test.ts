@@ -10,18 +10,18 @@ const INTERNALS = [
       'rpc/dial-credentials.ts': '_createSecureConnector',
       'rpc/connection.ts': 'No connection established',
       'rpc/connection-error.ts': 'Channel closed before',
-      'node/io/grpc/grpc-listener.ts': 'http2Servers',
+      'server/grpc/grpc-listener.ts': 'http2Servers',
       'rpc/idle-pings.ts': 'session.ping',
       'rpc/frame-channel.ts': 'nextCall',
-      'node/io/grpc/serving-stream.ts': 'rstCode',
-      'node/io/grpc/access-gate.ts': '.register',
+      'server/grpc/serving-stream.ts': 'rstCode',
+      'server/grpc/access-gate.ts': '.register',
     },
   },
   { name: '@oclif/core', version: '4.14.0', uses: { 'cli/base-command.ts': '_run' } },
   {
     name: 'prom-client',
     version: '15.1.3',
-    uses: { 'node/io/metrics/bucket-counts.ts': 'getForPromString' },
+    uses: { 'server/metrics/bucket-counts.ts': 'getForPromString' },
   },
 ];
 

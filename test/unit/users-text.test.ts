@@ -6,10 +6,10 @@ import { showKey } from '../../src/cli/output/show-key.js';
 import { renderTable } from '../../src/cli/output/table.js';
 import { auditLine } from '../../src/cli/security/render-audit.js';
 import { KvError } from '../../src/core/errors.js';
-import { PrometheusMetrics } from '../../src/node/io/metrics/prometheus-metrics.js';
-import { PinoLogger } from '../../src/node/io/process/pino-logger.js';
-import { pretty } from '../../src/node/io/process/process-log.js';
-import { formatLine, parseLine } from '../../src/node/security/io/audit-line.js';
+import { formatLine, parseLine } from '../../src/server/audit/audit-line.js';
+import { PrometheusMetrics } from '../../src/server/metrics/prometheus-metrics.js';
+import { PinoLogger } from '../../src/server/process/pino-logger.js';
+import { pretty } from '../../src/server/process/process-log.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { ACTIVE_TEXT as TEXT, TOOK_EFFECT } from '../support/active-text.js';
 

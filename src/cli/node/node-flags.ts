@@ -3,12 +3,12 @@ import {
   gatherSettings,
   NODE_SCHEMA,
   type RawSettings,
-} from '../../node/io/config/gather-settings.js';
+} from '../../server/settings/gather-settings.js';
 import {
   NODE_SETTINGS,
   variableOf,
   type NodeSettingName,
-} from '../../node/io/config/node-settings.js';
+} from '../../server/settings/node-settings.js';
 import { pathFlag } from '../flags.js';
 import { settingFlags, settingSources } from '../setting-flags.js';
 

@@ -1,4 +1,4 @@
-import type { RawSettings } from '../../node/io/config/gather-settings.js';
+import type { RawSettings } from '../../server/settings/gather-settings.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 
 /** Settings for the first start only. After that, the data directory identifies the cluster. */

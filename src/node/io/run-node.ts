@@ -1,17 +1,17 @@
 import { KvError } from '../../core/errors.js';
 import { awaitedShortage } from '../../host/descriptors.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
+import { reloadAtHangup, runDaemon, type DaemonEnd } from '../../server/process/daemon.js';
+import { tuneHeap } from '../../server/process/heap.js';
+import { processLog } from '../../server/process/process-log.js';
+import type { RawSettings } from '../../server/settings/gather-settings.js';
 import { isIoLate } from '../../store/io/files/pending-io.js';
 import { LevelDisk } from '../../store/io/level/level-disk.js';
 import { loadNativeSnappy } from '../../store/io/native-snappy.js';
 import { LateTableDamage } from '../../store/loss/late-damage.js';
 import { highestBootIn } from '../identity/hello-validation.js';
 import { readIdentity } from '../identity/identity-file.js';
-import type { RawSettings } from './config/gather-settings.js';
 import { namedTilde, nodeConfig } from './config/node-config.js';
-import { reloadAtHangup, runDaemon, type DaemonEnd } from './process/daemon.js';
-import { tuneHeap } from './process/heap.js';
-import { processLog } from './process/process-log.js';
 import { startNode, type RunningNode } from './start-node.js';
 import type { WaitingOptions } from './waiting-node.js';
 

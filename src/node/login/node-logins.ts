@@ -10,9 +10,9 @@ import { admittedCaller } from '../../core/security/requester.js';
 import { VersionIssuer } from '../../core/version/version-issuer.js';
 import type { Login } from '../../env/login.js';
 import type { Random } from '../../env/random.js';
+import { LocalOperation, retryRead, type LocalContext } from '../../server/login/local-operation.js';
 import type { Readiness } from '../services.js';
 import { FirstNamespaces, type FirstNamespacesParts } from './first-namespaces.js';
-import { LocalOperation, retryRead, type LocalContext } from './local-operation.js';
 
 /** Receives what the audit log and the metrics of the client port record. */
 export interface LoginObserver {

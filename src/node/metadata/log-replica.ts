@@ -6,6 +6,7 @@ import type {
   MetadataEntry,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import { clusterViewOf, placeRings, servingView } from '../../core/metadata/cluster-view.js';
 import { missingNodes } from '../../core/metadata/initial-nodes.js';
 import { snapshotOf } from '../../core/metadata/metadata-codec.js';
 import {
@@ -30,7 +31,6 @@ import { assert } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import type { ClusterView, EventSink } from '../services.js';
-import { clusterViewOf, placeRings, servingView } from './cluster-view.js';
 import { describeChange, describeEntry } from './describe-entry.js';
 import { MetadataJournal, type JournalStep } from './metadata-journal.js';
 

@@ -1,10 +1,10 @@
 import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { placeRings } from '../../core/metadata/cluster-view.js';
 import type { Placement } from '../../core/ring/placement.js';
 import { changedPieces } from '../../core/ring/ring-pieces.js';
 import { lazyPerPair } from '../../stdx/per-pair.js';
 import { each, type Steps } from '../../stdx/steps.js';
-import { placeRings } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 
 /**

@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import { placeRings } from '../../core/metadata/cluster-view.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import type { PlanNodeView, PlanPreview } from '../../core/rebalance/topology-views.js';
 import { storedBytes } from '../../core/ring/bytes-of-ring.js';
@@ -11,7 +12,6 @@ import { lazyPerPair } from '../../stdx/per-pair.js';
 import { safeSum } from '../../stdx/size.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { clusterUsage } from '../admin/usage-view.js';
-import { placeRings } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import { streamRateOf } from './planned-views.js';
 

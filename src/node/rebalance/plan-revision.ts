@@ -1,10 +1,10 @@
 import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { ChangeOf, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { clusterViewOf, placeRings } from '../../core/metadata/cluster-view.js';
 import { forgottenNextOwners, revisePlan } from '../../core/rebalance/forget-entries.js';
 import { movingRanges, rangesWithin } from '../../core/rebalance/owner-ranges.js';
 import { lazyPerPair } from '../../stdx/per-pair.js';
 import { each, type Steps } from '../../stdx/steps.js';
-import { clusterViewOf, placeRings } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import { keepsReplicas } from './check-replicas-remain.js';
 import type { RunsByNode } from './gained-runs.js';

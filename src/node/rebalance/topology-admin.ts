@@ -6,6 +6,7 @@ import type {
   NodeId,
   NodeDescriptor,
 } from '../../core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../core/metadata/cluster-view.js';
 import { formatOf, DERIVED_SINCE, withoutDerived } from '../../core/metadata/metadata-format.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import { majority, recoveryVoters } from '../../core/metadata/voters.js';
@@ -33,7 +34,6 @@ import { inTurns, nextTurn } from '../../env/incremental.js';
 import { allSteps, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { joinedView } from '../joined-view.js';
-import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { RecoveryRequest } from '../metadata/log-recovery.js';
 import { claimantsIn } from '../metadata/name-claims.js';
 import {

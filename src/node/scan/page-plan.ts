@@ -3,12 +3,12 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import type { RingPieces } from '../../core/ring/ring-pieces.js';
 import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
+import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import { describeNeed, findUnavailable, unavailable } from '../coordinator/explain.js';
 import type { PlannedRequest, ReplicaPlanCache } from '../coordinator/replica-plan-cache.js';
 import type { ReplicaRouter } from '../coordinator/replica-router.js';
 import type { QuorumGroup } from '../coordinator/requirement.js';
 import { votersOf } from '../serial/voters.js';
-import { SCAN_LIMITS } from './scan-limits.js';
 
 export interface PagePlanOptions {
   readonly plans: ReplicaPlanCache;

@@ -11,6 +11,7 @@ import {
   type ScanCursor,
 } from '../../core/scan/scan-cursor.js';
 import { checkedFilter, matchesAge } from '../../core/scan/scan-filter.js';
+import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type {
   PageRequestBody,
   ScanFilter,
@@ -30,7 +31,6 @@ import { notJoined } from '../joined-view.js';
 import { cutClocks } from './clock-cut.js';
 import { entryOf, type Page } from './merge-pages.js';
 import { PageGather, type PageGatherParts } from './page-gather.js';
-import { SCAN_LIMITS } from './scan-limits.js';
 import { higher, isBelow, lower, rangeOf, type DataRange } from './scan-range.js';
 
 export interface ScanCoordinatorParts extends PageGatherParts, RequestValidatorParts {

@@ -3,6 +3,7 @@ import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
+import { pageBudget, SCAN_LIMITS, type PageBudget } from '../../core/scan/scan-limits.js';
 import type { PageRequestBody, PageReply } from '../../core/scan/scan-messages.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
@@ -15,7 +16,6 @@ import type { Lane } from '../serial/lanes.js';
 import type { SerialServices } from '../serial/wire-serial.js';
 import type { MetadataService } from '../services.js';
 import { PageRead, type LocalPage, type PageReadParts } from './page-read.js';
-import { pageBudget, SCAN_LIMITS, type PageBudget } from './scan-limits.js';
 import { higher, isBelow, lower } from './scan-range.js';
 
 export interface ScanReplicaParts extends Pick<PageReadParts, 'heal'> {

@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { partitionOf } from '../../core/ring/token.js';
+import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type { PageRequestBody, PageReply } from '../../core/scan/scan-messages.js';
 import { DATA_KEY_HEADER, decodeDataKey, tokenOfData } from '../../core/version/data-key.js';
 import { compareVersions } from '../../core/version/version.js';
@@ -8,7 +9,6 @@ import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound } from '../../store/data-range.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 import { coveredBy, mergeCopies, pageOf, type Copy, type Page } from './merge-pages.js';
-import { SCAN_LIMITS } from './scan-limits.js';
 import { higher, intersect, isBelow, lower } from './scan-range.js';
 
 type PageQuery = Omit<PageRequestBody, 'runs'>;

@@ -3,6 +3,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { forgottenMembers } from '../../core/rebalance/forgotten.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
+import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type { PagedCopy, PageReply, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
@@ -13,7 +14,6 @@ import type { Steps } from '../../stdx/steps.js';
 import { dataBound } from '../../store/data-range.js';
 import { findUnavailable } from '../coordinator/explain.js';
 import { endOfRange, quorumsOf, type PagePlanOptions } from './page-plan.js';
-import { SCAN_LIMITS } from './scan-limits.js';
 import { higher, isBelow, lower, slotsOf, startOfToken } from './scan-range.js';
 
 type PageQuery = Omit<PageRequestBody, 'runs'>;

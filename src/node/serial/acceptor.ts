@@ -1,5 +1,13 @@
 import { expected, KvError } from '../../core/errors.js';
 import {
+  afterCommit,
+  higherOf,
+  highestBallot,
+  isAbove,
+  isSame,
+  predecessorOf,
+} from '../../core/serial/paxos-rules.js';
+import {
   replyBodyBytes,
   proposalBytes,
   type OpenProposal,
@@ -41,14 +49,6 @@ import type { Store } from '../../store/store.js';
 import type { EventSink, HlcService } from '../services.js';
 import type { BallotGate } from './ballot-gate.js';
 import type { Lane, Lanes } from './lanes.js';
-import {
-  afterCommit,
-  higherOf,
-  highestBallot,
-  isAbove,
-  isSame,
-  predecessorOf,
-} from './paxos-rules.js';
 import type { ReceiptFilter } from './receipt-filter.js';
 import { isDamaged } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { ballotAt, higherOf, isAbove, type QuorumState } from '../../core/serial/paxos-rules.js';
 import type {
   KeyValue,
   PartitionRange,
@@ -25,7 +26,6 @@ import { utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
-import { ballotAt, higherOf, isAbove, type QuorumState } from './paxos-rules.js';
 import { encodeResult, isUserId, resultOf } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { snapshotOf, type Snapshot } from './snapshot.js';

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { ballotAt, higherOf, isAbove } from '../../core/serial/paxos-rules.js';
 import {
   proposalBytes,
   type AcceptorState,
@@ -9,7 +10,6 @@ import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Version } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { DecidedRecord } from '../../store/mutation.js';
-import { ballotAt, higherOf, isAbove } from './paxos-rules.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
 /** Returns a partition's key in a map. */

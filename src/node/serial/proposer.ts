@@ -1,4 +1,6 @@
 import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { finishing, higherOf, isAbove, isSame } from '../../core/serial/paxos-rules.js';
 import type { PartitionRange } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { transactionBytes } from '../../core/transaction.js';
@@ -8,7 +10,6 @@ import { byteText } from '../../stdx/byte-text.js';
 import type { OperationKind } from '../coordinator/explain.js';
 import { OperationTimer } from '../coordinator/operation-timers.js';
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
-import { LIMITS } from '../../core/limits.js';
 import {
   Draft,
   keysReadBy,
@@ -17,7 +18,6 @@ import {
   type Effect,
   type Fallback,
 } from './draft.js';
-import { finishing, higherOf, isAbove, isSame } from './paxos-rules.js';
 import { failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failure.js';
 import { Round, type ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';

@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { slotOf } from '../../core/ring/token.js';
+import { isAbove } from '../../core/serial/paxos-rules.js';
 import type {
   KeyValue,
   RangeRequest,
@@ -19,11 +20,10 @@ import { compareBytes } from '../../stdx/bytes.js';
 import type { Acceptor } from './acceptor.js';
 import type { BallotGate } from './ballot-gate.js';
 import type { Lanes } from './lanes.js';
-import { isAbove } from './paxos-rules.js';
+import type { ReceiptFilter } from './receipt-filter.js';
 import { isUserId } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import type { StateStore } from './state-store.js';
-import type { ReceiptFilter } from './receipt-filter.js';
 
 export interface RangeStateParts {
   readonly state: StateStore;

@@ -1,11 +1,11 @@
 import { isErrorCode, KvError } from '../../core/errors.js';
 import { FieldReader, FieldWriter } from '../../core/serial/fields.js';
+import { ballotAt, isSame } from '../../core/serial/paxos-rules.js';
 import type { Receipt } from '../../core/serial/serial-messages.js';
 import type { Condition, Transaction, TransactionWrite } from '../../core/transaction.js';
 import type { Version } from '../../core/version/version.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { hash64, type Hash64 } from '../../stdx/hash64.js';
-import { ballotAt, isSame } from './paxos-rules.js';
 
 const ID = { generated: 0, user: 1 } as const;
 const RESULT = { applied: 0, refused: 1, damaged: 2 } as const;

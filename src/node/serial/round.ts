@@ -17,6 +17,14 @@ import type { Version } from '../../core/version/version.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 
+import {
+  finishing,
+  isAbove,
+  isSame,
+  openWith,
+  quorumStateOf,
+  type QuorumState,
+} from '../../core/serial/paxos-rules.js';
 import type { DurableHlc } from '../../store/hlc-service.js';
 import { findUnavailable, unavailable, type OperationKind } from '../coordinator/explain.js';
 import type { OnWriteReply } from '../coordinator/forwarded-write.js';
@@ -31,14 +39,6 @@ import type { HintSink, PeerDirectory } from '../services.js';
 import type { CommitQueue } from './commit-queue.js';
 import type { ContendedPartitions } from './contended-partitions.js';
 import type { Draft, DraftBasis, Fallback } from './draft.js';
-import {
-  finishing,
-  isAbove,
-  isSame,
-  openWith,
-  quorumStateOf,
-  type QuorumState,
-} from './paxos-rules.js';
 import { Poll, type BallotVoters, type PollTask } from './poll.js';
 import type { SerialMetrics } from './serial-metrics.js';
 import { surviving, unanimous, votersOf, type Voters } from './voters.js';

@@ -1,5 +1,7 @@
 import { slotOf } from '../../core/ring/token.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
+import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
+import type { QuorumState } from '../../core/serial/paxos-rules.js';
 import type {
   PartitionPage,
   PartitionRange,
@@ -10,9 +12,7 @@ import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { copiesOf, coveredBy, mergeCopies, type Page } from '../scan/merge-pages.js';
 import { PageRead, type PageReadParts } from '../scan/page-read.js';
-import { SCAN_LIMITS } from '../scan/scan-limits.js';
 import { isBelow } from '../scan/scan-range.js';
-import type { QuorumState } from './paxos-rules.js';
 import { verified } from './state-store.js';
 
 /** The records of a partition after one decision, complete below `until`. */

@@ -10,9 +10,9 @@ import {
   credentialsIn,
   hasPassword,
   type CallerSource,
-} from '../../node/security/io/authenticator.js';
-import { networkOf } from '../../node/security/io/login-attempts.js';
-import type { Inbound } from '../../node/security/io/tls-inbound.js';
+} from '../../server/login/authenticator.js';
+import { networkOf } from '../../server/login/login-attempts.js';
+import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { isAccepted, type ClientRights, type ProofRights } from './client-rights.js';
 import { notReady, RouterCaller } from './router-caller.js';
 

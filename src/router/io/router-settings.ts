@@ -1,22 +1,22 @@
 import { availableParallelism } from 'node:os';
 import { KvError } from '../../core/errors.js';
 import type { HostPort } from '../../host/host-port.js';
+import { DEFAULT_LISTEN, httpListenOf, type NodeConfig } from '../../node/io/config/node-config.js';
+import { REDIS_SETTINGS, redisConfig } from '../../server/redis/redis-settings.js';
 import {
   gather,
   type GivenSetting,
   type RawSettings,
   type SettingsSchema,
   type SettingSources,
-} from '../../node/io/config/gather-settings.js';
-import { DEFAULT_LISTEN, httpListenOf, type NodeConfig } from '../../node/io/config/node-config.js';
-import { ROUTER_PREFIX, type Setting } from '../../node/io/config/node-settings.js';
+} from '../../server/settings/gather-settings.js';
+import { ROUTER_PREFIX, type Setting } from '../../server/settings/node-settings.js';
 import {
   isWrong,
   parseSetting,
   wholeNumber,
   type Wrong,
-} from '../../node/io/config/setting-values.js';
-import { REDIS_SETTINGS, redisConfig } from '../../node/io/redis/redis-settings.js';
+} from '../../server/settings/setting-values.js';
 import { parseDuration } from '../../stdx/duration.js';
 import { ROUTER_LIMITS } from '../router-limits.js';
 

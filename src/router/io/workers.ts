@@ -1,7 +1,7 @@
 import type { KvError } from '../../core/errors.js';
 import type { RouterReport } from '../../core/views/router-views.js';
-import type { LogLevel } from '../../node/io/config/setting-values.js';
-import type { PinoLogger } from '../../node/io/process/pino-logger.js';
+import type { PinoLogger } from '../../server/process/pino-logger.js';
+import type { LogLevel } from '../../server/settings/setting-values.js';
 import type { RouterConfig } from './router-settings.js';
 import { RouterWorker, type WorkerStatus } from './router-worker.js';
 

@@ -8,7 +8,7 @@ import { openAuthority } from '../../../src/cli/security/find-authority.js';
 import { loadTls } from '../../../src/cli/security/load-login.js';
 import { advanceRotation, nextStep } from '../../../src/cli/security/rotation.js';
 import { readCertificates } from '../../../src/host/security/pem-files.js';
-import { checkNodeFiles, readNodeFiles } from '../../../src/node/security/io/node-certificates.js';
+import { checkNodeFiles, readNodeFiles } from '../../../src/server/tls/node-certificates.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { temporaryDir } from '../../support/temporary-dir.js';
 

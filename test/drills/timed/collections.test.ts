@@ -15,7 +15,7 @@ import {
 import { Stage } from '../../support/processes/stage.js';
 
 const PACKAGE_ENTRY = new URL('../../../dist/client/package-entry.js', import.meta.url).href;
-const HEAP = new URL('../../../dist/node/io/process/heap.js', import.meta.url).href;
+const HEAP = new URL('../../../dist/server/process/heap.js', import.meta.url).href;
 
 let stage: Stage;
 let node: RealNode;

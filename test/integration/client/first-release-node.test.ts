@@ -3,12 +3,12 @@ import { expect, it } from 'vitest';
 import { KvClient } from '../../../src/client/client.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
-import { GrpcListener } from '../../../src/node/io/grpc/grpc-listener.js';
-import { rawMethod } from '../../../src/node/io/grpc/raw-method.js';
-import type { FrameServerCall } from '../../../src/node/io/grpc/serving-stream.js';
 import { decodeClientFrame } from '../../../src/rpc/wire/client-frame.js';
 import { ProtoWriter } from '../../../src/rpc/wire/proto-writer.js';
 import { writeOpResult } from '../../../src/rpc/wire/server-frame.js';
+import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
+import { rawMethod } from '../../../src/server/grpc/raw-method.js';
+import type { FrameServerCall } from '../../../src/server/grpc/serving-stream.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 

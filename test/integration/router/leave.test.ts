@@ -5,12 +5,12 @@ import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transp
 import type { KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
-import { GrpcListener } from '../../../src/node/io/grpc/grpc-listener.js';
-import { rawMethod } from '../../../src/node/io/grpc/raw-method.js';
-import type { FrameServerCall } from '../../../src/node/io/grpc/serving-stream.js';
 import { decodeClientFrame } from '../../../src/rpc/wire/client-frame.js';
 import { ProtoWriter } from '../../../src/rpc/wire/proto-writer.js';
 import { LEAVE_FRAME, writeOpResult } from '../../../src/rpc/wire/server-frame.js';
+import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
+import { rawMethod } from '../../../src/server/grpc/raw-method.js';
+import type { FrameServerCall } from '../../../src/server/grpc/serving-stream.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 
 const GET = { kind: 'get', namespace: '', key: Uint8Array.of(1), level: '', trace: false } as const;

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
-import { KvService } from '../../../src/generated/kv/v1/kv.js';
-import { SystemClock } from '../../../src/node/io/system-clock.js';
 import { COMMAND_AGENT } from '../../../src/core/command-agent.js';
+import { KvService } from '../../../src/generated/kv/v1/kv.js';
+import { SystemClock } from '../../../src/server/process/system-clock.js';
 import {
   openClientPort,
   realEnv,

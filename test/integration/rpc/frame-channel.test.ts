@@ -4,13 +4,13 @@ import { gzipSync } from 'node:zlib';
 import { Metadata } from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
-import { GrpcListener } from '../../../src/node/io/grpc/grpc-listener.js';
-import { rawMethod } from '../../../src/node/io/grpc/raw-method.js';
-import type { FrameServerCall } from '../../../src/node/io/grpc/serving-stream.js';
-import { SessionWindow } from '../../../src/node/io/grpc/session-window.js';
 import { WINDOW_BYTES } from '../../../src/rpc/channel-options.js';
 import { Connection } from '../../../src/rpc/connection.js';
 import { FrameChannel } from '../../../src/rpc/frame-channel.js';
+import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
+import { rawMethod } from '../../../src/server/grpc/raw-method.js';
+import type { FrameServerCall } from '../../../src/server/grpc/serving-stream.js';
+import { SessionWindow } from '../../../src/server/grpc/session-window.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 

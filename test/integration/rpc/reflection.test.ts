@@ -21,7 +21,7 @@ import {
 import { Client, credentials, status as codes, type ServiceDefinition } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ACCESS_RULES } from '../../../src/node/io/grpc/access-rules.js';
+import { ACCESS_RULES } from '../../../src/server/grpc/access-rules.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { openClientPort, type ClientPort } from '../../support/rpc/grpc-fixtures.js';
 

@@ -6,11 +6,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { SECURITY_STAGES } from '../../../src/core/security/security-state.js';
 import { AdminService } from '../../../src/generated/kv/v1/admin.js';
-import { AccessGate } from '../../../src/node/io/grpc/access-gate.js';
-import { ACCESS_RULES } from '../../../src/node/io/grpc/access-rules.js';
-import { GrpcListener } from '../../../src/node/io/grpc/grpc-listener.js';
-import { Authenticator } from '../../../src/node/security/io/authenticator.js';
-import { Passwords } from '../../../src/node/security/io/passwords.js';
+import { AccessGate } from '../../../src/server/grpc/access-gate.js';
+import { ACCESS_RULES } from '../../../src/server/grpc/access-rules.js';
+import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
+import { Authenticator } from '../../../src/server/login/authenticator.js';
+import { Passwords } from '../../../src/server/login/passwords.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 import {
   openSecuredPort,

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { AuditPage, AuditQuery } from '../../../src/core/security/audit-views.js';
-import { AuditFiles } from '../../../src/node/security/io/audit-files.js';
-import { formatLine } from '../../../src/node/security/io/audit-line.js';
-import { readPage } from '../../../src/node/security/io/audit-page.js';
+import { AuditFiles } from '../../../src/server/audit/audit-files.js';
+import { formatLine } from '../../../src/server/audit/audit-line.js';
+import { readPage } from '../../../src/server/audit/audit-page.js';
 
 let folder: string;
 

@@ -20,11 +20,11 @@ import type { AuditSetting } from '../../../src/core/security/security-state.js'
 import type { Clock } from '../../../src/env/clock.js';
 import { poolThreads } from '../../../src/host/machine-limits.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import type { ObservedCall } from '../../../src/node/io/grpc/call-observer.js';
 import { auditCalls } from '../../../src/node/security/io/audit-calls.js';
-import { AuditLog } from '../../../src/node/security/io/audit-log.js';
-import { DISTINCT_MAX } from '../../../src/node/security/io/audit-repeats.js';
-import { QUEUED_MAX } from '../../../src/node/security/io/audit-writer.js';
+import { AuditLog } from '../../../src/server/audit/audit-log.js';
+import { DISTINCT_MAX } from '../../../src/server/audit/audit-repeats.js';
+import { QUEUED_MAX } from '../../../src/server/audit/audit-writer.js';
+import type { ObservedCall } from '../../../src/server/grpc/call-observer.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';

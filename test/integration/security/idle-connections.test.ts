@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { listenOn } from '../../../src/node/io/grpc/grpc-listener.js';
-import { Acceptor } from '../../../src/node/security/io/tls-acceptor.js';
+import { listenOn } from '../../../src/server/grpc/grpc-listener.js';
+import { Acceptor } from '../../../src/server/tls/tls-acceptor.js';
 import { testAuthority } from '../../support/security/certificates.js';
 
 it('a port that allows idle connections closes only those that stall in a handshake', async () => {

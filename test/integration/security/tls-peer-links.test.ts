@@ -7,8 +7,8 @@ import type { PeerHandler, PeerLink } from '../../../src/env/transport.js';
 import { GrpcTransport } from '../../../src/node/io/grpc/grpc-transport.js';
 import type { PeerGate } from '../../../src/node/security/io/peer-gate.js';
 import { PortSecurity } from '../../../src/node/security/io/port-security.js';
-import { Acceptor } from '../../../src/node/security/io/tls-acceptor.js';
 import { peerRules } from '../../../src/node/security/peer-rules.js';
+import { Acceptor } from '../../../src/server/tls/tls-acceptor.js';
 import { Stage } from '../../support/processes/stage.js';
 import { realEnv, neverCalled } from '../../support/rpc/grpc-fixtures.js';
 import {

@@ -10,8 +10,8 @@ import { connect, createServer, type AddressInfo } from 'node:net';
 import { devNull } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { StoreDamage } from '../../../src/env/store-damage.js';
-import { NodeProcessFacts } from '../../../src/node/io/process/process-facts.js';
-import { Acceptor } from '../../../src/node/security/io/tls-acceptor.js';
+import { NodeProcessFacts } from '../../../src/server/process/process-facts.js';
+import { Acceptor } from '../../../src/server/tls/tls-acceptor.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 
 const BYTE = Uint8Array.of(7);

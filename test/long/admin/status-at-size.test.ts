@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { measureStatus } from '../../../bench/size/status.js';
 import { deadRack, StatusCluster, type ClusterShape } from '../../../bench/size/status-cluster.js';
+import { measureStatus } from '../../../bench/size/status.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { observersOf } from '../../../src/core/views/gossip-views.js';
 import { hintsByTarget, unlistedHints } from '../../../src/core/views/hint-backlog.js';
@@ -13,12 +13,12 @@ import {
   WatchTick,
 } from '../../../src/generated/kv/v1/admin.js';
 import { reportReply } from '../../../src/node/admin/brief-report.js';
-import { preparedTick, withPreparedResponses } from '../../../src/node/io/grpc/large-responses.js';
 import {
   gossipFromMessage,
   gossipToMessage,
   tickToMessage,
 } from '../../../src/rpc/wire/gossip-message.js';
+import { preparedTick, withPreparedResponses } from '../../../src/server/grpc/large-responses.js';
 import { assert } from '../../../src/stdx/assert.js';
 
 /** A clock that stands still until the test moves it, and that calls back before each timer runs. */

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
+import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
-import { ballotAt } from '../../../src/node/serial/paxos-rules.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { acceptedByTwo, ADD, GET, put } from '../../support/serial/scenarios.js';

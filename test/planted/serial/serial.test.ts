@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
+import { ballotAt, type QuorumState } from '../../../src/core/serial/paxos-rules.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord, encodeRecord } from '../../../src/core/version/record-codec.js';
 import { Recovery } from '../../../src/node/repair/recovery.js';
 import { BallotGate } from '../../../src/node/serial/ballot-gate.js';
 import { Handover } from '../../../src/node/serial/handover.js';
 import { Lane } from '../../../src/node/serial/lanes.js';
-import { ballotAt, type QuorumState } from '../../../src/node/serial/paxos-rules.js';
 import { Round } from '../../../src/node/serial/round.js';
 import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.js';
 import { SerialReplica } from '../../../src/node/serial/serial-replica.js';

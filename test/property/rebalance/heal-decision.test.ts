@@ -4,6 +4,7 @@ import type {
   ClusterMetadata,
   MetadataChange,
 } from '../../../src/core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import {
   decodeEntry,
   decodeSnapshot,
@@ -13,7 +14,6 @@ import {
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
 import { packLease } from '../../../src/core/metadata/restart-lease.js';
 import type { NodeReport } from '../../../src/core/views/node-views.js';
-import { clusterViewOf } from '../../../src/node/metadata/cluster-view.js';
 import { decideHealing, type HealFacts } from '../../../src/node/rebalance/heal-decision.js';
 import { after, clusterOf, idOf, nextEntry, nodeOf } from '../../support/metadata/states.js';
 

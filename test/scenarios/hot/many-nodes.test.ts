@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { HotQuery } from '../../../src/core/hot/hot-views.js';
 import { HOT_COUNTS_SINCE, type Hello } from '../../../src/core/messages.js';
+import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { HotHistory } from '../../../src/node/hot/hot-history.js';
 import { HotKeys } from '../../../src/node/hot/hot-keys.js';
-import { clusterViewOf } from '../../../src/node/metadata/cluster-view.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';

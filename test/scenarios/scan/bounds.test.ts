@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { pageBudget } from '../../../src/node/scan/scan-limits.js';
+import { pageBudget } from '../../../src/core/scan/scan-limits.js';
 import { keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const MIB = 1024 * 1024;

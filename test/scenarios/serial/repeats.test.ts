@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ballotAt } from '../../../src/node/serial/paxos-rules.js';
+import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { assert } from '../../../src/stdx/assert.js';

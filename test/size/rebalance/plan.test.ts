@@ -3,9 +3,9 @@ import { descriptorOf, largeCluster, VNODES } from '../../../bench/size/large-cl
 import { measurePlanSizes } from '../../../bench/size/plan.js';
 import { GOSSIP_LIMITS } from '../../../src/core/gossip-limits.js';
 import { LIMITS } from '../../../src/core/limits.js';
+import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import { awaitNodes } from '../../../src/core/metadata/initial-nodes.js';
 import { checkTokens } from '../../../src/core/metadata/member-rules.js';
-import { clusterViewOf } from '../../../src/node/metadata/cluster-view.js';
 import { chooseTokens } from '../../../src/node/metadata/token-choice.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { allSteps } from '../../../src/stdx/steps.js';

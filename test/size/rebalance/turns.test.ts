@@ -3,11 +3,11 @@ import { applied, largeCluster } from '../../../bench/size/large-cluster.js';
 import { largestTurns } from '../../../bench/size/ring-turns.js';
 import { StatusCluster } from '../../../bench/size/status-cluster.js';
 import { RingCopy, type RingCopyParts } from '../../../src/client/ring-copy.js';
+import { servingView } from '../../../src/core/metadata/cluster-view.js';
 import { Placement } from '../../../src/core/ring/placement.js';
 import { Ring } from '../../../src/core/ring/ring.js';
 import type { Clock } from '../../../src/env/clock.js';
 import { inTurns } from '../../../src/env/incremental.js';
-import { servingView } from '../../../src/node/metadata/cluster-view.js';
 import { allSteps } from '../../../src/stdx/steps.js';
 import { STILL_CLOCK } from '../../support/ring/still-clock.js';
 

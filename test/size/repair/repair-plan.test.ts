@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { largeCluster } from '../../../bench/size/large-cluster.js';
-import { clusterViewOf } from '../../../src/node/metadata/cluster-view.js';
+import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import { cursorAfter, cursorAt, keptCursor } from '../../../src/node/repair/repair-cursor.js';
 import { groupsInScope, planOf } from '../../../src/node/repair/repair-scope.js';
 import type { Steps } from '../../../src/stdx/steps.js';

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import { largeCluster } from '../../../bench/size/large-cluster.js';
 import type { Namespace } from '../../../src/core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import { RING_SIZE, slotOf, tokenOf } from '../../../src/core/ring/token.js';
+import { SCAN_LIMITS } from '../../../src/core/scan/scan-limits.js';
 import type { PageReply } from '../../../src/core/scan/scan-messages.js';
 import { encodeDataKey, tokenOfData } from '../../../src/core/version/data-key.js';
 import { ReplicaPlanCache } from '../../../src/node/coordinator/replica-plan-cache.js';
-import { SystemClock } from '../../../src/node/io/system-clock.js';
-import { clusterViewOf } from '../../../src/node/metadata/cluster-view.js';
-import { SCAN_LIMITS } from '../../../src/node/scan/scan-limits.js';
 import { isBelow } from '../../../src/node/scan/scan-range.js';
 import { WideRead } from '../../../src/node/scan/wide-read.js';
+import { SystemClock } from '../../../src/server/process/system-clock.js';
 import { compareBytes, utf8Encode } from '../../../src/stdx/bytes.js';
 import { dataBound } from '../../../src/store/data-range.js';
 

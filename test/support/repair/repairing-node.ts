@@ -4,10 +4,10 @@ import type {
   MetadataChange,
   NodeId,
 } from '../../../src/core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import type { RepairRequest } from '../../../src/core/repair/repair-messages.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { DirtySlots } from '../../../src/node/hints/dirty-slots.js';
-import { clusterViewOf } from '../../../src/node/metadata/cluster-view.js';
 import { DirtySlotRepair } from '../../../src/node/repair/dirty-slot-repair.js';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
 import { purgeOf } from '../../../src/node/repair/purge-run.js';

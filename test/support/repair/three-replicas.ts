@@ -1,11 +1,11 @@
 import { LEAF_COUNT, leafOf } from '../../../src/core/hash-tree/leaf.js';
+import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import type { RepairRequestBody, RepairReply } from '../../../src/core/repair/repair-messages.js';
 import type { SlotRun } from '../../../src/core/repair/slot-map.js';
 import { SLOT_SIZE, tokenOf } from '../../../src/core/ring/token.js';
 import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord, encodeRecord } from '../../../src/core/version/record-codec.js';
 import { pause } from '../../../src/env/pause.js';
-import { clusterViewOf } from '../../../src/node/metadata/cluster-view.js';
 import { RangeRepair, type RangeRepairPlan } from '../../../src/node/repair/range-repair.js';
 import type { RangeRepairResult } from '../../../src/node/repair/range-result.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';

@@ -6,17 +6,17 @@ import type { DataReply, Hello, ReadRequest } from '../../../src/core/messages.j
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import type { PeerAddress } from '../../../src/env/transport.js';
 import { PeerService } from '../../../src/generated/kv/peer/v1/peer.js';
-import type { CallContext, ClientFacade } from '../../../src/node/io/grpc/client-facade.js';
 import {
   GrpcClientServer,
   type ClientServerEnv,
 } from '../../../src/node/io/grpc/grpc-client-server.js';
-import { GrpcListener } from '../../../src/node/io/grpc/grpc-listener.js';
 import { GrpcTransport } from '../../../src/node/io/grpc/grpc-transport.js';
-import { rawMethod } from '../../../src/node/io/grpc/raw-method.js';
-import type { FrameServerCall } from '../../../src/node/io/grpc/serving-stream.js';
-import { SystemClock } from '../../../src/node/io/system-clock.js';
-import { SystemRandom } from '../../../src/node/io/system-random.js';
+import type { CallContext, ClientFacade } from '../../../src/server/grpc/client-facade.js';
+import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
+import { rawMethod } from '../../../src/server/grpc/raw-method.js';
+import type { FrameServerCall } from '../../../src/server/grpc/serving-stream.js';
+import { SystemClock } from '../../../src/server/process/system-clock.js';
+import { SystemRandom } from '../../../src/server/process/system-random.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 

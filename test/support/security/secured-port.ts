@@ -1,6 +1,6 @@
 import { Client, credentials, Metadata, type StatusObject } from '@grpc/grpc-js';
 import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata.js';
-import type { ObservedCall } from '../../../src/node/io/grpc/call-observer.js';
+import type { ObservedCall } from '../../../src/server/grpc/call-observer.js';
 import { openClientPort, type ClientPortOptions } from '../rpc/grpc-fixtures.js';
 import { testAuthority, type TlsFiles } from './certificates.js';
 import { TestMetadata } from './users.js';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { CLI_VARIABLES } from '../../../src/cli/variables.js';
-import { NODE_SETTINGS, variableOf } from '../../../src/node/io/config/node-settings.js';
+import { NODE_SETTINGS, variableOf } from '../../../src/server/settings/node-settings.js';
 
 const page = readFileSync(new URL('../../../docs/configuration.md', import.meta.url), 'utf8');
 

@@ -6,11 +6,11 @@ import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import { isStrictName } from '../../../core/metadata/names.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { isWildcard, parsePort, type HostPort } from '../../../host/host-port.js';
+import { redisConfig, type RedisConfig } from '../../../server/redis/redis-settings.js';
+import type { RawSettings } from '../../../server/settings/gather-settings.js';
+import type { NodeSettingName } from '../../../server/settings/node-settings.js';
+import { type LogLevel, type SettingValue } from '../../../server/settings/setting-values.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
-import { redisConfig, type RedisConfig } from '../redis/redis-settings.js';
-import type { RawSettings } from './gather-settings.js';
-import type { NodeSettingName } from './node-settings.js';
-import { type LogLevel, type SettingValue } from './setting-values.js';
 
 /** The validated configuration of `kv node start`. */
 export interface NodeConfig {

@@ -6,8 +6,8 @@ import { RestoreService } from '../../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../../generated/kv/v1/security.js';
 import { UsersService } from '../../../generated/kv/v1/users.js';
 import { isOff, WITH_LIMITS } from '../../../rpc/wire/namespace-message.js';
-import type { ObservedCall } from './call-observer.js';
-import { methodName } from './forwarded-call.js';
+import type { ObservedCall } from '../../../server/grpc/call-observer.js';
+import { methodName } from '../../../server/grpc/forwarded-call.js';
 
 /** What a request does. Describers pick single fields, so new fields never reach the log. */
 interface AuditedAction {

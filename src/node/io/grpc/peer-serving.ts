@@ -35,17 +35,17 @@ import {
 } from '../../../rpc/wire/peer-frame.js';
 import { repairBodyOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
 import { required } from '../../../rpc/wire/required.js';
-import { assert } from '../../../stdx/assert.js';
-import type { Sender } from '../../security/io/peer-gate.js';
-import { failure } from './failure.js';
-import type { Call } from './grpc-listener.js';
-import { rawMethod } from './raw-method.js';
+import { failure } from '../../../server/grpc/failure.js';
+import type { Call } from '../../../server/grpc/grpc-listener.js';
+import { rawMethod } from '../../../server/grpc/raw-method.js';
 import {
   ServingStream,
   type FrameServerCall,
   type ServingEnv,
   type StreamService,
-} from './serving-stream.js';
+} from '../../../server/grpc/serving-stream.js';
+import { assert } from '../../../stdx/assert.js';
+import type { Sender } from '../../security/io/peer-gate.js';
 
 /** The node behind the peer port. */
 export interface PeerNode {

@@ -1,9 +1,9 @@
 import { Caller, type MetadataSource } from '../../../core/security/caller.js';
 import { stageOf } from '../../../core/security/security-state.js';
+import type { HttpFacade } from '../../../server/metrics/http-server.js';
+import type { Inbound } from '../../../server/tls/tls-inbound.js';
 import type { PortSecurity } from '../../security/io/port-security.js';
-import type { Inbound } from '../../security/io/tls-inbound.js';
 import type { NodeConfig } from '../config/node-config.js';
-import type { HttpFacade } from './http-server.js';
 
 /** Applies `--metrics-access` to each scrape, and counts the refusals. */
 export function metricsGuard(

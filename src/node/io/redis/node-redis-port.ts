@@ -2,12 +2,12 @@ import type { KvError } from '../../../core/errors.js';
 import { findUser } from '../../../core/security/rights.js';
 import { stageOf } from '../../../core/security/security-state.js';
 import type { LogIn } from '../../../env/login.js';
+import type { AccessGate } from '../../../server/grpc/access-gate.js';
+import type { CallObserver } from '../../../server/grpc/call-observer.js';
+import { RedisPort, type RedisPortParts } from '../../../server/redis/redis-port.js';
+import type { Inbound } from '../../../server/tls/tls-inbound.js';
 import { NodeLogins, type LoginObserver } from '../../login/node-logins.js';
 import type { KvNode } from '../../node.js';
-import type { Inbound } from '../../security/io/tls-inbound.js';
-import type { AccessGate } from '../grpc/access-gate.js';
-import type { CallObserver } from '../grpc/call-observer.js';
-import { RedisPort, type RedisPortParts } from './redis-port.js';
 
 export interface NodeRedisParts extends Omit<RedisPortParts, 'logIn' | 'refusal'> {
   /** That of the client port, so that both ports share their limits on logins. */

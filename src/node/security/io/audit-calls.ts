@@ -6,9 +6,9 @@ import {
   type AuditSettingView,
 } from '../../../core/security/audit-views.js';
 import type { Random } from '../../../env/random.js';
+import type { AuditLog } from '../../../server/audit/audit-log.js';
 import { toHex } from '../../../stdx/bytes.js';
 import type { ClusterView, MetadataService } from '../../services.js';
-import type { AuditLog } from './audit-log.js';
 
 /** The server side of `Admin.Audit` and `Admin.ChangeAudit`. */
 export type AuditCalls = Pick<ServedAdminCalls, 'audit' | 'changeAudit'>;

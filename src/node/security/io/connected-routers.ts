@@ -1,5 +1,5 @@
 import type { AnonymousClient, RouterCertificate } from '../../../core/security/security-views.js';
-import type { Inbound } from './tls-inbound.js';
+import type { Inbound } from '../../../server/tls/tls-inbound.js';
 
 /** A router's worker rechecks its logins every second, with one node at a time. */
 const FORGET_MS = 3_000;

@@ -6,21 +6,21 @@ import type { NodeEnv } from '../../../env/env.js';
 import type { LinkOptions, NodeTls, ReplaceableLink, TlsOwner } from '../../../env/tls.js';
 import type { PeerAddress } from '../../../env/transport.js';
 import { isLoopback, type HostPort } from '../../../host/host-port.js';
-import { formatAddress } from '../../../stdx/address.js';
-import { assert } from '../../../stdx/assert.js';
-import type { EventSink } from '../../services.js';
-import { routersOn } from './connected-routers.js';
-import type { NodeFiles } from './node-certificates.js';
-import { PeerGate } from './peer-gate.js';
-import type { TlsFiles, TlsSource } from './tls-acceptor.js';
+import type { NodeFiles } from '../../../server/tls/node-certificates.js';
+import type { TlsFiles, TlsSource } from '../../../server/tls/tls-acceptor.js';
 import {
   RELOAD_MS,
   reportExpiries,
   TlsDirectory,
   type TlsDirectoryParts,
-} from './tls-directory.js';
-import type { Inbound } from './tls-inbound.js';
-import { Refusals } from './tls-refusals.js';
+} from '../../../server/tls/tls-directory.js';
+import type { Inbound } from '../../../server/tls/tls-inbound.js';
+import { Refusals } from '../../../server/tls/tls-refusals.js';
+import { formatAddress } from '../../../stdx/address.js';
+import { assert } from '../../../stdx/assert.js';
+import type { EventSink } from '../../services.js';
+import { routersOn } from './connected-routers.js';
+import { PeerGate } from './peer-gate.js';
 
 /** Where a node's certificates are, and whose they must be. */
 export interface TlsSettings extends Pick<TlsDirectoryParts, 'path' | 'isExplicit'> {

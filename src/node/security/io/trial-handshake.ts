@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { Duplex, PassThrough } from 'node:stream';
 import { connect, createServer, type TLSSocket } from 'node:tls';
 import type { HolderKind } from '../../../core/security/security-state.js';
-import type { TlsFiles } from './tls-acceptor.js';
+import type { TlsFiles } from '../../../server/tls/tls-acceptor.js';
 
 const HANDSHAKE_MS = 30_000;
 

@@ -22,11 +22,11 @@ import {
 import { RestoreService } from '../../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../../generated/kv/v1/security.js';
 import { UsersService } from '../../../generated/kv/v1/users.js';
-import { ACCESS_RULES, needOf } from '../../../node/io/grpc/access-rules.js';
-import type { DataServiceEnv } from '../../../node/io/grpc/client-env.js';
-import { forwardedCallOf } from '../../../node/io/grpc/forwarded-call.js';
-import { unary } from '../../../node/io/grpc/unary-handler.js';
-import { Watches } from '../../../node/io/grpc/watch-serving.js';
+import { ACCESS_RULES, needOf } from '../../../server/grpc/access-rules.js';
+import type { DataServiceEnv } from '../../../server/grpc/client-env.js';
+import { forwardedCallOf } from '../../../server/grpc/forwarded-call.js';
+import { unary } from '../../../server/grpc/unary-handler.js';
+import { Watches } from '../../../server/grpc/watch-serving.js';
 import { assert } from '../../../stdx/assert.js';
 import type { Router } from '../../router.js';
 import { SharedViews } from '../../shared-views.js';

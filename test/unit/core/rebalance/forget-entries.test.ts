@@ -3,9 +3,9 @@ import type {
   ClusterMetadata,
   MetadataChange,
 } from '../../../../src/core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/metadata-codec.js';
 import { ownedRanges } from '../../../../src/core/rebalance/owner-ranges.js';
-import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { revisionOf } from '../../../../src/node/rebalance/plan-revision.js';
 import { Prng } from '../../../../src/stdx/prng.js';
 import { after, clusterOf, clusterOfSize, idOf, nodeOf } from '../../../support/metadata/states.js';

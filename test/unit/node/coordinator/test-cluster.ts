@@ -4,6 +4,7 @@ import type {
   ClusterMetadata,
   MetadataChange,
 } from '../../../../src/core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
 import { applyEntry } from '../../../../src/core/metadata/transformations.js';
 import type { ClientRequest, ClientResult } from '../../../../src/core/operations.js';
 import { tokenOf } from '../../../../src/core/ring/token.js';
@@ -13,7 +14,6 @@ import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import type { StoredRecord } from '../../../../src/core/version/record.js';
 import type { Version } from '../../../../src/core/version/version.js';
 import { eachTurn } from '../../../../src/host/turn.js';
-import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { SimNetwork } from '../../../../src/sim/network.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
-import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { after, clusterOfSize } from '../../../support/metadata/states.js';
 import { ThreeReplicas } from '../../../support/repair/three-replicas.js';
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
 import { eachTurn } from '../../../../src/host/turn.js';
-import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { Recovery } from '../../../../src/node/repair/recovery.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';

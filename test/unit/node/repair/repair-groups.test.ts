@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { LEAF_COUNT } from '../../../../src/core/hash-tree/leaf.js';
 import { leavesIn } from '../../../../src/core/hash-tree/leaf-runs.js';
+import { LEAF_COUNT } from '../../../../src/core/hash-tree/leaf.js';
 import type { MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
+import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
 import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
-import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import {
   driverOf,
   repairGroups,

@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest';
 import type { KvError } from '../../../../src/core/errors.js';
 import type { Clock } from '../../../../src/env/clock.js';
 import { eachTurn } from '../../../../src/host/turn.js';
-import { PinoLogger } from '../../../../src/node/io/process/pino-logger.js';
 import { routerConfig } from '../../../../src/router/io/router-settings.js';
 import { WorkerPool } from '../../../../src/router/io/worker-pool.js';
+import { PinoLogger } from '../../../../src/server/process/pino-logger.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 

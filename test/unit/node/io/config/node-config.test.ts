@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
-import { gatherSettings } from '../../../../../src/node/io/config/gather-settings.js';
 import { nodeConfig } from '../../../../../src/node/io/config/node-config.js';
+import { gatherSettings } from '../../../../../src/server/settings/gather-settings.js';
 
 const GIB = 1024 ** 3;
 

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { gatherSettings } from '../../../../../src/node/io/config/gather-settings.js';
 import { nodeConfig } from '../../../../../src/node/io/config/node-config.js';
 import {
   descriptorsFor,
@@ -8,6 +7,7 @@ import {
   type Machine,
   type NodeSizes,
 } from '../../../../../src/node/io/config/node-sizes.js';
+import { gatherSettings } from '../../../../../src/server/settings/gather-settings.js';
 
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;

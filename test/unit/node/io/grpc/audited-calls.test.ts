@@ -1,10 +1,10 @@
 import { readdirSync } from 'node:fs';
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
-import { ACCESS_RULES, needOf } from '../../../../../src/node/io/grpc/access-rules.js';
 import { describeChange } from '../../../../../src/node/io/grpc/audited-calls.js';
-import { methodName } from '../../../../../src/node/io/grpc/forwarded-call.js';
 import { ADMIN_METHODS } from '../../../../../src/rpc/admin-methods.js';
+import { ACCESS_RULES, needOf } from '../../../../../src/server/grpc/access-rules.js';
+import { methodName } from '../../../../../src/server/grpc/forwarded-call.js';
 
 const GENERATED = new URL('../../../../../src/generated/kv/v1/', import.meta.url);
 

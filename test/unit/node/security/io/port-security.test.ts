@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { eachTurn } from '../../../../../src/host/turn.js';
 import { metricsGuard } from '../../../../../src/node/io/http/metrics-access.js';
 import { PortSecurity, type Ports } from '../../../../../src/node/security/io/port-security.js';
-import type { Inbound } from '../../../../../src/node/security/io/tls-inbound.js';
+import type { Inbound } from '../../../../../src/server/tls/tls-inbound.js';
 import { LogRecorder, MetricsRecorder } from '../../../../../src/sim/recorders.js';
 import { Scheduler } from '../../../../../src/sim/scheduler.js';
 import { BootedCluster } from '../../../../support/cluster/booted-cluster.js';

@@ -1,0 +1,116 @@
+import type { ClusterView, PlannedView } from '../../node/services.js';
+import { each, type Lazy, type Steps } from '../../stdx/steps.js';
+import { OwnerMap } from '../rebalance/owners.js';
+import { homeAfter, stateAfter } from '../rebalance/planned-state.js';
+import { Placement } from '../ring/placement.js';
+import { RingPieces } from '../ring/ring-pieces.js';
+import { Ring, type LazyRing } from '../ring/ring.js';
+import type { ClusterMetadata, Namespace } from './cluster-metadata.js';
+import { effectiveReplication, ringMembers } from './replication.js';
+
+/** A ring and its placements, each built when it is first needed. */
+interface Layout {
+  readonly ring: LazyRing;
+  readonly placed: (namespace: Namespace) => Lazy<Placement>;
+}
+
+/** The current layout of each view, and then the planned one. */
+const layouts = new WeakMap<ClusterView, readonly Layout[]>();
+
+/**
+ * Builds the immutable view of a metadata state. It reuses the rings of earlier views that are still
+ * right, and with them their placements. A lookup finishes whatever `placeRings` has not built yet.
+ */
+export function clusterViewOf(
+  metadata: ClusterMetadata,
+  ...before: (ClusterView | undefined)[]
+): ClusterView {
+  const { plan } = metadata;
+  const known = before.flatMap((view) => (view && layouts.get(view)) ?? []).map(({ ring }) => ring);
+  const now = layoutOf(metadata, known);
+  const after = plan && stateAfter(metadata, plan.changes);
+  const next = after && layoutOf(after, [now.ring, ...known], after.namespaces);
+  const ownerMapOf = perNamespace((namespace) => {
+    const current = now.placed(namespace).get();
+    if (next === undefined || plan === undefined || plan.step === 'prepare')
+      return OwnerMap.of(current, undefined);
+    const placement = next.placed(namespace).get();
+    const movesHome = homeAfter(plan, namespace) !== namespace.home;
+    return OwnerMap.of(current, { placement, step: plan.step, movesHome });
+  });
+  const view: ClusterView = Object.assign(new LayoutView(now), {
+    metadata: deepFreeze(metadata),
+    planned: next && Object.freeze(new LayoutView(next)),
+    ownerMapOf,
+    ownersOf: (namespace: Namespace, token: number) => ownerMapOf(namespace).ownersOf(token),
+  });
+  layouts.set(view, next ? [now, next] : [now]);
+  return Object.freeze(view);
+}
+
+/** Builds a view with all that requests need. In `prepare`, they do not need the planned ring. */
+export function* servingView(metadata: ClusterMetadata, before?: ClusterView): Steps<ClusterView> {
+  yield* each(metadata.members, deepFreeze);
+  const view = clusterViewOf(metadata, before);
+  yield* placeRings(view, metadata.plan?.step === 'prepare' ? 1 : 2);
+  return view;
+}
+
+/** Builds the current and the planned ring of a view, with their hashes, pieces and placements. */
+export function* placeRings(view: ClusterView, count = 2): Steps<void> {
+  for (const layout of layouts.get(view)?.slice(0, count) ?? []) {
+    const ring = yield* layout.ring.built.steps();
+    yield* ring.hashed.steps();
+    for (const other of [ring, view.ring]) yield* RingPieces.lazy(other, ring).steps();
+    for (const namespace of view.metadata.namespaces) yield* layout.placed(namespace).steps();
+  }
+}
+
+/** A class, so that the views of all epochs have one shape despite the getter. */
+class LayoutView implements PlannedView {
+  readonly #ring: LazyRing;
+  readonly placementOf: PlannedView['placementOf'];
+
+  constructor({ ring, placed }: Layout) {
+    this.#ring = ring;
+    this.placementOf = (namespace) => placed(namespace).get();
+  }
+
+  get ring(): Ring {
+    return this.#ring.built.get();
+  }
+}
+
+/** Every request needs these lookups, so they are keyed by the namespace object. */
+function perNamespace<T>(make: (namespace: Namespace) => T): (namespace: Namespace) => T {
+  const known = new WeakMap<Namespace, T>();
+  return (namespace) => {
+    let made = known.get(namespace);
+    if (made === undefined) {
+      made = make(namespace);
+      known.set(namespace, made);
+    }
+    return made;
+  };
+}
+
+function layoutOf(state: ClusterMetadata, known: LazyRing[], next?: readonly Namespace[]): Layout {
+  const ring = Ring.lazy(ringMembers(state), known);
+  const placed = perNamespace((namespace) => {
+    // Callers pass the current namespace, but the plan may change its replication.
+    const planned = next?.find(({ id }) => id === namespace.id) ?? namespace;
+    return Placement.lazy(ring.built.get(), effectiveReplication(state, planned));
+  });
+  return { ring, placed };
+}
+
+/**
+ * Freezes a value recursively. It skips frozen objects, which are shared between states and already
+ * deeply frozen.
+ */
+function deepFreeze<T extends object>(value: T): T {
+  if (Object.isFrozen(value)) return value;
+  const parts: readonly unknown[] = Object.values(value);
+  for (const part of parts) if (typeof part === 'object' && part !== null) deepFreeze(part);
+  return Object.freeze(value);
+}

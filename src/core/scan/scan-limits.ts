@@ -1,0 +1,53 @@
+import { slowdown } from '../pace-limits.js';
+import type { ClientLoad } from '../repair/repair-messages.js';
+import { SLOT_COUNT } from '../ring/token.js';
+
+export const SCAN_LIMITS = {
+  /** A page ends with the entry that reaches either limit. */
+  pageEntries: 1_000,
+  pageBytes: 1024 * 1024,
+  /** The fewest live records that a page after the first asks of a replica. */
+  minRecords: 64,
+  /** Maximum slots and nodes that a page plans for, and separate runs that it asks of one node. */
+  spanSlots: SLOT_COUNT / 8,
+  nodes: 8,
+  runs: 64,
+  /** A page that those nodes fill less than this goes on with a wide read. */
+  sparseShare: 1 / 8,
+  /** Wide reads that a node coordinates at a time, and the open requests of each. */
+  wideReads: 4,
+  wideRequests: 32,
+  /** A wide read goes on without a node that takes longer. */
+  wideReplyMs: 500,
+  /** Keys with an open Paxos proposal in one reply. */
+  openKeys: 256,
+  /** Partitions of one page that are being written. Each takes a serial read. */
+  snapshots: 32,
+  /** The most records, tombstones included, that a page reads to keep a serial partition whole. */
+  partitionRecords: 10_000,
+  /** Pages that a node coordinates at a time, and how many more may wait. */
+  coordinated: { permits: 16, maxWaiting: 256 },
+  /** Pages that a node reads at a time as a replica. */
+  served: 128,
+  /** Open `Scan` calls. A reader that has stalled holds one page in memory. */
+  streams: 256,
+  /** The longest pause before a page. */
+  restMs: 500,
+} as const;
+
+/** What a replica spends on one page. `records` includes tombstones and keys that do not match. */
+export interface PageBudget {
+  readonly records: number;
+  readonly bytes: number;
+  /** The pause after the page, as a multiple of the time that it took. */
+  readonly idleRatio: number;
+}
+
+/** The busier the node, the smaller the page, which keeps each turn of the event loop short. */
+export function pageBudget({ state, pressure }: ClientLoad): PageBudget {
+  return {
+    records: Math.round(2_000 / slowdown(pressure, 20)),
+    bytes: Math.round(SCAN_LIMITS.pageBytes / slowdown(pressure, 16)),
+    idleRatio: pressure * (state === 'late' ? 32 : 16),
+  };
+}

@@ -1,0 +1,234 @@
+import type { Http2Server, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
+import { createServer, type Server as NetServer, type Socket } from 'node:net';
+import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../env/log.js';
+import type { Counter, Metrics } from '../../env/metrics.js';
+import { COMMON_OPTIONS } from '../../rpc/channel-options.js';
+import { pingRarelyWhileIdle } from '../../rpc/idle-pings.js';
+import { formatAddress } from '../../stdx/address.js';
+import { Acceptor, type TlsSource } from '../tls/tls-acceptor.js';
+import type { Inbound } from '../tls/tls-inbound.js';
+
+/** A listener's log, metrics and certificates. */
+export interface ListenerEnv {
+  readonly log: Logger;
+  readonly metrics: Metrics;
+  readonly tls?: TlsSource | undefined;
+  /** Returns false to close a new connection before any of its bytes are parsed. */
+  readonly admits?: ((inbound: Inbound) => boolean) | undefined;
+  readonly handshakeFailed?: ((host: string, why: string) => void) | undefined;
+}
+
+/** A bind address. Port 0 picks a free port. */
+export interface ListenAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Maximum message size and flow-control window. The window defaults to the Node.js value. */
+export interface ListenerBounds {
+  readonly receiveBytes?: number | undefined;
+  readonly windowBytes?: number | undefined;
+}
+
+/** A call that can identify its connection. */
+export interface Call {
+  getPeer(): string;
+}
+
+const CONNECTION_KINDS = [
+  { tls: false, auth: 'none' },
+  { tls: true, auth: 'none' },
+  { tls: true, auth: 'certificate' },
+  { tls: true, auth: 'password' },
+] as const;
+
+/**
+ * A gRPC server that manages its own socket. This lets it report a port conflict as a coded error,
+ * and drop and count connections that do not speak gRPC. Add services to `server` before calling
+ * `listen`.
+ */
+export class GrpcListener {
+  readonly server: Server;
+  readonly #log: Logger;
+  /** Counts connections closed because of an invalid frame. */
+  readonly badFrames: Counter;
+  readonly #acceptor: Acceptor;
+  readonly #injector: ReturnType<Server['createConnectionInjector']>;
+  #listening: NetServer | undefined;
+
+  /** `name` labels metrics and log lines: `peer`, `client`. */
+  constructor(
+    name: string,
+    env: ListenerEnv,
+    { receiveBytes = LIMITS.grpcReceiveBytes, windowBytes }: ListenerBounds = {},
+  ) {
+    this.server = new Server({
+      ...COMMON_OPTIONS,
+      'grpc.max_receive_message_length': receiveBytes,
+      'grpc.max_concurrent_streams': LIMITS.connectionCalls,
+    });
+    this.#injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
+    if (windowBytes !== undefined) widenWindow(this.server, windowBytes);
+    this.onSession(paceKeepalive);
+    this.#log = env.log.child(`grpc-${name}`);
+    this.badFrames = env.metrics.counter({
+      name: 'kv_transport_bad_frames_total',
+      help: 'Connections closed because of an invalid frame.',
+      labels: { listener: name },
+    });
+    this.#acceptor = new Acceptor({
+      tls: env.tls,
+      protocol: 'h2',
+      serve: (socket, inbound) => {
+        if (env.admits?.(inbound) === false) inbound.end();
+        else this.#serve(socket, inbound.address);
+      },
+      failed: (host, why) => env.handshakeFailed?.(host, why),
+    });
+    for (const { tls, auth } of CONNECTION_KINDS)
+      env.metrics.gaugeFrom(
+        {
+          name: 'kv_transport_connections',
+          help: 'Open inbound connections.',
+          labels: { listener: name, tls: String(tls), auth },
+        },
+        () => this.connections().filter((one) => one.tls === tls && one.auth === auth).length,
+      );
+  }
+
+  /** Returns the connection that carries a call, or undefined if it has closed. */
+  connectionOf(call: Call): Inbound | undefined {
+    return this.#acceptor.find(call.getPeer());
+  }
+
+  /** Calls `listener` with the HTTP/2 session of each new connection. */
+  onSession(listener: (session: ServerHttp2Session) => void): void {
+    for (const http2 of http2ServersOf(this.server)) http2.on('session', listener);
+  }
+
+  /** Returns the open connections. */
+  connections(): Inbound[] {
+    return this.#acceptor.connections();
+  }
+
+  /** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
+  listen(address: ListenAddress): Promise<number> {
+    const listening = createServer({ noDelay: true, keepAlive: true }, (socket) => {
+      this.#acceptor.accept(socket);
+    });
+    this.#listening = listening;
+    return listenOn(listening, address);
+  }
+
+  /** Counts an invalid frame and closes the call's connection, including its other calls. */
+  disconnect(call: Call, why: string): void {
+    const peer = call.getPeer();
+    this.#countBadFrame(peer, why);
+    this.#acceptor.find(peer)?.end();
+  }
+
+  /** Stops accepting new connections. */
+  stopAccepting(): void {
+    this.#listening?.close();
+  }
+
+  /** Closes all connections. */
+  close(): void {
+    this.stopAccepting();
+    this.server.forceShutdown();
+    this.#acceptor.close();
+  }
+
+  #serve(socket: Socket, peer: string): void {
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      // HTTP/2 parse errors, such as a wrong preface or a malformed frame, arrive here. Other
+      // errors are harmless resets.
+      if (error.code?.startsWith('ERR_HTTP2') === true) this.#countBadFrame(peer, error.message);
+    });
+    this.#injector.injectConnection(socket);
+  }
+
+  #countBadFrame(peer: string, why: string): void {
+    this.badFrames.inc();
+    this.#log.warn('closed a connection that sent an invalid frame', { peer, why });
+  }
+}
+
+/** The streams that stay open while their caller is idle. */
+const STANDING = /\.(Kv\/Session|Peer\/Data|Peer\/Control|Health\/Watch)$/;
+
+/** A connection is busy during its handshake or a call, and while its replies are stuck. */
+function paceKeepalive(session: ServerHttp2Session): void {
+  const standing = new Set<ServerHttp2Stream>();
+  let calls = 0;
+  session.on('stream', (stream, headers) => {
+    if (STANDING.test(headers[':path'] ?? '')) standing.add(stream);
+    else calls += 1;
+    stream.once('close', () => standing.delete(stream) || (calls -= 1));
+  });
+  const isStuck = (): boolean => [...standing].some((stream) => stream.writableLength > 0);
+  pingRarelyWhileIdle(
+    session,
+    'listener',
+    () => session.pendingSettingsAck || calls > 0 || isStuck(),
+  );
+}
+
+/** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
+export function listenOn(listening: NetServer, address: ListenAddress): Promise<number> {
+  return new Promise((resolve, reject) => {
+    listening.once('error', (error: NodeJS.ErrnoException) => {
+      reject(listenError(address, error));
+    });
+    listening.listen(address.port, address.host, () => {
+      const bound = listening.address();
+      if (bound === null || typeof bound === 'string')
+        reject(new KvError('KV_INTERNAL', 'the TCP server has no port'));
+      else resolve(bound.port);
+    });
+  });
+}
+
+function listenError({ host, port }: ListenAddress, error: NodeJS.ErrnoException): KvError {
+  const cause = error;
+  if (error.code === 'EADDRINUSE')
+    return new KvError('KV_ADDRESS_IN_USE', `${formatAddress({ host, port })} is already in use`, {
+      cause,
+    });
+  return new KvError(
+    'KV_CONFIG_INVALID',
+    `cannot listen on ${formatAddress({ host, port })}: ${error.message}`,
+    {
+      cause,
+    },
+  );
+}
+
+/**
+ * Sets a server's stream and connection flow-control windows. The Node.js default of 64 KiB cannot
+ * fill a fast link, and gRPC applies its window option only to clients.
+ */
+function widenWindow(server: Server, windowBytes: number): void {
+  for (const http2 of http2ServersOf(server)) {
+    http2.updateSettings({ initialWindowSize: windowBytes });
+    http2.on('session', (session) => {
+      session.setLocalWindowSize(windowBytes);
+    });
+  }
+}
+
+/**
+ * gRPC does not expose its HTTP/2 servers, so this reads a private field. If a library update moves
+ * that field, the default window applies, and a router sends no GOAWAY.
+ */
+function http2ServersOf(server: Server): readonly Http2Server[] {
+  const servers: unknown = Reflect.get(server, 'http2Servers');
+  return servers instanceof Map ? [...servers.keys()].filter(isHttp2Server) : [];
+}
+
+function isHttp2Server(value: unknown): value is Http2Server {
+  return typeof value === 'object' && value !== null && 'updateSettings' in value && 'on' in value;
+}

@@ -1,0 +1,155 @@
+import type { handleUnaryCall, sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
+import { asKvError, KvError } from '../../core/errors.js';
+import {
+  errorForCaller,
+  isWrite,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
+import type { Version } from '../../core/version/version.js';
+import {
+  KvService,
+  type DeleteRequest,
+  type GetRequest,
+  type PutRequest,
+  type ReadResponse,
+  type TransactRequest,
+  type WriteResponse,
+} from '../../generated/kv/v1/kv.js';
+import {
+  serialToMessage,
+  siblingsToMessage,
+  transactionFromMessage,
+} from '../../rpc/wire/mode-message.js';
+import { versionFromBytes, versionToBytes } from '../../rpc/wire/version-bytes.js';
+import { assert } from '../../stdx/assert.js';
+import { remainingOf } from './call-deadline.js';
+import type { DataServiceEnv } from './client-env.js';
+import { executeAuthorized } from './execute-authorized.js';
+import { failure } from './failure.js';
+import { rawMethod } from './raw-method.js';
+import { scanHandler } from './scan-serving.js';
+import type { FrameServerCall } from './serving-stream.js';
+import type { Sessions } from './sessions.js';
+
+/** Serves kv.v1.Kv on the listener. */
+export function addKvService(env: DataServiceEnv, sessions: Sessions): void {
+  env.listener.server.addService(
+    { ...KvService, session: rawMethod(KvService.session) },
+    {
+      session: (call: FrameServerCall) => sessions.serve(call),
+      get: unary(env, (message: GetRequest) => readRequest('get', message), readResponse),
+      exists: unary(env, (message: GetRequest) => readRequest('exists', message), readResponse),
+      put: unary(env, putRequest, writeResponse),
+      delete: unary(env, deleteRequest, writeResponse),
+      transact: unary(env, transactRequest, writeResponse),
+      scan: scanHandler(env),
+    },
+  );
+}
+
+function unary<Q, R>(
+  env: DataServiceEnv,
+  requestOf: (message: Q) => ClientRequest,
+  responseOf: (result: ClientResult) => R,
+): handleUnaryCall<Q, R> {
+  return (call: ServerUnaryCall<Q, R>, callback: sendUnaryData<R>) => {
+    try {
+      const request = requestOf(call.request);
+      const remainingMs = remainingOf(call, env.clock.wallMs());
+      const { caller } = env.identify(call);
+      // A router would otherwise keep retrying, and could restamp over the caller's next write.
+      const cancellation =
+        env.facade.router !== undefined && isWrite(request) ? cancellationOf(call) : undefined;
+      const context = { caller, remainingMs, signal: cancellation?.signal };
+      executeAuthorized(env, { request, context }, (result) => {
+        cancellation?.stopListening();
+        if (result instanceof KvError) callback(failure(errorForCaller(request, result)));
+        else callback(null, responseOf(result));
+      });
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      callback(failure(asKvError(error)));
+    }
+  };
+}
+
+/** Stop listening before the response: gRPC also reports the normal end of a call as cancelled. */
+function cancellationOf<Q, R>(
+  call: ServerUnaryCall<Q, R>,
+): {
+  readonly signal: AbortSignal;
+  readonly stopListening: () => void;
+} {
+  const controller = new AbortController();
+  const abort = (): void => controller.abort();
+  if (call.cancelled) abort();
+  call.once('cancelled', abort);
+  return { signal: controller.signal, stopListening: () => call.off('cancelled', abort) };
+}
+
+/** A unary read always asks for an etag. */
+function readRequest(kind: 'get' | 'exists', message: GetRequest): ClientRequest {
+  return { kind, ...message, etag: message.etag ?? new Uint8Array(0) };
+}
+
+function putRequest({ version, ttlMs, ...message }: PutRequest): ClientRequest {
+  return { kind: 'put', ...message, ttlMs, version: versionOf(version) };
+}
+
+function deleteRequest({ version, ...message }: DeleteRequest): ClientRequest {
+  return { kind: 'delete', ...message, version: versionOf(version) };
+}
+
+function transactRequest({ version, transaction, ...message }: TransactRequest): ClientRequest {
+  return {
+    kind: 'transact',
+    version: versionOf(version),
+    ...message,
+    ...transactionFromMessage(transaction),
+  };
+}
+
+function readResponse(result: ClientResult): ReadResponse {
+  assert(result.kind === 'read', 'a read returns a read result');
+  const { found, value, version, expiresAtMs, coordinator, tookMs, trace } = result;
+  return {
+    found,
+    value,
+    version: versionToBytes(version),
+    expiresAtMs,
+    coordinator,
+    tookMs,
+    trace,
+    context: result.context,
+    siblings: siblingsToMessage(result),
+    etag: result.etag ?? new Uint8Array(0),
+    notModified: result.notModified ?? false,
+    ageMs: result.ageMs ?? 0,
+    lifeMs: result.lifeMs,
+    hot: result.isHot,
+  };
+}
+
+function writeResponse(result: ClientResult): WriteResponse {
+  assert(result.kind === 'written', 'a write returns a write result');
+  const { version, acks, coordinator, tookMs, warnings, trace } = result;
+  return {
+    version: versionToBytes(version),
+    acks,
+    coordinator,
+    tookMs,
+    warnings,
+    trace,
+    context: result.context,
+    serial: serialToMessage(result),
+    overwrittenBy: result.overwrittenBy && versionToBytes(result.overwrittenBy),
+  };
+}
+
+function versionOf(bytes: Uint8Array): Version | undefined {
+  const version = versionFromBytes(bytes);
+  if (version === undefined && bytes.length > 0)
+    throw new KvError('KV_USAGE', `a version must be 16 bytes, not ${bytes.length}`);
+  return version;
+}

@@ -1,0 +1,78 @@
+import type { handleServerStreamingCall, ServerWritableStream } from '@grpc/grpc-js';
+import { asKvError, KvError } from '../../core/errors.js';
+import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
+import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
+import type { ScanRequest, ScanResponse } from '../../generated/kv/v1/kv.js';
+import { scanToMessage } from '../../rpc/wire/scan-message.js';
+import { onAbort } from '../../stdx/on-abort.js';
+import { remainingOf } from './call-deadline.js';
+import type { DataServiceEnv } from './client-env.js';
+import { failure } from './failure.js';
+
+type ScanCall = ServerWritableStream<ScanRequest, ScanResponse>;
+
+/** The rest of the caller's time is for delivering the page, or the reason that it failed. */
+const WORK_SHARE = 0.9;
+
+/** Serves `Scan`. A page is read only after the previous one is sent, so a stream holds at most one. */
+export function scanHandler(
+  env: DataServiceEnv,
+): handleServerStreamingCall<ScanRequest, ScanResponse> {
+  let streams = 0;
+  return (call) => {
+    if (streams >= SCAN_LIMITS.streams) {
+      const message = `the ${env.facade.router === undefined ? 'node' : 'router'} has too many open scans`;
+      call.emit('error', failure(new KvError('KV_OVERLOADED', message)));
+      return;
+    }
+    streams += 1;
+    const ended = new AbortController();
+    // The access gate reports a withdrawn role as an error on the call.
+    for (const event of ['cancelled', 'error', 'close']) call.on(event, () => ended.abort(event));
+    void sendPages(env, call, ended.signal)
+      .then(
+        () => call.end(),
+        (error: unknown) => call.emit('error', failure(asKvError(error))),
+      )
+      .finally(() => {
+        streams -= 1;
+      });
+  };
+}
+
+async function sendPages(
+  { facade, clock, identify }: DataServiceEnv,
+  call: ScanCall,
+  ended: AbortSignal,
+): Promise<void> {
+  const { request } = call;
+  const { caller } = identify(call);
+  const namespace = request.namespace || DEFAULT_NAMESPACE.name;
+  let { cursor } = request;
+  let keysLeft = request.limit || Infinity;
+  for (let pagesLeft = request.maxPages || Infinity; pagesLeft > 0 && keysLeft > 0; pagesLeft--) {
+    const pageSize = Math.min(keysLeft, request.pageSize || SCAN_LIMITS.pageEntries);
+    const remainingMs = remainingOf(call, clock.wallMs()) * WORK_SHARE;
+    const page = await facade.scan(
+      { ...request, namespace, cursor, pageSize },
+      remainingMs,
+      caller,
+    );
+    await send(call, scanToMessage(page), ended);
+    if (page.cursor === '' || ended.aborted) return;
+    cursor = page.cursor;
+    keysLeft -= page.entries.length;
+  }
+}
+
+/** Resolves when the page has left or the stream has ended. Keepalive detects a dead reader. */
+async function send(call: ScanCall, page: ScanResponse, ended: AbortSignal): Promise<void> {
+  if (ended.aborted) return;
+  await new Promise<void>((resolve) => {
+    const forget = onAbort(ended, resolve);
+    call.write(page, () => {
+      forget();
+      resolve();
+    });
+  });
+}

@@ -1,0 +1,15 @@
+import { describe, expect, it } from 'vitest';
+import { parseSetting } from '../../../../src/server/settings/setting-values.js';
+
+describe('a setting with limits', () => {
+  it.each([
+    ['cache-size', '32GiB', '33GiB', /at most 32/],
+    ['scrub-interval', '30d', '0', /use a duration from 1m to 365d/],
+    ['scrub-interval', '1m', '366d', /use a duration from/],
+    ['gossip-interval', '1s', '1ms', /use a duration from/],
+    ['gossip-interval', '500ms', '1h', /use a duration from/],
+  ] as const)('accepts %s %s and refuses %s', (...[name, inside, outside, advice]) => {
+    expect(parseSetting(name, inside)).toBeTypeOf('number');
+    expect(JSON.stringify(parseSetting(name, outside))).toMatch(advice);
+  });
+});
