@@ -5,8 +5,8 @@ import type { BackupFiles } from '../env/backup-files.js';
 import type { NodeEnv } from '../env/env.js';
 import type { MeasurePinnedFiles } from '../env/pinned-files.js';
 import type { StorageOptions } from '../env/storage.js';
-import type { NodeIntent } from './open-directory.js';
 import type { HandleAdminCall } from './services.js';
+import type { NodeIntent } from './wiring/open-directory.js';
 
 /** The configuration and environment of a node. */
 export interface NodeOptions {

@@ -18,17 +18,17 @@ import type { EventLog } from './admin/event-log.js';
 import type { NodeReadiness } from './admin/node-readiness.js';
 import type { BackupService } from './backup/backup-service.js';
 import { PART_METHOD } from './backup/part-messages.js';
-import { enterCluster } from './enter-cluster.js';
 import type { HintService } from './hints/hint-service.js';
 import { formatAddresses } from './membership/address-fact.js';
 import { ABSTAINS, FACT } from './membership/fact-names.js';
 import type { NodeOptions } from './node-options.js';
-import { wireServices, type NodeServices } from './node-services.js';
-import { openNode, type OpenedNode } from './open-node.js';
 import { forbidden, revokedText } from './security/peer-rules.js';
 import { PeerSecurity } from './security/peer-security.js';
 import { ShutOut } from './security/shut-out.js';
 import type { MetadataService } from './services.js';
+import { enterCluster } from './wiring/enter-cluster.js';
+import { wireServices, type NodeServices } from './wiring/node-services.js';
+import { openNode, type OpenedNode } from './wiring/open-node.js';
 
 const HOUSEKEEPING_MS = 1_000;
 /** Timeout for announcing shutdown to peers. */

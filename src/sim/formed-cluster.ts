@@ -10,7 +10,7 @@ import type { Disk } from '../env/storage.js';
 import { countBoot } from '../node/identity/boot-counter.js';
 import { writeIdentity } from '../node/identity/identity-file.js';
 import { changesBetween } from '../node/metadata/metadata-store.js';
-import { META_FOLDER } from '../node/open-directory.js';
+import { META_FOLDER } from '../node/wiring/open-directory.js';
 import { assert } from '../stdx/assert.js';
 import { toHex } from '../stdx/bytes.js';
 import { checkFormat } from '../store/format.js';

@@ -6,7 +6,7 @@ import type { Buggify } from '../env/buggify.js';
 import type { NodeEnv } from '../env/env.js';
 import type { NodeOptions } from '../node/node-options.js';
 import { KvNode } from '../node/node.js';
-import type { NodeIntent } from '../node/open-directory.js';
+import type { NodeIntent } from '../node/wiring/open-directory.js';
 import { assert } from '../stdx/assert.js';
 import { LogDisk } from '../store/log/log-disk.js';
 import type { LogLimits } from '../store/log/log-limits.js';

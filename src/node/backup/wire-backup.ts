@@ -3,10 +3,10 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import { pause } from '../../env/pause.js';
 import { assert } from '../../stdx/assert.js';
-import type { NodeResources } from '../node-resources.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { SerialServices } from '../serial/wire-serial.js';
 import type { LivenessService } from '../services.js';
+import type { NodeResources } from '../wiring/node-resources.js';
 import { BackupService, type BackupEnv } from './backup-service.js';
 import { registerScheduleMetrics } from './schedule-status.js';
 

@@ -6,7 +6,7 @@ import type { Member, NodeAddresses } from '../../core/metadata/cluster-metadata
 import { entryAt, epochOf } from '../../core/metadata/metadata-log.js';
 import type { PeerAddress, PeerLink } from '../../env/transport.js';
 import type { Membership } from '../membership/membership.js';
-import type { NodeResources } from '../node-resources.js';
+import type { NodeResources } from '../wiring/node-resources.js';
 import { cloneError } from './hello-validation.js';
 
 /**

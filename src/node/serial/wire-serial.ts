@@ -5,9 +5,9 @@ import type { DataKey } from '../../core/version/data-key.js';
 
 import type { OperationContext } from '../coordinator/operation-context.js';
 import type { PeerMemory } from '../identity/peer-memory.js';
-import type { NodeResources } from '../node-resources.js';
 import type { HandoverScope, StateHandover } from '../repair/state-handover.js';
 import type { ClusterView, HintSink, PeerDirectory } from '../services.js';
+import type { NodeResources } from '../wiring/node-resources.js';
 import { Acceptor } from './acceptor.js';
 import { BallotGate } from './ballot-gate.js';
 import { CommitQueue } from './commit-queue.js';

@@ -1,5 +1,5 @@
 import { KvError, refusesIdentity } from '../../core/errors.js';
-import type { NodeIntent } from '../../node/open-directory.js';
+import type { NodeIntent } from '../../node/wiring/open-directory.js';
 import type { NodeRun } from '../node-run.js';
 import type { Scheduler } from '../scheduler.js';
 import type { SimCluster } from '../sim-cluster.js';

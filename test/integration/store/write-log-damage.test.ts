@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { META_FOLDER, openDirectory } from '../../../src/node/open-directory.js';
+import { META_FOLDER, openDirectory } from '../../../src/node/wiring/open-directory.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import type { NodeIntent } from '../../../src/node/open-directory.js';
+import type { NodeIntent } from '../../../src/node/wiring/open-directory.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 

@@ -2,8 +2,8 @@ import { chmod } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from '../../../env/log.js';
 import { asError } from '../../../stdx/as-error.js';
-import { META_FOLDER } from '../../open-directory.js';
 import type { MetadataService } from '../../services.js';
+import { META_FOLDER } from '../../wiring/open-directory.js';
 
 /** Closes the metadata folder to other accounts once it may hold password hashes and secrets. */
 export function keepMetadataPrivate(metadata: MetadataService, dataDir: string, log: Logger): void {

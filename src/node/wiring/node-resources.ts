@@ -1,19 +1,19 @@
-import type { KvError } from '../core/errors.js';
-import type { SecurityReport } from '../core/security/security-views.js';
-import type { ClientReport, RedisReport } from '../core/views/node-views.js';
-import type { BackupFiles } from '../env/backup-files.js';
-import type { NodeEnv } from '../env/env.js';
-import type { MeasurePinnedFiles } from '../env/pinned-files.js';
-import type { ClockLead } from '../store/clock-lead.js';
-import type { DiskReserve } from '../store/disk-reserve.js';
-import type { ExpiryClock } from '../store/expiry-clock.js';
-import type { HashTree } from '../store/hash-tree/hash-tree.js';
-import type { DurableHlc } from '../store/hlc-service.js';
-import type { Store } from '../store/store.js';
-import type { EventLog } from './admin/event-log.js';
-import type { NodeReadiness } from './admin/node-readiness.js';
+import type { KvError } from '../../core/errors.js';
+import type { SecurityReport } from '../../core/security/security-views.js';
+import type { ClientReport, RedisReport } from '../../core/views/node-views.js';
+import type { BackupFiles } from '../../env/backup-files.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { MeasurePinnedFiles } from '../../env/pinned-files.js';
+import type { ClockLead } from '../../store/clock-lead.js';
+import type { DiskReserve } from '../../store/disk-reserve.js';
+import type { ExpiryClock } from '../../store/expiry-clock.js';
+import type { HashTree } from '../../store/hash-tree/hash-tree.js';
+import type { DurableHlc } from '../../store/hlc-service.js';
+import type { Store } from '../../store/store.js';
+import type { EventLog } from '../admin/event-log.js';
+import type { NodeReadiness } from '../admin/node-readiness.js';
+import type { HandleAdminCall } from '../services.js';
 import type { OpenedDirectory } from './open-directory.js';
-import type { HandleAdminCall } from './services.js';
 
 /** The resources that are opened before the node services are created. */
 export interface NodeResources {

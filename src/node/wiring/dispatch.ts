@@ -1,4 +1,4 @@
-import type { KvError } from '../core/errors.js';
+import type { KvError } from '../../core/errors.js';
 import type {
   BriefRequest,
   ControlReply,
@@ -7,21 +7,21 @@ import type {
   Hello,
   MetaReply,
   MetaRequest,
-} from '../core/messages.js';
-import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.js';
-import type { DataCall, PeerAddress, PeerHandler } from '../env/transport.js';
-import { formatAddress } from '../stdx/address.js';
-import type { HotKeys } from './hot/hot-keys.js';
-import type { Departure } from './identity/departure.js';
-import type { Introduction } from './identity/introduction.js';
-import type { OtherClusters } from './identity/other-clusters.js';
-import type { PeerAdmission } from './identity/peer-admission.js';
-import type { Membership } from './membership/membership.js';
-import type { LogService } from './metadata/metadata-service.js';
-import type { RepairReplica } from './repair/repair-replica.js';
-import type { WriteForwarder } from './replica/write-forwarder.js';
-import type { SecurityAdmin } from './security/security-admin.js';
-import type { HandleAdminCall, EventSink, Readiness, ReplicaService } from './services.js';
+} from '../../core/messages.js';
+import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
+import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js';
+import { formatAddress } from '../../stdx/address.js';
+import type { HotKeys } from '../hot/hot-keys.js';
+import type { Departure } from '../identity/departure.js';
+import type { Introduction } from '../identity/introduction.js';
+import type { OtherClusters } from '../identity/other-clusters.js';
+import type { PeerAdmission } from '../identity/peer-admission.js';
+import type { Membership } from '../membership/membership.js';
+import type { LogService } from '../metadata/metadata-service.js';
+import type { RepairReplica } from '../repair/repair-replica.js';
+import type { WriteForwarder } from '../replica/write-forwarder.js';
+import type { SecurityAdmin } from '../security/security-admin.js';
+import type { HandleAdminCall, EventSink, Readiness, ReplicaService } from '../services.js';
 
 export interface DispatchParts {
   readonly membership: Membership;

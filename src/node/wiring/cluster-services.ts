@@ -1,18 +1,18 @@
-import type { KvError } from '../core/errors.js';
-import { WIRE_VERSION, type Hello } from '../core/messages.js';
-import { METADATA_FORMAT, type ClusterMetadata } from '../core/metadata/cluster-metadata.js';
-import { historyOf } from '../core/metadata/recoveries.js';
-import type { EventLog } from './admin/event-log.js';
-import { Departure } from './identity/departure.js';
-import { Introduction } from './identity/introduction.js';
-import { OtherClusters } from './identity/other-clusters.js';
-import { PeerAdmission } from './identity/peer-admission.js';
-import { PeerMemoryWriter } from './identity/peer-memory-writer.js';
-import { FACT, FAILED } from './membership/fact-names.js';
-import { Membership } from './membership/membership.js';
-import { LogService } from './metadata/metadata-service.js';
+import type { KvError } from '../../core/errors.js';
+import { WIRE_VERSION, type Hello } from '../../core/messages.js';
+import { METADATA_FORMAT, type ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import { historyOf } from '../../core/metadata/recoveries.js';
+import type { EventLog } from '../admin/event-log.js';
+import { Departure } from '../identity/departure.js';
+import { Introduction } from '../identity/introduction.js';
+import { OtherClusters } from '../identity/other-clusters.js';
+import { PeerAdmission } from '../identity/peer-admission.js';
+import { PeerMemoryWriter } from '../identity/peer-memory-writer.js';
+import { FACT, FAILED } from '../membership/fact-names.js';
+import { Membership } from '../membership/membership.js';
+import { LogService } from '../metadata/metadata-service.js';
+import { SecurityAdmin } from '../security/security-admin.js';
 import type { NodeResources } from './node-resources.js';
-import { SecurityAdmin } from './security/security-admin.js';
 
 /** The services that track the cluster and its members. */
 export interface ClusterServices {

@@ -1,24 +1,24 @@
-import { KvError } from '../core/errors.js';
-import { epochOf } from '../core/metadata/metadata-log.js';
-import type { VoterState } from '../core/metadata/voter.js';
-import type { ClusterSettings } from '../core/settings.js';
-import type { NodeEnv } from '../env/env.js';
-import type { Disk, Storage, StorageOptions } from '../env/storage.js';
-import { StoreDamage, WriteLogDamage } from '../env/store-damage.js';
-import type { PeerAddress } from '../env/transport.js';
-import { unreachable } from '../stdx/unreachable.js';
-import { checkFormat } from '../store/format.js';
-import { refuseUnreadable } from '../store/loss/check-tables.js';
-import { STORE_OPTIONS } from '../store/store-options.js';
-import { SHARD_FOLDER } from '../store/store.js';
-import { CEILING_KEY } from '../store/system-keys.js';
-import { countBoot, type Boot } from './identity/boot-counter.js';
-import { readIdentity } from './identity/identity-file.js';
-import { settleIdentity, type StartIntent, type StartPlan } from './identity/identity.js';
-import { loadPeers, type StoredPeers } from './identity/peer-memory-writer.js';
-import { StartLog } from './identity/start-log.js';
-import { loadAddresses, type KnownAddresses } from './membership/address-book.js';
-import { loadMetadata } from './metadata/metadata-store.js';
+import { KvError } from '../../core/errors.js';
+import { epochOf } from '../../core/metadata/metadata-log.js';
+import type { VoterState } from '../../core/metadata/voter.js';
+import type { ClusterSettings } from '../../core/settings.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { Disk, Storage, StorageOptions } from '../../env/storage.js';
+import { StoreDamage, WriteLogDamage } from '../../env/store-damage.js';
+import type { PeerAddress } from '../../env/transport.js';
+import { unreachable } from '../../stdx/unreachable.js';
+import { checkFormat } from '../../store/format.js';
+import { refuseUnreadable } from '../../store/loss/check-tables.js';
+import { STORE_OPTIONS } from '../../store/store-options.js';
+import { SHARD_FOLDER } from '../../store/store.js';
+import { CEILING_KEY } from '../../store/system-keys.js';
+import { countBoot, type Boot } from '../identity/boot-counter.js';
+import { readIdentity } from '../identity/identity-file.js';
+import { settleIdentity, type StartIntent, type StartPlan } from '../identity/identity.js';
+import { loadPeers, type StoredPeers } from '../identity/peer-memory-writer.js';
+import { StartLog } from '../identity/start-log.js';
+import { loadAddresses, type KnownAddresses } from '../membership/address-book.js';
+import { loadMetadata } from '../metadata/metadata-store.js';
 
 /** How the operator asked the node to start. */
 export type NodeIntent =

@@ -1,11 +1,11 @@
-import { KvError } from '../core/errors.js';
-import type { NodeDescriptor } from '../core/metadata/cluster-metadata.js';
-import type { NodeEnv } from '../env/env.js';
-import type { PeerAddress } from '../env/transport.js';
-import { writeIdentity } from './identity/identity-file.js';
-import { initCluster } from './metadata/init-cluster.js';
-import { joinCluster } from './metadata/join-cluster.js';
-import type { LogService } from './metadata/metadata-service.js';
+import { KvError } from '../../core/errors.js';
+import type { NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { PeerAddress } from '../../env/transport.js';
+import { writeIdentity } from '../identity/identity-file.js';
+import { initCluster } from '../metadata/init-cluster.js';
+import { joinCluster } from '../metadata/join-cluster.js';
+import type { LogService } from '../metadata/metadata-service.js';
 import type { NodeIntent, OpenedDirectory } from './open-directory.js';
 
 /** Timeout for one join attempt, across all seeds. */

@@ -1,16 +1,16 @@
-import { LIMITS } from '../core/limits.js';
-import type { DataKey } from '../core/version/data-key.js';
-import type { ByteBudget } from './admission/byte-budget.js';
-import { RestoreService } from './backup/restore-service.js';
-import { Coordinator } from './coordinator/coordinator.js';
-import { HintService, type HintServiceParts } from './hints/hint-service.js';
-import { HotKeys } from './hot/hot-keys.js';
+import { LIMITS } from '../../core/limits.js';
+import type { DataKey } from '../../core/version/data-key.js';
+import type { ByteBudget } from '../admission/byte-budget.js';
+import { RestoreService } from '../backup/restore-service.js';
+import { Coordinator } from '../coordinator/coordinator.js';
+import { HintService, type HintServiceParts } from '../hints/hint-service.js';
+import { HotKeys } from '../hot/hot-keys.js';
+import type { Recovery } from '../repair/recovery.js';
+import { Replica } from '../replica/replica-service.js';
+import { WriteForwarder } from '../replica/write-forwarder.js';
+import { wireSerial, type SerialParts, type SerialServices } from '../serial/wire-serial.js';
+import type { HintSink } from '../services.js';
 import type { NodeResources } from './node-resources.js';
-import type { Recovery } from './repair/recovery.js';
-import { Replica } from './replica/replica-service.js';
-import { WriteForwarder } from './replica/write-forwarder.js';
-import { wireSerial, type SerialParts, type SerialServices } from './serial/wire-serial.js';
-import type { HintSink } from './services.js';
 
 type DataParts = Omit<
   ConstructorParameters<typeof Coordinator>[0],
