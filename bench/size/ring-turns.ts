@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { RingCopy, type RingCopyParts } from '../../src/client/ring-copy.js';
+import { RingCopy, type RingCopyParts } from '../../src/client/cluster/ring-copy.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { Member, MetadataChange } from '../../src/core/metadata/cluster-metadata.js';
 import { descriptorOf } from '../../src/core/metadata/member-of.js';

@@ -1,5 +1,5 @@
 import type { KvClient } from '../client/client.js';
-import type { NodeEndpoint } from '../client/node-calls.js';
+import type { NodeEndpoint } from '../client/cluster/node-calls.js';
 import { ERRORS, KvError } from '../core/errors.js';
 import { unknownNode } from '../core/metadata/unknown-node.js';
 import type { NodeView } from '../core/views/node-views.js';

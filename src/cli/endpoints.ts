@@ -1,4 +1,4 @@
-import { parseEndpoints } from '../client/parse-endpoints.js';
+import { parseEndpoints } from '../client/input/parse-endpoints.js';
 import type { Endpoint } from '../client/transport.js';
 import { parseAddress } from '../host/host-port.js';
 import { devDir, devPaths } from './dev/dev-dir.js';

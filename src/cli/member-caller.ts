@@ -1,6 +1,6 @@
 import type { KvClient } from '../client/client.js';
-import { mergeErrors } from '../client/merge-errors.js';
-import type { NodeEndpoint } from '../client/node-calls.js';
+import { mergeErrors } from '../client/cluster/merge-errors.js';
+import type { NodeEndpoint } from '../client/cluster/node-calls.js';
 import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
 import type { DescribedNode, DescribeView } from '../core/views/describe-views.js';

@@ -15,6 +15,9 @@ import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import { formatAddress } from '../stdx/address.js';
 import { toHex } from '../stdx/bytes.js';
+import type { ClusterPin } from './cluster/cluster-pin.js';
+import type { NodeCalls, NodeEndpoint, NodeRequest } from './cluster/node-calls.js';
+import { getResult, type GetResult } from './get-result.js';
 import {
   bytesOf,
   checkOptions,
@@ -25,15 +28,15 @@ import {
   TEXT,
   type BytesLike,
   type OptionChecks,
-} from './arguments.js';
-import type { ClusterPin } from './cluster-pin.js';
-import { ConflictQueues } from './conflict-queues.js';
-import { Dispatcher, type ClientStats } from './dispatcher.js';
-import { getResult, type GetResult } from './get-result.js';
-import { entriesOf, keysOf, runMany, type GivenKey } from './many-keys.js';
+} from './input/arguments.js';
+import { repairCall, type RepairInput } from './input/repair-input.js';
+import { transactRequest, writeRequest } from './input/requests.js';
+import { transactionOf, type TransactionInput } from './input/transaction-input.js';
 import type { Merge } from './merges.js';
-import type { NodeCalls, NodeEndpoint, NodeRequest } from './node-calls.js';
-import type { OpenCalls } from './open-calls.js';
+import { ConflictQueues } from './operations/conflict-queues.js';
+import { Dispatcher, type ClientStats } from './operations/dispatcher.js';
+import { entriesOf, keysOf, runMany, type GivenKey } from './operations/many-keys.js';
+import type { OpenCalls } from './operations/open-calls.js';
 import {
   CLIENT_OPTIONS,
   ENDPOINT,
@@ -50,11 +53,8 @@ import {
   type TransactOptions,
   type WriteOptions,
 } from './options.js';
-import { repairCall, type RepairInput } from './repair-input.js';
-import { transactRequest, writeRequest } from './requests.js';
 import { Scan, type ScanOptions } from './scan.js';
 import { runTransaction, type TransactionParts, type TransactionScope } from './transaction.js';
-import { transactionOf, type TransactionInput } from './transaction-input.js';
 import type { Endpoint } from './transport.js';
 
 export type { ClientOptions, ReadOptions, WriteOptions };

@@ -1,6 +1,6 @@
 import { shortened } from '../stdx/nearest.js';
-import { check, TEXT, type BytesLike } from './arguments.js';
 import type { FoundValue } from './get-result.js';
+import { check, TEXT, type BytesLike } from './input/arguments.js';
 
 /** Computes the value that replaces all siblings of a key. `null` deletes them. */
 export type Merge = (values: readonly FoundValue[]) => BytesLike | null | Promise<BytesLike | null>;

@@ -13,9 +13,9 @@ import {
   check,
   objectWith,
   oneOf,
-} from './arguments.js';
+} from './input/arguments.js';
+import type { ConditionOptions } from './input/transaction-input.js';
 import type { Routing } from './policies/route-policy.js';
-import type { ConditionOptions } from './transaction-input.js';
 import type { ClientTransport, Endpoint } from './transport.js';
 
 /**

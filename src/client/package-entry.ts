@@ -5,7 +5,7 @@
 export { KvClient } from './client.js';
 export type { ClientOptions, ReadOptions, ReadResult } from './client.js';
 export type { AddResult, WriteOptions, WriteResult } from './client.js';
-export type { BytesLike } from './arguments.js';
+export type { BytesLike } from './input/arguments.js';
 export type { SecurityOptions, TlsOptions } from './credentials.js';
 export type { FoundValue, GetResult, NoValue } from './get-result.js';
 export { connect } from './grpc/connect.js';
@@ -13,11 +13,11 @@ export type { ConnectOptions, Endpoints } from './grpc/connect.js';
 export { GrpcClientTransport } from './grpc/grpc-client-transport.js';
 export { systemEnv } from './grpc/system-env.js';
 export type { SystemEnv } from './grpc/system-env.js';
-export { KvManyError } from './many-keys.js';
-export type { KeyFailure } from './many-keys.js';
+export { KvManyError } from './operations/many-keys.js';
+export type { KeyFailure } from './operations/many-keys.js';
 export { mergeCounters, mergeMax, mergeUnion, sumCounters } from './merges.js';
 export type { Merge } from './merges.js';
-export type { ClientStats } from './dispatcher.js';
+export type { ClientStats } from './operations/dispatcher.js';
 export type {
   ConsistencyLevel,
   DeleteOptions,
@@ -27,7 +27,7 @@ export type {
 } from './options.js';
 export type { ScanEntry } from './scan-entry.js';
 export type { Scan, ScanOptions, ScanPage } from './scan.js';
-export type { ConditionInput, TransactionInput, WriteInput } from './transaction-input.js';
+export type { ConditionInput, TransactionInput, WriteInput } from './input/transaction-input.js';
 export type { TransactionScope } from './transaction.js';
 export type { Endpoint } from './transport.js';
 export { ERRORS, KvError, isErrorCode } from '../core/errors.js';

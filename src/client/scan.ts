@@ -2,10 +2,10 @@ import { KvError } from '../core/errors.js';
 import { cursorAfter, decodeCursor } from '../core/scan/scan-cursor.js';
 import { checkedFilter } from '../core/scan/scan-filter.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
-import { AGE, bytesOf, check, checkOptions, FLAG, TEXT, type BytesLike } from './arguments.js';
+import { fetchPage, throwIfCancelled, type PageSource } from './cluster/scan-failover.js';
+import { AGE, bytesOf, check, checkOptions, FLAG, TEXT, type BytesLike } from './input/arguments.js';
 import { OPERATION_OPTIONS, type ReadOptions } from './options.js';
 import { ScanEntry } from './scan-entry.js';
-import { fetchPage, throwIfCancelled, type PageSource } from './scan-failover.js';
 
 /** The options of `scan`. `timeoutMs` applies to each page, not to the whole scan. */
 export interface ScanOptions extends Omit<ReadOptions, 'trace'> {

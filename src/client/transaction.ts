@@ -9,10 +9,10 @@ import {
 import type { Clock } from '../env/clock.js';
 import type { Random } from '../env/random.js';
 import { toHex, utf8Encode } from '../stdx/bytes.js';
-import { bytesOf, checkOptions, NUMBER, type BytesLike } from './arguments.js';
-import type { QueueTicket } from './conflict-queues.js';
 import { getResult, type GetResult } from './get-result.js';
-import { writeOf } from './transaction-input.js';
+import { bytesOf, checkOptions, NUMBER, type BytesLike } from './input/arguments.js';
+import { writeOf } from './input/transaction-input.js';
+import type { QueueTicket } from './operations/conflict-queues.js';
 
 /** What a transaction needs from its client. */
 export interface TransactionParts {

@@ -1,5 +1,5 @@
-import type { Dispatcher } from '../client/dispatcher.js';
-import { mergeErrors } from '../client/merge-errors.js';
+import { mergeErrors } from '../client/cluster/merge-errors.js';
+import type { Dispatcher } from '../client/operations/dispatcher.js';
 import type { ClientConnection, Endpoint } from '../client/transport.js';
 import { expected, KvError } from '../core/errors.js';
 import { isMissingMethod } from '../core/features.js';

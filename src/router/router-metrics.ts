@@ -1,4 +1,4 @@
-import type { Dispatcher } from '../client/dispatcher.js';
+import type { Dispatcher } from '../client/operations/dispatcher.js';
 import type { ErrorCode } from '../core/errors.js';
 import { isWrite, type ClientRequest } from '../core/operations.js';
 import type { RouterReport } from '../core/views/router-views.js';

@@ -1,7 +1,7 @@
 import { KvClient } from '../../client/client.js';
 import { GrpcClientTransport } from '../../client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../../client/grpc/system-env.js';
-import { parseEndpoints } from '../../client/parse-endpoints.js';
+import { parseEndpoints } from '../../client/input/parse-endpoints.js';
 import { KvError } from '../../core/errors.js';
 import type { Clock } from '../../env/clock.js';
 import type { TrafficSwitch } from '../../tui/source.js';

@@ -1,5 +1,5 @@
 import { Flags, type Interfaces } from '@oclif/core';
-import type { ConditionOptions } from '../../client/transaction-input.js';
+import type { ConditionOptions } from '../../client/input/transaction-input.js';
 import { KvError } from '../../core/errors.js';
 import {
   COMPARISONS,

@@ -1,4 +1,4 @@
-import type { NodeEndpoint } from '../../client/node-calls.js';
+import type { NodeEndpoint } from '../../client/cluster/node-calls.js';
 import { KvError } from '../../core/errors.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { namesText } from '../../stdx/wording.js';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KvClient } from '../../client/client.js';
-import type { NodeEndpoint } from '../../client/node-calls.js';
+import type { NodeEndpoint } from '../../client/cluster/node-calls.js';
 import { KvError } from '../../core/errors.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import type { NodeView } from '../../core/views/node-views.js';

@@ -1,7 +1,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
-import { parseEndpoints } from '../../client/parse-endpoints.js';
+import { parseEndpoints } from '../../client/input/parse-endpoints.js';
 import { KvError } from '../../core/errors.js';
 import { ConfigFile } from '../../host/config-file.js';
 import { parsePath } from '../../host/paths.js';

@@ -1,4 +1,4 @@
-import { parseEndpoints } from '../../client/parse-endpoints.js';
+import { parseEndpoints } from '../../client/input/parse-endpoints.js';
 import type { Endpoint } from '../../client/transport.js';
 import { parsePath } from '../../host/paths.js';
 import { formatAddress } from '../../stdx/address.js';

@@ -13,7 +13,7 @@ import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
 import { isNoResponse, PROBE, StaleWatch, type Trial } from '../../rpc/stale-watch.js';
 import { watchTicks } from '../../rpc/watch-ticks.js';
 import { formatAddress } from '../../stdx/address.js';
-import { clientClosed } from '../open-calls.js';
+import { clientClosed } from '../operations/open-calls.js';
 import { pollTicks, type TickPosition } from './poll-ticks.js';
 
 export interface ChannelParts {

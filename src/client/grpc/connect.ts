@@ -1,10 +1,10 @@
 import { KvError } from '../../core/errors.js';
-import { arrayOf, check, checkOptions, type Check, type OptionChecks } from '../arguments.js';
 import { KvClient, type ClientOptions } from '../client.js';
+import { isRefusal } from '../cluster/merge-errors.js';
 import type { SecurityOptions } from '../credentials.js';
-import { isRefusal } from '../merge-errors.js';
+import { arrayOf, check, checkOptions, type Check, type OptionChecks } from '../input/arguments.js';
+import { parseEndpoints } from '../input/parse-endpoints.js';
 import { CLIENT_OPTIONS, ENDPOINT } from '../options.js';
-import { parseEndpoints } from '../parse-endpoints.js';
 import type { Endpoint } from '../transport.js';
 import { GrpcClientTransport } from './grpc-client-transport.js';
 import { SECURITY_OPTIONS } from './security-options.js';

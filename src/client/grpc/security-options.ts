@@ -2,8 +2,8 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { KvError } from '../../core/errors.js';
 import type { DialSecurity, DialTls } from '../../rpc/dial-credentials.js';
 import { decodeText } from '../../stdx/decode-text.js';
-import { checkOptions, TEXT, type Check, type OptionChecks } from '../arguments.js';
 import type { SecurityOptions, TlsOptions } from '../credentials.js';
+import { checkOptions, TEXT, type Check, type OptionChecks } from '../input/arguments.js';
 
 /** Unlike other checks, it never quotes the value. */
 function secret(wanted: string, accepts: (given: unknown) => boolean): Check {

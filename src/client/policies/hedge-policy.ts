@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { payloadBytes, type ClientRequest } from '../../core/operations.js';
-import type { TokenMap } from '../token-map.js';
+import type { TokenMap } from '../cluster/token-map.js';
 
 /** Whether a second copy would cost much, and the transfer may explain a late reply. */
 export function isLarge(request: ClientRequest): boolean {

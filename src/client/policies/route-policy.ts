@@ -1,8 +1,8 @@
 import { LIMITS } from '../../core/limits.js';
 import type { Random } from '../../env/random.js';
 import { formatAddress } from '../../stdx/address.js';
-import type { Connections } from '../connections.js';
-import type { RoutedNode, TokenMap } from '../token-map.js';
+import type { Connections } from '../cluster/connections.js';
+import type { RoutedNode, TokenMap } from '../cluster/token-map.js';
 import type { ClientConnection, Endpoint } from '../transport.js';
 
 /**

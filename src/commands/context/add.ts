@@ -8,7 +8,7 @@ import { loginFlags } from '../../cli/security/login-flags.js';
 import { checkedName } from '../../cli/security/names.js';
 import { readPasswordFile } from '../../cli/security/password.js';
 import { contextView, renderContext } from '../../cli/security/render-contexts.js';
-import { parseEndpoints } from '../../client/parse-endpoints.js';
+import { parseEndpoints } from '../../client/input/parse-endpoints.js';
 import { KvError } from '../../core/errors.js';
 import { formatAddress } from '../../stdx/address.js';
 

@@ -1,4 +1,4 @@
-import type { Dispatcher } from '../../client/dispatcher.js';
+import type { Dispatcher } from '../../client/operations/dispatcher.js';
 import type { ClientConnection } from '../../client/transport.js';
 import { KvError } from '../../core/errors.js';
 import { isMissingMethod } from '../../core/features.js';

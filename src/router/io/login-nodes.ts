@@ -1,5 +1,5 @@
-import type { Dispatcher } from '../../client/dispatcher.js';
-import { mergeErrors } from '../../client/merge-errors.js';
+import { mergeErrors } from '../../client/cluster/merge-errors.js';
+import type { Dispatcher } from '../../client/operations/dispatcher.js';
 import { allRoutes } from '../../client/policies/route-policy.js';
 import type { ClientConnection } from '../../client/transport.js';
 import { expected, type KvError } from '../../core/errors.js';

@@ -1,6 +1,6 @@
-import type { Dispatcher } from '../../client/dispatcher.js';
 import { GrpcClientTransport } from '../../client/grpc/grpc-client-transport.js';
 import type { SystemEnv } from '../../client/grpc/system-env.js';
+import type { Dispatcher } from '../../client/operations/dispatcher.js';
 import type { ClientConnection, ClientTransport } from '../../client/transport.js';
 import type { KvError } from '../../core/errors.js';
 import { CERTIFICATE_FAULTS } from '../../core/security/certificate-times.js';

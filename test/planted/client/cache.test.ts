@@ -1,6 +1,6 @@
 import { describe, it } from 'vitest';
-import { Dispatcher } from '../../../src/client/dispatcher.js';
-import { runOperation } from '../../../src/client/operation.js';
+import { Dispatcher } from '../../../src/client/operations/dispatcher.js';
+import { runOperation } from '../../../src/client/operations/operation.js';
 import { KvError } from '../../../src/core/errors.js';
 import { isWrite } from '../../../src/core/operations.js';
 import { KvNode } from '../../../src/node/node.js';

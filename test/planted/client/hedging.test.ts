@@ -1,8 +1,8 @@
 import { describe, it } from 'vitest';
-import type { Sendable } from '../../../src/env/operation-window.js';
-import { StallDetector, type AttemptOwner } from '../../../src/client/stall-detector.js';
+import { StallDetector, type AttemptOwner } from '../../../src/client/operations/stall-detector.js';
 import type { ClientConnection } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';
+import type { Sendable } from '../../../src/env/operation-window.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { expectCaught, inMethod } from '../../support/sim/find-violation.js';
 

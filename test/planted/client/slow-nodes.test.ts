@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { StallDetector } from '../../../src/client/stall-detector.js';
+import { StallDetector } from '../../../src/client/operations/stall-detector.js';
 import { RetryBudget } from '../../../src/core/retry/retry-budget.js';
 import { HedgeDelay } from '../../../src/node/coordinator/reply-times.js';
 import {

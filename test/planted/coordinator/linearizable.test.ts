@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import type * as OperationModule from '../../../src/client/operation.js';
+import type * as OperationModule from '../../../src/client/operations/operation.js';
 import { KvError } from '../../../src/core/errors.js';
 import type * as ReadQuorumModule from '../../../src/node/coordinator/read-quorum.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
@@ -21,7 +21,7 @@ vi.mock('../../../src/node/coordinator/read-quorum.js', async (importOriginal) =
   return { ...original, ReadQuorum };
 });
 
-vi.mock('../../../src/client/operation.js', async (importOriginal) => {
+vi.mock('../../../src/client/operations/operation.js', async (importOriginal) => {
   const original = await importOriginal<typeof OperationModule>();
   const runOperation: typeof original.runOperation = (context, call, done) => {
     original.runOperation(context, call, (result) => {

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { RingCopy } from '../../../src/client/ring-copy.js';
+import { RingCopy } from '../../../src/client/cluster/ring-copy.js';
 import { KvError } from '../../../src/core/errors.js';
 import type * as RequirementModule from '../../../src/node/coordinator/requirement.js';
 import type * as WriteBackModule from '../../../src/node/coordinator/write-back-plan.js';

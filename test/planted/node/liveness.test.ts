@@ -1,5 +1,5 @@
 import { describe, it, vi } from 'vitest';
-import type * as OperationModule from '../../../src/client/operation.js';
+import type * as OperationModule from '../../../src/client/operations/operation.js';
 import { KvError } from '../../../src/core/errors.js';
 import { ByteBudget } from '../../../src/node/admission/byte-budget.js';
 import type * as PhiAccrualModule from '../../../src/node/membership/phi-accrual.js';
@@ -32,7 +32,7 @@ vi.mock('../../../src/node/membership/phi-accrual.js', async (importOriginal) =>
   return { ...original, phiOf, minSilenceMs };
 });
 
-vi.mock('../../../src/client/operation.js', async (importOriginal) => {
+vi.mock('../../../src/client/operations/operation.js', async (importOriginal) => {
   const original = await importOriginal<typeof OperationModule>();
   const runOperation: typeof original.runOperation = (context, call, done) => {
     original.runOperation(context, call, (result) => {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { largeCluster } from '../../../bench/size/large-cluster.js';
-import { Connections } from '../../../src/client/connections.js';
+import { Connections } from '../../../src/client/cluster/connections.js';
+import { TokenMap } from '../../../src/client/cluster/token-map.js';
 import { firstRoute } from '../../../src/client/policies/route-policy.js';
-import { TokenMap } from '../../../src/client/token-map.js';
 import type { ClientConnection } from '../../../src/client/transport.js';
 import { GOSSIP_LIMITS } from '../../../src/core/gossip-limits.js';
 import { LIMITS } from '../../../src/core/limits.js';

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { applied, largeCluster } from '../../../bench/size/large-cluster.js';
 import { largestTurns } from '../../../bench/size/ring-turns.js';
 import { StatusCluster } from '../../../bench/size/status-cluster.js';
-import { RingCopy, type RingCopyParts } from '../../../src/client/ring-copy.js';
+import { RingCopy, type RingCopyParts } from '../../../src/client/cluster/ring-copy.js';
 import { servingView } from '../../../src/core/metadata/cluster-view.js';
 import { Placement } from '../../../src/core/ring/placement.js';
 import { Ring } from '../../../src/core/ring/ring.js';

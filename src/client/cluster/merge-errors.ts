@@ -1,0 +1,25 @@
+import { ERRORS, KvError } from '../../core/errors.js';
+import { HandshakeError } from '../../core/security/handshake-error.js';
+
+/** Maximum number of errors to quote. Further errors rarely add information. */
+const MAX_SHOWN = 5;
+
+/**
+ * Merges errors from several nodes, using the first error's code and advice and the first few
+ * messages.
+ */
+export function mergeErrors(errors: readonly KvError[]): KvError {
+  const [first] = errors;
+  if (first === undefined) return new KvError('KV_UNREACHABLE', 'no endpoint responded in time');
+  if (errors.every((error) => error instanceof HandshakeError))
+    return new KvError('KV_TLS_FAILED', first.message, { cause: first });
+  if (errors.length === 1) return first;
+  const more = errors.length > MAX_SHOWN ? [`and ${errors.length - MAX_SHOWN} more`] : [];
+  const message = [...errors.slice(0, MAX_SHOWN).map((error) => error.message), ...more].join('; ');
+  return new KvError(first.code, message, { hints: first.hints, cause: errors });
+}
+
+/** Whether a certificate, a login or a role was refused. Waiting does not help. */
+export function isRefusal(error: KvError): boolean {
+  return error.row.exit === ERRORS.KV_FORBIDDEN.exit;
+}

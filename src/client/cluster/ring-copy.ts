@@ -1,0 +1,181 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { DescribeView } from '../../core/views/describe-views.js';
+import type { Clock } from '../../env/clock.js';
+import { inTurns } from '../../env/incremental.js';
+import type { Persistence } from '../operations/persistence.js';
+import type { ClientConnection, Endpoint } from '../transport.js';
+import { TokenMap } from './token-map.js';
+
+export interface RingCopyParts {
+  readonly clock: Clock;
+  /** The client's data centre. Defaults to that of the first endpoint to reply. */
+  readonly dc: string | undefined;
+  /** Tries each node in turn until one replies. @throws KvError */
+  readonly fetch: () => Promise<NodeRingView>;
+  readonly persistence: Persistence;
+  /** All candidate connections. */
+  readonly connections: () => readonly ClientConnection[];
+  /** Called with each newly adopted token map. */
+  readonly taken: (map: TokenMap) => void;
+}
+
+/** The ring as one node sees it. */
+export interface NodeRingView {
+  readonly by: ClientConnection;
+  readonly view: DescribeView;
+}
+
+/** How long the cached ring is used before a refresh. */
+const FRESH_MS = 10_000;
+/** Minimum interval between refreshes triggered by failures. */
+const RETRY_MS = 500;
+/** Number of other nodes queried to confirm a suspect view. The choice rotates. */
+const CONFIRMING_NODES = 3;
+
+/**
+ * The client's cached view of the ring and node liveness. It never moves to an older epoch. A
+ * report that half the cluster is down is checked with other nodes: a partitioned node sees all its
+ * peers as down and would attract every operation.
+ */
+export class RingCopy {
+  readonly #parts: RingCopyParts;
+  /**
+   * Data centre of each node that has replied. Keyed by the connection's endpoint, which may differ
+   * from the advertised address.
+   */
+  readonly #dcs = new WeakMap<Endpoint, string>();
+  #dc: string | undefined;
+  #map: TokenMap | undefined;
+  #latest: TokenMap | undefined;
+  #fetchedMs = Number.NEGATIVE_INFINITY;
+  #fetching: Promise<void> = Promise.resolve();
+  #confirmations = 0;
+
+  constructor(parts: RingCopyParts) {
+    this.#parts = parts;
+    this.#dc = parts.dc;
+  }
+
+  get map(): TokenMap | undefined {
+    return this.#map;
+  }
+
+  /** The client's data centre; unless configured, undefined until a node replies. */
+  get dc(): string | undefined {
+    return this.#dc;
+  }
+
+  /** Whether a connection is known to lead to the client's data centre. */
+  isNear(connection: ClientConnection): boolean {
+    const dc =
+      connection.routerDc?.() ??
+      this.#map?.dcOf(connection.endpoint) ??
+      this.#dcs.get(connection.endpoint);
+    return (dc ?? this.#map?.onlyDc) === this.#dc;
+  }
+
+  /** Refreshes the ring if it is stale or missing. */
+  keepFresh(): void {
+    this.#refresh(FRESH_MS);
+  }
+
+  /** Refreshes the ring after a failure that a newer one might avoid. */
+  renew(): void {
+    this.#refresh(RETRY_MS);
+  }
+
+  /** Resolves once the ring is known. @throws KvError if no node returns it in time */
+  async known(timeoutMs: number): Promise<void> {
+    await this.#parts.persistence.repeat((leftMs) => this.#fetched(leftMs), timeoutMs);
+  }
+
+  async #fetched(timeoutMs: number): Promise<void> {
+    if (this.#map !== undefined) return;
+    this.renew();
+    const fetching = this.#fetching;
+    await new Promise<void>((resolve, reject) => {
+      const timer = this.#parts.clock.after(timeoutMs, () => {
+        reject(new KvError('KV_UNREACHABLE', 'timed out fetching the ring'));
+      });
+      void fetching.then(resolve, reject).finally(() => {
+        timer.cancel();
+      });
+    });
+  }
+
+  #refresh(freshMs: number): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (nowMs - this.#fetchedMs < freshMs) return;
+    this.#fetchedMs = nowMs;
+    this.#fetching = this.#fetch();
+    this.#fetching.catch(() => {
+      // The refresh failed. Operations continue with the cached ring and report their own errors.
+      this.#fetchedMs = nowMs - freshMs + RETRY_MS;
+    });
+  }
+
+  async #fetch(): Promise<void> {
+    const first = await this.#parts.fetch();
+    this.#place(first);
+    const chosen = this.#isSuspect(first.view)
+      ? [first, ...(await this.#others(first.by))]
+      : [first];
+    // Compare epochs after the await: a concurrent refresh may have installed a newer one.
+    const views = chosen
+      .map(({ view }) => view)
+      .filter((view) => view.clusterId === first.view.clusterId && !this.#isOlder(view));
+    const [best] = views.toSorted((a, b) => livingIn(b) - livingIn(a) || b.epoch - a.epoch);
+    if (best === undefined)
+      throw new KvError('KV_UNREACHABLE', 'the nodes returned only outdated rings');
+    if (this.#map?.isOf(best) === true) return;
+    // Operations use the old map meanwhile. Concurrent refreshes share the work on an equal ring.
+    const map = (this.#latest = new TokenMap(best, this.#latest));
+    await inTurns(this.#parts.clock, map.place());
+    // A later refresh may have finished first.
+    if (this.#isOlder(best) || this.#map === this.#latest) return;
+    this.#map = map;
+    this.#parts.taken(this.#map);
+  }
+
+  #isSuspect(view: DescribeView): boolean {
+    return this.#isOlder(view) || livingIn(view) * 2 <= membersOf(view).length;
+  }
+
+  #isOlder(view: DescribeView): boolean {
+    return this.#map?.isNewerThan(view) ?? false;
+  }
+
+  /** Fetches the views of other nodes, including nodes reported as down. */
+  async #others(first: ClientConnection): Promise<readonly NodeRingView[]> {
+    const others = this.#parts.connections().filter((connection) => connection !== first);
+    const from = (this.#confirmations++ * CONFIRMING_NODES) % Math.max(1, others.length);
+    const queried = [...others.slice(from), ...others.slice(0, from)].slice(0, CONFIRMING_NODES);
+    const confirming = await Promise.all(
+      queried.map((by) =>
+        by.describe(LIMITS.silentNodeProbeMs).then(
+          (view): readonly NodeRingView[] => [{ by, view }],
+          // Ignore nodes that do not reply.
+          () => [],
+        ),
+      ),
+    );
+    for (const one of confirming.flat()) this.#place(one);
+    return confirming.flat();
+  }
+
+  #place({ by, view }: NodeRingView): void {
+    const dc = view.routerDc ?? view.nodes.find(({ nodeId }) => nodeId === view.nodeId)?.dc;
+    if (dc === undefined) return;
+    this.#dcs.set(by.endpoint, dc);
+    this.#dc ??= dc;
+  }
+}
+
+function membersOf({ nodes }: DescribeView): DescribeView['nodes'] {
+  return nodes.filter(({ membership }) => membership !== 'removed');
+}
+
+function livingIn(view: DescribeView): number {
+  return membersOf(view).filter(({ liveness }) => liveness !== 'down').length;
+}

@@ -1,0 +1,99 @@
+import { KvError } from '../../core/errors.js';
+import type { ClientRequest, TransactRequest } from '../../core/operations.js';
+import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
+import {
+  firstKeyOf,
+  transactionRefusal,
+  type Transaction,
+  type TransactionWrite,
+} from '../../core/transaction.js';
+import { ttlRefusal } from '../../core/version/time-to-live.js';
+import type { Clock } from '../../env/clock.js';
+import type { ClientOptions, PutOptions, TransactOptions } from '../options.js';
+import { bytesOf } from './arguments.js';
+import { conditionsIn } from './transaction-input.js';
+
+type Defaults = Pick<ClientOptions, 'namespace' | 'level'>;
+
+/** Longer than any context, and short enough to fit a frame beside the largest value. */
+const CONTEXT_BYTES_MAX = 48 * 1024;
+
+/**
+ * Builds a put or delete. With a condition or an id, it becomes a transaction. The version is
+ * assigned when the write is sent.
+ */
+export function writeRequest(
+  write: Exclude<TransactionWrite, { readonly kind: 'add' }>,
+  options: PutOptions,
+  defaults: Defaults,
+): ClientRequest {
+  const conditions = conditionsIn(write.key, options);
+  const context = contextOf(options.context ?? undefined);
+  if (conditions.length > 0 || typeof options.id === 'string') {
+    if (context === undefined)
+      return transactRequest({ conditions, writes: [write] }, options, defaults);
+    throw new KvError(
+      'KV_USAGE',
+      'a context is for siblings mode, conditions and ids are for serial mode: use only one',
+    );
+  }
+  return {
+    namespace: options.namespace ?? defaults.namespace ?? 'default',
+    level: options.level ?? defaults.level ?? '',
+    trace: options.trace ?? false,
+    version: undefined,
+    context,
+    ...write,
+  };
+}
+
+/** Builds the request for a transaction. */
+export function transactRequest(
+  transaction: Transaction,
+  options: TransactOptions,
+  defaults: Defaults,
+): TransactRequest {
+  const ttlMs = options.ttlMs ?? undefined;
+  return {
+    kind: 'transact',
+    key: firstKeyOf(transaction),
+    namespace: options.namespace ?? defaults.namespace ?? 'default',
+    level: options.level ?? defaults.level ?? '',
+    trace: options.trace ?? false,
+    version: undefined,
+    id: options.id ?? undefined,
+    conditions: transaction.conditions,
+    writes: transaction.writes.map((write) =>
+      ttlMs === undefined || write.kind === 'delete'
+        ? write
+        : { ...write, ttlMs: write.ttlMs ?? ttlMs },
+    ),
+  };
+}
+
+/** Returns the error for a request that no cluster would accept. */
+export function requestRefusal(request: ClientRequest, clock: Clock): KvError | undefined {
+  if (request.kind === 'put')
+    return (
+      expiryRefusal(request.ttlMs, clock) ?? keyRefusal(request.key) ?? valueRefusal(request.value)
+    );
+  if (request.kind !== 'transact') return keyRefusal(request.key);
+  let refusal = transactionRefusal(request);
+  for (const write of request.writes)
+    if (write.kind !== 'delete') refusal ??= expiryRefusal(write.ttlMs, clock);
+  return refusal;
+}
+
+function expiryRefusal(ttlMs: number | undefined, clock: Clock): KvError | undefined {
+  return ttlMs === undefined ? undefined : ttlRefusal(ttlMs, clock.wallMs());
+}
+
+function contextOf(given: Uint8Array | undefined): Uint8Array | undefined {
+  if (given === undefined) return undefined;
+  const bytes = bytesOf('context', given);
+  if (bytes.length > 0 && bytes.length <= CONTEXT_BYTES_MAX) return bytes;
+  throw new KvError(
+    'KV_CONTEXT_INVALID',
+    'the context is malformed: read the key and pass its context unchanged',
+  );
+}

@@ -1,0 +1,136 @@
+import { KvError } from '../../core/errors.js';
+import {
+  COMPARISONS,
+  isCounter,
+  type Comparison,
+  type Condition,
+  type Transaction,
+  type TransactionWrite,
+} from '../../core/transaction.js';
+import { formatVersion, parseVersion, type Version } from '../../core/version/version.js';
+import {
+  arrayOf,
+  bytesOf,
+  check,
+  checkOptions,
+  NUMBER,
+  objectWith,
+  oneOf,
+  type BytesLike,
+} from './arguments.js';
+
+/** A test of one key. If the key has no value, only `absent` holds. */
+export type ConditionInput = { readonly key: BytesLike } & (
+  | { readonly kind: 'absent' | 'present' }
+  | { readonly kind: 'version'; readonly version: Version | string }
+  | { readonly kind: 'value'; readonly value: BytesLike }
+  | { readonly kind: 'number'; readonly comparison: Comparison; readonly operand: number | bigint }
+);
+
+/** A change of one key. */
+export type WriteInput = { readonly key: BytesLike } & (
+  | { readonly kind: 'put'; readonly value: BytesLike; readonly ttlMs?: number | undefined }
+  | { readonly kind: 'delete' }
+  | { readonly kind: 'add'; readonly amount: number | bigint; readonly ttlMs?: number | undefined }
+);
+
+/** Conditions and writes on keys that share a hash tag. */
+export interface TransactionInput {
+  readonly conditions?: readonly ConditionInput[] | undefined;
+  readonly writes?: readonly WriteInput[] | undefined;
+}
+
+/** Conditions on the key of a put or delete, in a `serial` namespace. */
+export interface ConditionOptions {
+  /** Write only if the key has no value. */
+  readonly ifAbsent?: boolean | undefined;
+  /** Write only if the key has a value with this version. Passing `undefined` is an error. */
+  readonly ifVersion?: Version | string | undefined;
+  /** Write only if the key has exactly this value. Passing `undefined` is an error. */
+  readonly ifValue?: BytesLike | undefined;
+}
+
+const PARTS = {
+  conditions: arrayOf(
+    objectWith('a condition', { kind: oneOf('absent', 'present', 'version', 'value', 'number') }),
+  ),
+  writes: arrayOf(objectWith('a write', { kind: oneOf('put', 'delete', 'add') })),
+};
+const COMPARISON = oneOf(...COMPARISONS);
+const INTEGER = check(
+  'a safe integer or a bigint',
+  (given) => typeof given === 'bigint' || Number.isSafeInteger(given),
+);
+const VERSION_FIELDS = objectWith('the version from a read or write', {
+  ms: NUMBER,
+  logical: NUMBER,
+  writerHi: NUMBER,
+  writerLo: NUMBER,
+});
+
+/** Validates and copies a transaction. @throws TypeError naming the field */
+export function transactionOf(input: TransactionInput): Transaction {
+  // Always strict: ignoring a misspelt `conditions` would make the writes unconditional.
+  checkOptions(input, PARTS);
+  return {
+    conditions: (input.conditions ?? []).map(conditionOf),
+    writes: (input.writes ?? []).map(writeOf),
+  };
+}
+
+/**
+ * Returns the conditions in the options of a put or delete. A read of a missing key yields an
+ * undefined version and value, which must not turn into an unconditional write.
+ * @throws TypeError naming the option
+ */
+export function conditionsIn(key: Uint8Array, options: ConditionOptions): readonly Condition[] {
+  const conditions: Condition[] = [];
+  if (options.ifAbsent === true) conditions.push({ kind: 'absent', key });
+  if ('ifVersion' in options)
+    conditions.push({ kind: 'version', key, version: versionOf('ifVersion', options.ifVersion) });
+  if ('ifValue' in options)
+    conditions.push({ kind: 'value', key, value: bytesOf('ifValue', options.ifValue) });
+  return conditions;
+}
+
+function conditionOf(input: ConditionInput): Condition {
+  const key = bytesOf('key', input.key);
+  switch (input.kind) {
+    case 'absent':
+    case 'present':
+      return { kind: input.kind, key };
+    case 'version':
+      return { kind: 'version', key, version: versionOf('version', input.version) };
+    case 'value':
+      return { kind: 'value', key, value: bytesOf('value', input.value) };
+    case 'number': {
+      const { comparison, operand } = input;
+      COMPARISON('comparison', comparison);
+      return { kind: 'number', key, comparison, operand: integerOf('operand', operand) };
+    }
+  }
+}
+
+/** Validates and copies one write. @throws TypeError naming the field */
+export function writeOf(input: WriteInput): TransactionWrite {
+  const key = bytesOf('key', input.key);
+  if (input.kind === 'delete') return { kind: 'delete', key };
+  const ttlMs = input.ttlMs ?? undefined;
+  if (ttlMs !== undefined) NUMBER('ttlMs', ttlMs);
+  if (input.kind === 'put')
+    return { kind: 'put', key, value: bytesOf('value', input.value), ttlMs };
+  return { kind: 'add', key, amount: integerOf('amount', input.amount), ttlMs };
+}
+
+function integerOf(name: string, given: number | bigint): bigint {
+  INTEGER(name, given);
+  if (isCounter(BigInt(given))) return BigInt(given);
+  throw new KvError('KV_COUNTER_OVERFLOW', `the ${name} does not fit a signed 64-bit integer`);
+}
+
+function versionOf(name: string, given: Version | string | undefined): Version {
+  if (typeof given !== 'string') VERSION_FIELDS(name, given);
+  const version = parseVersion(typeof given === 'object' ? formatVersion(given) : String(given));
+  if (version !== undefined) return version;
+  throw new TypeError(`${name} is not a version: pass the version from a read or write`);
+}

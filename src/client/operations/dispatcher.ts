@@ -1,0 +1,251 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { errorForCaller, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import { RetryBudget } from '../../core/retry/retry-budget.js';
+import type { Patience } from '../../core/retry/retry-schedule.js';
+import { VersionIssuer } from '../../core/version/version-issuer.js';
+import type { Version } from '../../core/version/version.js';
+import { OperationWindow, type SendWindow } from '../../env/operation-window.js';
+import { formatAddress } from '../../stdx/address.js';
+import { ClusterPin } from '../cluster/cluster-pin.js';
+import { Connections } from '../cluster/connections.js';
+import { NodeCalls } from '../cluster/node-calls.js';
+import { NodeRanking } from '../cluster/node-ranking.js';
+import { RingCopy, type NodeRingView } from '../cluster/ring-copy.js';
+import type { PageSource } from '../cluster/scan-failover.js';
+import { HotReads } from '../hot/hot-reads.js';
+import { HotWrites } from '../hot/hot-writes.js';
+import { ReadCache, type CacheStats } from '../hot/read-cache.js';
+import { requestRefusal } from '../input/requests.js';
+import type { ClientOptions, ReadOptions } from '../options.js';
+import { allRoutes, connectedRoute, isLocal, type RouteSources } from '../policies/route-policy.js';
+import type { ClientConnection } from '../transport.js';
+import { LimitGates } from './limit-gates.js';
+import { clientClosed, OpenCalls } from './open-calls.js';
+import {
+  runOperation,
+  type OperationCall,
+  type OperationContext,
+  type OperationStats,
+} from './operation.js';
+import { Persistence } from './persistence.js';
+import { StallDetector } from './stall-detector.js';
+
+/** A client's counters. */
+export interface ClientStats extends OperationStats, CacheStats {
+  /** Reads of hot keys that shared the request of another read. */
+  readonly sharedReads: number;
+}
+
+const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
+
+/** Sends requests to one cluster. It holds the connections, a copy of the ring and the clock for versions. */
+export class Dispatcher {
+  readonly pin: ClusterPin;
+  readonly ranking: NodeRanking;
+  readonly nodes: NodeCalls;
+  readonly context: OperationContext;
+  readonly ring: RingCopy;
+  readonly calls: OpenCalls;
+  readonly cache: ReadCache;
+  readonly timeoutMs: number;
+  readonly #options: ClientOptions;
+  readonly #connections: Connections;
+  readonly #hotReads: HotReads;
+  readonly #hotWrites: HotWrites;
+  readonly #versions: VersionIssuer;
+  #routers: readonly ClientConnection[] | undefined;
+  #operations = 0;
+  #epoch: number | undefined;
+
+  /** A router passes its own window, which also makes its operations follow a router's rules. */
+  constructor(options: ClientOptions, routerWindow?: SendWindow) {
+    this.#options = options;
+    this.timeoutMs = options.timeoutMs ?? LIMITS.clientTotalMs;
+    const persistence = new Persistence(options);
+    const shut = (): void => {
+      persistence.close();
+      this.#hotReads.close();
+      this.context.window.close(clientClosed());
+      this.context.gates?.close();
+      this.context.stalls.close();
+      this.#connections.close();
+      this.cache.clear();
+    };
+    this.calls = new OpenCalls({ clock: options.clock, timeoutMs: this.timeoutMs, shut });
+    this.pin = new ClusterPin({
+      options,
+      connect: (endpoint) => this.#connections.to(endpoint),
+      known: () => (this.calls.isClosed ? [] : allRoutes(ANYWHERE, this.context.sources)),
+    });
+    this.#connections = new Connections(options.transport, options.clock, (address, clusterId) =>
+      this.pin.admit(address, clusterId),
+    );
+    this.ranking = new NodeRanking(options.clock, this.#connections);
+    this.nodes = new NodeCalls({
+      persistence,
+      pin: this.pin,
+      ranking: this.ranking,
+      clock: options.clock,
+      connections: this.#connections,
+      routes: () => allRoutes(ANYWHERE, this.context.sources),
+      isClosed: () => this.calls.isClosed,
+    });
+    this.ring = this.#ringCopy(persistence);
+    this.cache = new ReadCache({
+      clock: options.clock,
+      send: (call, done) => this.#sendUncached(call, done),
+    });
+    this.#versions = new VersionIssuer(options.random.bytes(8));
+    this.context = {
+      clock: options.clock,
+      random: options.random,
+      budget: new RetryBudget(),
+      hedgeBudget: options.hedge === false ? undefined : new RetryBudget(LIMITS.clientHedgeBurst),
+      stalls: new StallDetector(options.clock, this.#connections),
+      stats: { hedges: 0, hedgesWon: 0, rateLimited: 0 },
+      window: routerWindow ?? new OperationWindow(options.clock),
+      patience: routerWindow ? 'relay' : patienceOf(options),
+      modeOf: (namespace) => this.ring.map?.modeOf(namespace),
+      waiting: { bytes: 0 },
+      gates: routerWindow === undefined ? new LimitGates(options.clock) : undefined,
+      persistence,
+      sources: this.#sources(),
+      refresh: () => {
+        if (options.routing !== 'any') this.ring.renew();
+      },
+      observe: (version) => this.#versions.observe(version),
+      issue: () => this.#versions.issue(options.clock.wallMs()),
+      isClosed: () => this.calls.isClosed,
+    };
+    this.#hotReads = new HotReads(this.context);
+    this.#hotWrites = new HotWrites(this.context);
+  }
+
+  /** Runs one operation. @throws KvError */
+  async run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {
+    this.calls.beginRequest();
+    try {
+      const refusal = requestRefusal(request, this.#options.clock);
+      if (refusal !== undefined) throw refusal;
+      const { clock, routing } = this.#options;
+      let timeoutMs = options.timeoutMs ?? this.timeoutMs;
+      const start = this.#operations++;
+      const local = isLocal(request.level);
+      if (local || routing !== 'any') this.ring.keepFresh();
+      if (!this.pin.isSettled) timeoutMs = await this.pin.choose(timeoutMs, options);
+      if (local && this.ring.map === undefined) {
+        const beganMs = clock.monotonicMs();
+        await this.ring.known(timeoutMs);
+        timeoutMs -= clock.monotonicMs() - beganMs;
+      }
+      const call = { request, timeoutMs, start, signal: options.signal };
+      const end = await new Promise<ClientResult | KvError>((resolve) => {
+        this.send(call, resolve);
+      });
+      if (!(end instanceof KvError)) return end;
+      // The error was created in the reply handler. Recapture its stack so that it shows the caller.
+      Error.captureStackTrace(end);
+      throw errorForCaller(request, end);
+    } finally {
+      this.calls.endRequest();
+    }
+  }
+
+  /** Runs a validated operation. Calls `done` exactly once. */
+  send(call: OperationCall, done: (result: ClientResult | KvError) => void): void {
+    this.cache.send(call, done);
+  }
+
+  /** Returns the parts that a scan uses. */
+  pageSource(): PageSource {
+    const { ring, pin, ranking, cache } = this;
+    const { sources, observe, persistence, gates } = this.context;
+    const parts = { sources, observe, persistence, ring, pin, ranking, cache };
+    return { options: this.#options, waitsForLimits: gates !== undefined, ...parts };
+  }
+
+  stats(): ClientStats {
+    return { ...this.context.stats, ...this.cache.stats(), sharedReads: this.#hotReads.shared };
+  }
+
+  #sendUncached(call: OperationCall, done: (result: ClientResult | KvError) => void): void {
+    const observed = (result: ClientResult | KvError): void => {
+      // Order this client's next write after every version it has read or written.
+      const version = result instanceof KvError ? undefined : highestVersionIn(result);
+      if (version !== undefined) this.#versions.observe(version);
+      done(result);
+    };
+    const { request } = call;
+    if (request.kind === 'get' || request.kind === 'exists')
+      this.#hotReads.send(request, call, observed);
+    else if (request.kind === 'put' || request.kind === 'delete')
+      this.#hotWrites.send(call, observed);
+    else runOperation(this.context, call, observed);
+  }
+
+  #ringCopy(persistence: Persistence): RingCopy {
+    const { clock, dc, endpoints } = this.#options;
+    return new RingCopy({
+      clock,
+      dc,
+      persistence,
+      fetch: () => this.#fetchRing(),
+      connections: () => allRoutes(ANYWHERE, this.context.sources),
+      taken: ({ nodes, epoch, isFromRouter }) => {
+        if (this.calls.isClosed) return;
+        // A namespace may be gone, or a caller may have lost a role.
+        if (epoch !== (this.#epoch ?? epoch)) this.cache.clear();
+        this.#epoch = epoch;
+        this.#routers = isFromRouter ? this.#connections.atLeastTwo(endpoints) : undefined;
+        this.nodes.learn(
+          nodes.map(({ nodeId, endpoint }) => ({ nodeId, address: formatAddress(endpoint) })),
+        );
+        this.#connections.retain([...nodes.map((node) => node.endpoint), ...endpoints]);
+      },
+    });
+  }
+
+  /** Asks a random node first, so that the configured endpoints do not serve every client. */
+  #fetchRing(): Promise<NodeRingView> {
+    const fetch = async (by: ClientConnection, ms: number): Promise<NodeRingView> => ({
+      by,
+      view: await this.pin.admitReply(by.endpoint, await by.describe(ms)),
+    });
+    const fromAny = (): Promise<NodeRingView> => this.nodes.callEachOnce(fetch, this.timeoutMs);
+    const { sources, random } = this.context;
+    const node = connectedRoute(sources, random);
+    return node === undefined ? fromAny() : fetch(node, LIMITS.silentNodeProbeMs).catch(fromAny);
+  }
+
+  /** Uses getters, because the ring can change between uses. */
+  #sources(): RouteSources {
+    const { routing } = this.#options;
+    const [ring, pin] = [this.ring, this.pin];
+    const routers = (): RouteSources['routers'] => this.#routers;
+    return {
+      get endpoints() {
+        return pin.endpoints;
+      },
+      get map() {
+        return routing === 'any' ? undefined : ring.map;
+      },
+      get routers() {
+        return routers();
+      },
+      connections: this.#connections,
+      get dc() {
+        return ring.dc;
+      },
+      isNear: (connection) => ring.isNear(connection),
+    };
+  }
+}
+
+function patienceOf({ failFast }: ClientOptions): Patience {
+  return failFast === true ? 'quick' : 'patient';
+}
+
+function highestVersionIn(result: ClientResult): Version | undefined {
+  return (result.kind === 'written' ? result.overwrittenBy : undefined) ?? result.version;
+}

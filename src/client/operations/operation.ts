@@ -1,0 +1,496 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import {
+  isWrite,
+  payloadBytes,
+  resultValueBytes,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
+import type { RetryBudget } from '../../core/retry/retry-budget.js';
+import { RetryState, type RestampRules } from '../../core/retry/retry-state.js';
+import { HandshakeError } from '../../core/security/handshake-error.js';
+import { formatVersion, type Stamp, type Version } from '../../core/version/version.js';
+import type { TraceStep } from '../../core/views/trace-views.js';
+import type { Clock, Timer } from '../../env/clock.js';
+import { WindowPlace, type Sendable, type SendWindow } from '../../env/operation-window.js';
+import type { Random } from '../../env/random.js';
+import { formatAddress } from '../../stdx/address.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { onAbort } from '../../stdx/on-abort.js';
+import { mergeErrors } from '../cluster/merge-errors.js';
+import { mayHedge } from '../policies/hedge-policy.js';
+import {
+  allRoutes,
+  firstRoute,
+  hedgeRoute,
+  isLocal,
+  retryRoute,
+  type RouteSources,
+} from '../policies/route-policy.js';
+import { QueueFull, type ClientConnection } from '../transport.js';
+import type { LimitGate, LimitGates } from './limit-gates.js';
+import { clientClosed } from './open-calls.js';
+import type { Persistence } from './persistence.js';
+import type { Attempt, AttemptOwner, StallDetector } from './stall-detector.js';
+
+/** The counters of a client's operations. */
+export interface OperationStats {
+  /** Operations that were also sent to a second node, because the first had stalled. */
+  hedges: number;
+  /** Those of them that succeeded on the second node first. */
+  hedgesWon: number;
+  /** Attempts that a rate limit refused. */
+  rateLimited: number;
+}
+
+/** State shared by all operations of a client. */
+export interface OperationContext extends RestampRules {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Undefined if hedging is off. */
+  readonly hedgeBudget: RetryBudget | undefined;
+  readonly stalls: StallDetector;
+  readonly stats: OperationStats;
+  readonly window: SendWindow;
+  /** The cost of the operations that wait for replicas, outside the window. */
+  readonly waiting: { bytes: number };
+  /** Undefined if a rate limit's refusal goes back to the caller at once. */
+  readonly gates: LimitGates | undefined;
+  readonly persistence: Persistence;
+  readonly sources: RouteSources;
+  /** Called after a failure that refreshing the ring might avoid. */
+  readonly refresh: () => void;
+  /** Ensures that versions issued later are higher than this one. */
+  readonly observe: (version: Stamp) => void;
+  /** Returns a version higher than any this client has issued or observed. */
+  readonly issue: () => Version;
+  /** Once true, no new attempt starts. */
+  readonly isClosed: () => boolean;
+}
+
+export interface OperationCall {
+  readonly request: ClientRequest;
+  /** Starts when the operation is sent, so it excludes time in the client's queue. */
+  readonly timeoutMs: number;
+  readonly start: number;
+  readonly signal: AbortSignal | undefined;
+  /** Called when the operation leaves the queue and its timeout starts. */
+  readonly onBegin?: (() => void) | undefined;
+  /** Chooses the node of the first attempt, or returns undefined for the usual one. */
+  readonly route?: (() => ClientConnection | undefined) | undefined;
+}
+
+/** What a waiting operation costs beside its payload. */
+const WAITING_BYTES = 16 * 1024;
+/** Beyond this, they keep their places in the window, and later operations stay in the queue. */
+const WAITING_BYTES_MAX = 256 * 1024 * 1024;
+/** The rate at which waiting operations are sent again: about 2,000 small ones a second. */
+const WAITING_BYTES_PER_MS = 24 * 1024;
+/** An operation stops waiting for a rate limit at most this long before its deadline. */
+const LAST_ATTEMPT_MS = 500;
+
+/**
+ * Runs one operation to completion once the window has room. Each attempt goes to a different node,
+ * and all share one deadline. `done` is called exactly once.
+ *
+ * Attempts are sequential, but each can have a hedge: if a node stalls, its request also goes to another
+ * node. Either success ends the operation. A failure waits for the other attempt, which may still
+ * apply. If both fail, the operation continues as if the hedge had been a retry of the first.
+ * `RetryState` has the rules for retrying and restamping.
+ */
+export function runOperation(
+  context: OperationContext,
+  call: OperationCall,
+  done: (result: ClientResult | KvError) => void,
+): void {
+  new Operation(context, call, done).enter();
+}
+
+class Operation implements Sendable, AttemptOwner {
+  readonly #context: OperationContext;
+  readonly #call: OperationCall;
+  readonly #done: (result: ClientResult | KvError) => void;
+  readonly #place: WindowPlace;
+  readonly #state: RetryState;
+  readonly #tried: ClientConnection[] = [];
+  /** The client's own steps of a traced operation. */
+  #steps: TraceStep[] | undefined;
+  /** Counts restamps. The reply to an earlier version no longer matters. */
+  #round = 0;
+  #waitingBytes = 0;
+  /** The latest error for each unreachable node. Created on first use. */
+  #unreached: Map<ClientConnection, KvError> | undefined;
+  /** Attempts that await a reply: two while a hedge runs. */
+  #inFlight = 0;
+  #hedge: Attempt | undefined;
+  /** The hedge's error, until the attempt beside it has ended too. */
+  #hedgeError: KvError | undefined;
+  #timer: Timer | undefined;
+  #stopListening: (() => void) | undefined;
+  /** Set while the operation waits for a rate limit. */
+  #withdraw: (() => void) | undefined;
+  #isOver = false;
+
+  constructor(
+    context: OperationContext,
+    call: OperationCall,
+    done: (result: ClientResult | KvError) => void,
+  ) {
+    this.#context = context;
+    this.#call = call;
+    this.#state = new RetryState(context, call.request, call.timeoutMs);
+    this.#done = done;
+    this.#place = new WindowPlace(this, {
+      requestBytes: payloadBytes(call.request),
+      timeoutMs: call.timeoutMs,
+      awaitsValue: call.request.kind === 'get',
+    });
+  }
+
+  enter(): void {
+    const { signal } = this.#call;
+    if (signal?.aborted === true) {
+      this.#cancel(signal);
+      return;
+    }
+    if (signal !== undefined)
+      this.#stopListening = onAbort(signal, () => {
+        this.#cancel(signal);
+      });
+    this.#context.window.enter(this.#place);
+  }
+
+  begin(): void {
+    const { clock, issue } = this.#context;
+    this.#state.deadlineMs = clock.monotonicMs() + this.#call.timeoutMs;
+    this.#call.onBegin?.();
+    // Assign the version now. An earlier one would lose to writes made while this operation was
+    // queued.
+    if (this.#state.ownsVersion) this.#state.stamp(issue());
+    try {
+      this.#attempt();
+    } catch (cause) {
+      // Fail this operation, not the one whose completion triggered the call.
+      this.#end(new KvError('KV_INTERNAL', `the operation failed: ${String(cause)}`, { cause }));
+    }
+  }
+
+  refuse(error: KvError): void {
+    this.#end(error);
+  }
+
+  /** Hedges the attempt if that is safe. Waits for a better node and for the budget. */
+  onStall({ connection, health, request }: Attempt): boolean {
+    const { clock, hedgeBudget, isClosed, sources, stats } = this.#context;
+    const nowMs = clock.monotonicMs();
+    if (this.#isOver || this.#hedge !== undefined || hedgeBudget === undefined) return false;
+    if (isClosed() || nowMs >= this.#state.deadlineMs || !this.#state.hasRoomForHedge) return false;
+    // A restamp has abandoned the attempts of earlier requests.
+    if (request !== this.#state.request || !mayHedge(request, sources.map)) return false;
+    const other = hedgeRoute(this.#state.request, sources, this.#call.start);
+    if (other === undefined || !hedgeBudget.take(nowMs)) return true;
+    stats.hedges += 1;
+    const silence = formatDuration(nowMs - health.stalledSinceMs);
+    const [from, to] = [formatAddress(connection.endpoint), formatAddress(other.endpoint)];
+    this.#trace('hedge', `to ${to}, because ${from} was silent for ${silence}`);
+    this.#state.markAsRetry();
+    this.#tried.push(other);
+    this.#hedge = this.#watch(other);
+    this.#send(this.#hedge);
+    return false;
+  }
+
+  /** Reports `not_applied` only when that is certain. */
+  #cancel(signal: AbortSignal): void {
+    const isInFlight = this.#inFlight > 0 && isWrite(this.#state.request);
+    const error = new KvError('KV_CANCELLED', 'the operation was cancelled', {
+      cause: signal.reason,
+      outcome: isInFlight || this.#state.mayHaveApplied ? 'unknown' : 'not_applied',
+    });
+    this.#end(error);
+  }
+
+  #end(result: ClientResult | KvError): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#timer?.cancel();
+    this.#withdraw?.();
+    this.#stopListening?.();
+    this.#context.waiting.bytes -= this.#waitingBytes;
+    this.#done(result);
+    this.#context.window.leave(this.#place);
+  }
+
+  #attempt(): void {
+    if (this.#context.isClosed()) {
+      this.#end(this.#verdict(clientClosed()));
+      return;
+    }
+    const connection = this.#pick();
+    if (connection === undefined) {
+      this.#end(this.#verdict(new KvError('KV_UNREACHABLE', 'no known endpoints')));
+      return;
+    }
+    this.#tried.push(connection);
+    const gate = this.#context.gates?.find(connection, this.#state.request);
+    if (gate === undefined || !this.#hold(gate, connection, false))
+      this.#send(this.#watch(connection));
+  }
+
+  /** Waits at the gate, outside the window. Returns false if that would take too long. */
+  #hold(gate: LimitGate, connection: ClientConnection, wasRefused: boolean): boolean {
+    this.#withdraw = gate.hold({
+      request: this.#state.request,
+      // An attempt without time would turn a certain refusal into an unknown outcome.
+      untilMs: this.#state.deadlineMs - Math.min(this.#call.timeoutMs / 4, LAST_ATTEMPT_MS),
+      wasRefused,
+      onEnd: (end) => {
+        this.#withdraw = undefined;
+        if (end instanceof KvError) {
+          this.#giveUp(end);
+          return;
+        }
+        // As in `begin`: the old version would lose to the writes made meanwhile.
+        if (this.#state.ownsVersion && this.#state.isAnswered)
+          this.#state.stamp(this.#context.issue());
+        if (end === 'passed') this.#send(this.#watch(connection), gate);
+        else this.#attempt();
+      },
+    });
+    if (this.#withdraw !== undefined) this.#context.window.leave(this.#place);
+    return this.#withdraw !== undefined;
+  }
+
+  #watch(connection: ClientConnection): Attempt {
+    return this.#context.stalls.watch(connection, this.#state.request, this);
+  }
+
+  #send(attempt: Attempt, gate?: LimitGate): void {
+    const { connection, health, request, sentMs } = attempt;
+    const { clock, stalls, window } = this.#context;
+    const leftMs = this.#state.deadlineMs - sentMs;
+    // Do not let one unresponsive node use the whole timeout when another could still reply.
+    const maxMs = connection.endsSilence === true ? leftMs : Math.min(leftMs, LIMITS.requestMs);
+    const round = this.#round;
+    this.#inFlight += 1;
+    connection.operate(request, Math.max(1, maxMs), (result) => {
+      const nowMs = clock.monotonicMs();
+      stalls.ended(attempt);
+      if (isResponsive(result)) {
+        health.recordReply(nowMs);
+        window.recordReply(result instanceof KvError ? undefined : resultValueBytes(result));
+      } else {
+        health.stalled(sentMs);
+      }
+      if (!this.#isOver && round === this.#round) {
+        this.#inFlight -= 1;
+        if (result instanceof KvError) this.#onError(attempt, result);
+        else this.#onSuccess(attempt, result, nowMs);
+      }
+      gate?.onReply(result);
+    });
+  }
+
+  #onSuccess(attempt: Attempt, result: ClientResult, nowMs: number): void {
+    const { budget, hedgeBudget, stats } = this.#context;
+    budget.refill();
+    hedgeBudget?.refill();
+    attempt.replyTime.add(nowMs - attempt.sentMs);
+    if (attempt === this.#hedge) stats.hedgesWon += 1;
+    const isOwnId = this.#state.ownsVersion || this.#tried.length > 1;
+    this.#end(withSteps(isOwnId ? withoutOwnRepeat(result) : result, this.#steps));
+  }
+
+  #onError(attempt: Attempt, error: KvError): void {
+    this.#record(attempt, error);
+    if (this.#state.isFinal(attempt.request, error)) {
+      this.#end(error);
+      return;
+    }
+    if (this.#state.restampsFreely(error)) {
+      if (this.#inFlight > 0) this.#state.record(unanswered());
+      this.#hedge = this.#hedgeError = undefined;
+      this.#continueAfter(attempt, error);
+      return;
+    }
+    const hedge = this.#hedge;
+    if (attempt === hedge) this.#hedgeError = error;
+    if (this.#inFlight > 0) {
+      if (error.supersededBy !== undefined && !this.#state.ownsVersion)
+        this.#returnInTime(attempt, error);
+      return;
+    }
+    this.#timer?.cancel();
+    // The hedge's error decides. A refusal of the first attempt does not rule out the hedge.
+    const hedgeError = this.#hedgeError;
+    this.#hedge = this.#hedgeError = undefined;
+    if (hedge === undefined || hedgeError === undefined) this.#continueAfter(attempt, error);
+    else this.#continueAfter(hedge, hedgeError);
+  }
+
+  /** A router waits for a stalled attempt, but leaves its caller half of the time for a restamp. */
+  #returnInTime(superseded: Attempt, error: KvError): void {
+    const { clock } = this.#context;
+    const waitMs = this.#state.deadlineMs - this.#call.timeoutMs / 2 - clock.monotonicMs();
+    this.#timer = clock.after(Math.max(0, waitMs), () => {
+      this.#state.record(unanswered());
+      this.#continueAfter(superseded, error);
+    });
+  }
+
+  /** Records what an error says about the node, and about the outcome of the operation. */
+  #record({ connection, health }: Attempt, error: KvError): void {
+    const { clock, observe, refresh, window } = this.#context;
+    const { code, supersededBy } = error;
+    this.#state.record(error);
+    if (supersededBy !== undefined) observe(supersededBy);
+    // A failed store rejects everything until a restart, so trying it first would drain the retry
+    // budget.
+    if (code === 'KV_NOT_READY' || code === 'KV_STORE_FAILED') health.declined(clock.monotonicMs());
+    if (code === 'KV_UNREACHABLE') (this.#unreached ??= new Map()).set(connection, error);
+    if (code === 'KV_UNREACHABLE' || code === 'KV_EPOCH_CHANGED') refresh();
+    if (code === 'KV_RATE_LIMITED') this.#context.stats.rateLimited += 1;
+    if (code === 'KV_OVERLOADED') window.overloaded(this.#place);
+  }
+
+  #trace(what: string, note: string): void {
+    if (this.#state.request.trace)
+      (this.#steps ??= []).push({ node: 'client', what, startMs: 0, tookMs: undefined, note });
+  }
+
+  /** Holds back an operation that a rate limit refused, and otherwise follows the retry rules. */
+  #continueAfter(attempt: Attempt, error: KvError): void {
+    const { clock, gates, isClosed, waiting } = this.#context;
+    const { connection, request, sentMs } = attempt;
+    if (isClosed() || this.#isForCaller(error)) {
+      this.#giveUp(error);
+      return;
+    }
+    if (error.code === 'KV_RATE_LIMITED' && gates !== undefined) {
+      if (!this.#hold(gates.pause(connection, request, error), connection, true))
+        this.#giveUp(error);
+      return;
+    }
+    const nowMs = clock.monotonicMs();
+    const step = this.#state.next(error, {
+      nowMs,
+      wallMs: clock.wallMs(),
+      tookMs: nowMs - sentMs,
+      spacingMs: waiting.bytes / WAITING_BYTES_PER_MS,
+    });
+    if (step.kind === 'give-up') this.#giveUp(step.error);
+    else if (step.kind === 'restamp') this.#restamp(connection, error, step.above);
+    else if (step.kind === 'retry') this.#retryAfter(step.delayMs);
+    else this.#timer = clock.after(step.delayMs, () => this.#continueAfter(attempt, error));
+  }
+
+  /** Abandons any attempt in flight: its success would acknowledge less than the highest version. */
+  #restamp(connection: ClientConnection, { supersededBy }: KvError, above: Stamp): void {
+    // The bound is a version of the key, or a time if the timestamp was too old.
+    if (supersededBy !== undefined) this.#trace('restamp', `above ${formatVersion(supersededBy)}`);
+    this.#round += 1;
+    this.#inFlight = 0;
+    this.#context.observe(above);
+    this.#state.stamp(this.#context.issue());
+    this.#send(this.#watch(connection));
+  }
+
+  #retryAfter(delayMs: number): void {
+    const { clock, waiting, window } = this.#context;
+    if (delayMs === 0) {
+      this.#attempt();
+      return;
+    }
+    this.#timer = clock.after(delayMs, () => this.#attempt());
+    if (!this.#state.lacksReplicas || this.#waitingBytes > 0) return;
+    if (waiting.bytes >= WAITING_BYTES_MAX) return;
+    // Keys that have their replicas need the window.
+    this.#waitingBytes = WAITING_BYTES + this.#place.requestBytes;
+    waiting.bytes += this.#waitingBytes;
+    window.leave(this.#place);
+  }
+
+  #pick(): ClientConnection | undefined {
+    const { request, route, start } = this.#call;
+    const { sources } = this.#context;
+    const tried = this.#tried;
+    if (tried.length === 0) return route?.() ?? firstRoute(request, sources, start);
+    return retryRoute(request, sources, {
+      tried,
+      isWaiting: this.#state.lacksReplicas && this.#timer !== undefined,
+    });
+  }
+
+  /** Whether an error that another attempt might cure goes to the caller instead. */
+  #isForCaller(error: KvError): boolean {
+    if (this.#context.patience !== 'relay') return this.#isNoNodeRunning(error);
+    // A router's queue to a node is shared, so it may be full of other callers' requests.
+    return error.code === 'KV_OVERLOADED' && !(error instanceof QueueFull);
+  }
+
+  #giveUp(error: KvError): void {
+    const unreached = [...(this.#unreached?.values() ?? [])];
+    this.#end(this.#verdict(error.code === 'KV_UNREACHABLE' ? mergeErrors(unreached) : error));
+  }
+
+  /**
+   * Whether the endpoints are wrong or no node is running. That is assumed if no node has ever
+   * replied and every known node failed its handshake or, with `failFast`, refused a connection,
+   * some twice.
+   */
+  #isNoNodeRunning(error: KvError): boolean {
+    if (error.code !== 'KV_UNREACHABLE' || !this.#state.isAnswered) return false;
+    const { window, persistence } = this.#context;
+    if (window.hasReply) return false;
+    const routes = allRoutes(this.#call.request, this.#context.sources);
+    if (routes.every((route) => this.#unreached?.get(route) instanceof HandshakeError)) return true;
+    const broken = routes.every((connection) => connection.state() === 'broken');
+    if (!broken || this.#tried.length <= routes.length + 1) return false;
+    return ![...(this.#unreached?.values() ?? [])].some((one) => persistence.mayPass(one));
+  }
+
+  #verdict(error: KvError): KvError {
+    return this.#state.verdict(this.#explained(error));
+  }
+
+  /**
+   * Explains why a `local-` operation did not try other data centres, whose nodes may be reachable.
+   */
+  #explained(error: KvError): KvError {
+    const { level } = this.#call.request;
+    const { dc } = this.#context.sources;
+    if (error.code !== 'KV_UNREACHABLE' || !isLocal(level) || dc === undefined) return error;
+    const message = `${error.message}; ${level} only uses nodes in data centre ${dc}`;
+    return new KvError(error.code, message, { hints: error.hints, cause: error });
+  }
+}
+
+function unanswered(): KvError {
+  return new KvError('KV_WRITE_TIMEOUT', 'a stalled node did not respond', { outcome: 'unknown' });
+}
+
+/**
+ * Whether the result shows a responsive node. Even a timeout reported by the node does not count: a
+ * node that slow should not be tried first.
+ */
+function isResponsive(result: ClientResult | KvError): boolean {
+  if (!(result instanceof KvError)) return true;
+  if (result instanceof QueueFull) return false;
+  const { code } = result;
+  return code !== 'KV_READ_TIMEOUT' && code !== 'KV_WRITE_TIMEOUT' && code !== 'KV_UNREACHABLE';
+}
+
+/** Without a user's id, only this operation's own retry can have found a stored result. */
+function withoutOwnRepeat(result: ClientResult): ClientResult {
+  const isOwn =
+    result.kind === 'written' && result.repeated === true && result.idExpiresAtMs === undefined;
+  return isOwn ? { ...result, repeated: false } : result;
+}
+
+/** Prepends the client's own steps to the coordinator's trace. */
+function withSteps(result: ClientResult, steps: readonly TraceStep[] | undefined): ClientResult {
+  const { trace } = result;
+  if (trace === undefined || steps === undefined) return result;
+  return { ...result, trace: { ...trace, steps: [...steps, ...trace.steps] } };
+}
