@@ -3,7 +3,15 @@ import { cursorAfter, decodeCursor } from '../core/scan/scan-cursor.js';
 import { checkedFilter } from '../core/scan/scan-filter.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import { fetchPage, throwIfCancelled, type PageSource } from './cluster/scan-failover.js';
-import { AGE, bytesOf, check, checkOptions, FLAG, TEXT, type BytesLike } from './input/arguments.js';
+import {
+  AGE,
+  bytesOf,
+  check,
+  checkOptions,
+  FLAG,
+  TEXT,
+  type BytesLike,
+} from './input/arguments.js';
 import { OPERATION_OPTIONS, type ReadOptions } from './options.js';
 import { ScanEntry } from './scan-entry.js';
 

@@ -1,8 +1,4 @@
-import {
-  decodeRecord,
-  decodeRecordHead,
-  type DecodedHead,
-} from '../core/version/record-codec.js';
+import { decodeRecord, decodeRecordHead, type DecodedHead } from '../core/version/record-codec.js';
 import type { StoredRecord } from '../core/version/record.js';
 import type { Storage, ValueHead } from '../env/storage.js';
 import { StoreDamage } from '../env/store-damage.js';

@@ -6,13 +6,7 @@ import { decodeRecord, isSetRecord } from '../core/version/record-codec.js';
 import type { RecordHead } from '../core/version/record.js';
 import type { NodeEnv } from '../env/env.js';
 import type { PacerEnv } from '../env/pacer.js';
-import type {
-  HeadEntry,
-  KeyRange,
-  Storage,
-  StorageEntry,
-  StorageOptions,
-} from '../env/storage.js';
+import type { HeadEntry, KeyRange, Storage, StorageEntry, StorageOptions } from '../env/storage.js';
 import type { Readiness } from '../node/services.js';
 import { transientBytes } from '../stdx/transient-bytes.js';
 import { writeWithRetry } from './background-store.js';

@@ -1,10 +1,5 @@
 import { compareVersions, type Version } from '../version/version.js';
-import type {
-  AcceptorState,
-  OpenProposal,
-  Proposal,
-  Vote,
-} from './serial-messages.js';
+import type { AcceptorState, OpenProposal, Proposal, Vote } from './serial-messages.js';
 
 /** The lowest ballot of a millisecond. */
 export function ballotAt(ms: number): Version {

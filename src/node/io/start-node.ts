@@ -13,13 +13,22 @@ import { within } from '../../env/within.js';
 import { awaitedShortage } from '../../host/descriptors.js';
 import type { HostPort } from '../../host/host-port.js';
 import { AuditLog } from '../../server/audit/audit-log.js';
-import { listenHttp, type HttpFacade, type HttpListener } from '../../server/metrics/http-server.js';
+import {
+  listenHttp,
+  type HttpFacade,
+  type HttpListener,
+} from '../../server/metrics/http-server.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { notifySystemd } from '../../server/process/notify-systemd.js';
 import type { PinoLogger } from '../../server/process/pino-logger.js';
 import { NodeProcessFacts } from '../../server/process/process-facts.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
-import { clearReadyFile, readyFacts, writeReadyFile, type ReadyFacts } from '../../server/process/ready-file.js';
+import {
+  clearReadyFile,
+  readyFacts,
+  writeReadyFile,
+  type ReadyFacts,
+} from '../../server/process/ready-file.js';
 import { SystemClock } from '../../server/process/system-clock.js';
 import { SystemRandom } from '../../server/process/system-random.js';
 import type { RedisPort } from '../../server/redis/redis-port.js';

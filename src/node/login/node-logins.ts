@@ -10,7 +10,11 @@ import { admittedCaller } from '../../core/security/requester.js';
 import { VersionIssuer } from '../../core/version/version-issuer.js';
 import type { Login } from '../../env/login.js';
 import type { Random } from '../../env/random.js';
-import { LocalOperation, retryRead, type LocalContext } from '../../server/login/local-operation.js';
+import {
+  LocalOperation,
+  retryRead,
+  type LocalContext,
+} from '../../server/login/local-operation.js';
 import type { Readiness } from '../services.js';
 import { FirstNamespaces, type FirstNamespacesParts } from './first-namespaces.js';
 

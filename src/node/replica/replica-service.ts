@@ -24,7 +24,13 @@ import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
 import type { ExpiryClock } from '../../store/expiry-clock.js';
-import type { ApplyOutcome, Mutation, ReadOutcome, RecordQuery, Swap } from '../../store/mutation.js';
+import type {
+  ApplyOutcome,
+  Mutation,
+  ReadOutcome,
+  RecordQuery,
+  Swap,
+} from '../../store/mutation.js';
 import { notJoined } from '../joined-view.js';
 import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import type { ClusterView, HlcService, MetadataService, ReplicaService } from '../services.js';

@@ -6,11 +6,7 @@ import { parseProof, proofText } from '../../core/security/routed-caller.js';
 import { TLS_REQUIRED_MESSAGE } from '../../core/security/tls-required.js';
 import type { Clock } from '../../env/clock.js';
 import type { Credentials } from '../../env/login.js';
-import {
-  credentialsIn,
-  hasPassword,
-  type CallerSource,
-} from '../../server/login/authenticator.js';
+import { credentialsIn, hasPassword, type CallerSource } from '../../server/login/authenticator.js';
 import { networkOf } from '../../server/login/login-attempts.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { isAccepted, type ClientRights, type ProofRights } from './client-rights.js';

@@ -1,7 +1,11 @@
 import { asKvError, KvError } from '../../core/errors.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
 import type { LogIn, Login } from '../../env/login.js';
-import { LocalOperation, retryRead, type LocalContext } from '../../server/login/local-operation.js';
+import {
+  LocalOperation,
+  retryRead,
+  type LocalContext,
+} from '../../server/login/local-operation.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import type { Router } from '../router.js';

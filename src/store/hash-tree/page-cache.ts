@@ -1,9 +1,4 @@
-import {
-  emptyLeaves,
-  xorAll,
-  xorAt,
-  type LeafHashes,
-} from '../../core/hash-tree/leaf-hashes.js';
+import { emptyLeaves, xorAll, xorAt, type LeafHashes } from '../../core/hash-tree/leaf-hashes.js';
 import { PAGE_LEAVES } from '../../core/hash-tree/leaf.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 import type { PageId } from './tree-keys.js';

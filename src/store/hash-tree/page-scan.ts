@@ -1,9 +1,4 @@
-import {
-  emptyLeaves,
-  xorAll,
-  xorAt,
-  type LeafHashes,
-} from '../../core/hash-tree/leaf-hashes.js';
+import { emptyLeaves, xorAll, xorAt, type LeafHashes } from '../../core/hash-tree/leaf-hashes.js';
 import { leafOf, PAGE_LEAVES } from '../../core/hash-tree/leaf.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
 import type { HeadEntry } from '../../env/storage.js';

@@ -5,7 +5,11 @@ import { applyWrite, EMPTY_SET } from '../../../src/core/siblings/sibling-set.js
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { ReplicaRouter } from '../../../src/node/coordinator/replica-router.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
-import { DotAssignment, SetMerge, SIBLING_LIMITS } from '../../../src/store/siblings/set-changes.js';
+import {
+  DotAssignment,
+  SetMerge,
+  SIBLING_LIMITS,
+} from '../../../src/store/siblings/set-changes.js';
 import { Store } from '../../../src/store/store.js';
 import { both, CUT_OFF, expectCaught, inMethod } from '../../support/sim/find-violation.js';
 

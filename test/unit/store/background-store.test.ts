@@ -7,12 +7,7 @@ import { stampValue, tombstoneKey } from '../../../src/store/indexes/index-keys.
 import type { ApplyOutcome, SystemWrite } from '../../../src/store/mutation.js';
 import type { RecordChange } from '../../../src/store/record-change.js';
 import { SHARD_FOLDER } from '../../../src/store/store.js';
-import {
-  coordinates,
-  dataKeyOf,
-  StoreUnderTest,
-  turn,
-} from '../../support/store/store-harness.js';
+import { coordinates, dataKeyOf, StoreUnderTest, turn } from '../../support/store/store-harness.js';
 
 const WRITTEN = { kind: 'written' };
 

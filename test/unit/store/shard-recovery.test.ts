@@ -1,11 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SHARD_FOLDER } from '../../../src/store/store.js';
-import {
-  CEILING_KEY,
-  markerKey,
-  sealU48,
-  WRITER_KEY,
-} from '../../../src/store/system-keys.js';
+import { CEILING_KEY, markerKey, sealU48, WRITER_KEY } from '../../../src/store/system-keys.js';
 import { StoreUnderTest } from '../../support/store/store-harness.js';
 
 let under: StoreUnderTest;

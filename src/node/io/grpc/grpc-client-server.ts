@@ -7,7 +7,11 @@ import { AccessGate } from '../../../server/grpc/access-gate.js';
 import type { CallObserver } from '../../../server/grpc/call-observer.js';
 import type { ClientServiceEnv } from '../../../server/grpc/client-env.js';
 import type { ClientFacade } from '../../../server/grpc/client-facade.js';
-import { GrpcListener, type ListenAddress, type ListenerEnv } from '../../../server/grpc/grpc-listener.js';
+import {
+  GrpcListener,
+  type ListenAddress,
+  type ListenerEnv,
+} from '../../../server/grpc/grpc-listener.js';
 import { addHealthService } from '../../../server/grpc/health-service.js';
 import { addKvService } from '../../../server/grpc/kv-service.js';
 import { addReflectionService } from '../../../server/grpc/reflection-service.js';

@@ -6,7 +6,11 @@ import { isTlsRequired } from '../../../core/security/tls-required.js';
 import type { PeerRules } from '../../../env/tls.js';
 import { authorityOf } from '../../../host/security/certificate-chain.js';
 import type { DialSecurity } from '../../../rpc/dial-credentials.js';
-import { holderOf, type Holder, type VerifiedCertificate } from '../../../server/tls/certificate.js';
+import {
+  holderOf,
+  type Holder,
+  type VerifiedCertificate,
+} from '../../../server/tls/certificate.js';
 import type { TlsDirectory } from '../../../server/tls/tls-directory.js';
 import type { Inbound } from '../../../server/tls/tls-inbound.js';
 import type { Refusals } from '../../../server/tls/tls-refusals.js';

@@ -1,10 +1,4 @@
-import {
-  concatBytes,
-  readU32be,
-  utf8Decode,
-  utf8Encode,
-  writeU32be,
-} from '../../../stdx/bytes.js';
+import { concatBytes, readU32be, utf8Decode, utf8Encode, writeU32be } from '../../../stdx/bytes.js';
 import { seal, unseal } from '../../system-keys.js';
 import type { Origin } from '../frame.js';
 import { REBUILD_KEY } from '../own-keys.js';

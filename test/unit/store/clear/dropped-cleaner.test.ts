@@ -2,11 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
 import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
-import {
-  DATA_KEYS,
-  decodeDataKey,
-  encodeDataKey,
-} from '../../../../src/core/version/data-key.js';
+import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { DroppedCleaner } from '../../../../src/store/clear/dropped-cleaner.js';
