@@ -14,7 +14,6 @@ const ALL = [
   'wire',
   'start',
   'dashboard',
-  'table',
   'expiry',
   'mission',
   'node-share',
