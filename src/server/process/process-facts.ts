@@ -7,18 +7,23 @@ const NANOSECONDS_PER_MS = 1e6;
 /** Event loop sampling interval. */
 const SAMPLE_MS = 10;
 
+/** The nanoseconds between samples of the event loop. */
+type DelayHistogram = Pick<IntervalHistogram, 'count' | 'percentile' | 'reset' | 'disable'>;
+
 /** Runtime statistics of the Node.js process. */
 export class NodeProcessFacts implements ProcessFacts {
   readonly pid = process.pid;
   readonly nodeVersion = process.versions.node;
   readonly release: string;
-  readonly #delay = delayOfLoop();
-  readonly #recent = delayOfLoop();
+  readonly #delay: DelayHistogram;
+  readonly #recent: DelayHistogram;
   #windowStartMs = performance.now();
   #lastP99Ms = 0;
 
-  constructor(release: string) {
+  constructor(release: string, monitorDelay = delayOfLoop) {
     this.release = release;
+    this.#delay = monitorDelay();
+    this.#recent = monitorDelay();
   }
 
   rssBytes(): number {
@@ -61,7 +66,7 @@ export class NodeProcessFacts implements ProcessFacts {
   }
 }
 
-function delayOfLoop(): IntervalHistogram {
+function delayOfLoop(): DelayHistogram {
   const delay = monitorEventLoopDelay({ resolution: SAMPLE_MS });
   delay.enable();
   return delay;
@@ -71,7 +76,7 @@ function delayOfLoop(): IntervalHistogram {
  * Returns a percentile of event loop delay in ms. The histogram records the time between samples,
  * so this subtracts the interval.
  */
-function lateBy(delay: IntervalHistogram, percent: number): number | undefined {
+function lateBy(delay: DelayHistogram, percent: number): number | undefined {
   if (delay.count === 0) return undefined;
   return Math.max(0, delay.percentile(percent) / NANOSECONDS_PER_MS - SAMPLE_MS);
 }
