@@ -103,7 +103,8 @@ const why = {
   restore:
     'restore merges the logs of a backup through injected files, so it runs in the simulator.',
   restoreIo: 'restore/io gives the merge real files, and does not depend on the user interfaces.',
-  redis: 'redis reaches the data through a Login, so it serves a node, a router and the simulator.',
+  redis:
+    'redis reaches the data through a CallerAccess, so it serves a node, a router and the simulator.',
   redisIo: 'redis/io holds sockets and Lua, and depends on neither a node nor a router.',
   router: 'a router is a client with a listener, and runs in the simulator.',
   routerIo: 'router/io reuses the listeners of a node, and does not depend on the user interfaces.',

@@ -193,7 +193,7 @@ export const LIMITS = {
   timerStepMs: 1,
   /** Maximum number of times a superseded write is restamped. */
   restamps: 32,
-  /** The time between the flights of a hot key, and the longest wait for a flight to land. */
+  /** The time between the flights of a hot key, and the longest wait for a flight to finish. */
   flightGapMs: 2,
   flightOverdueMs: 20,
   /** The flights that a write takes before it is sent alone. */

@@ -1,4 +1,4 @@
-import { perObject } from '../stdx/per-object.js';
+import { memoize } from '../stdx/per-object.js';
 import { eachStep, Lazy, type Steps } from '../stdx/steps.js';
 import type { Clock } from './clock.js';
 
@@ -23,7 +23,7 @@ export class Incremental<T> extends Lazy<T> {
 /** A turn ends at either limit. Only the second applies in the simulator, where work takes no time. */
 const TURN = { ms: 2, steps: 64 };
 /** Concurrent computations queue for turns, so that their batches do not add up. */
-const queueOf = perObject((_: Clock) => ({ last: Promise.resolve() }));
+const queueOf = memoize((_: Clock) => ({ last: Promise.resolve() }));
 
 /** Runs short steps, as many in each turn as fit. Cold code thus gets fewer than compiled code. */
 export async function inTurns<T>(clock: Clock, steps: Steps<T>): Promise<T> {

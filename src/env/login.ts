@@ -10,10 +10,10 @@ export interface Credentials {
 }
 
 /** One caller's access to the data, through a node or a router. Every call checks permissions. */
-export interface Login {
+export interface CallerAccess {
   /** Undefined for an anonymous caller. */
   readonly user: string | undefined;
-  /** Equal for logins that have the same rights and audit lines, so that they may share work. It changes when the audit setting does. */
+  /** Equal for callers that have the same rights and audit lines, so that they may share work. It changes when the audit setting does. */
   readonly identity: string;
   /** Aborts when the login is no longer accepted, for example after a revocation. */
   readonly ended: AbortSignal;
@@ -35,15 +35,15 @@ export interface Login {
   modeOf(namespace: string): NamespaceMode | undefined;
   /**
    * Looks a namespace up, and with `create` creates a missing one in serial mode.
-   * @throws KvError if it must be created and this login cannot do that
+   * @throws KvError if it must be created and this caller cannot do that
    */
   openNamespace(
     name: string,
     options: { readonly create: boolean },
   ): Promise<NamespaceMode | undefined>;
-  /** Releases the login. Operations that have started still finish. */
+  /** Releases the access. Operations that have started still finish. */
   close(): void;
 }
 
 /** Logs one connection in: with a password, or else by its certificate or anonymously. @throws KvError */
-export type LogIn = (credentials?: Credentials) => Promise<Login>;
+export type LogIn = (credentials?: Credentials) => Promise<CallerAccess>;

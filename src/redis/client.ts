@@ -1,5 +1,5 @@
 import type { KvError } from '../core/errors.js';
-import type { Credentials, LogIn, Login } from '../env/login.js';
+import type { Credentials, LogIn, CallerAccess } from '../env/login.js';
 import { assert } from '../stdx/assert.js';
 import { onAbort } from '../stdx/on-abort.js';
 import type { DataSession } from './data/data-session.js';
@@ -35,7 +35,7 @@ export class Client {
   lastCommandMs: number;
   /** Once set, the connection starts no more commands, and a long one stops early. */
   isClosing = false;
-  #login: Login | undefined;
+  #access: CallerAccess | undefined;
   #stopWatching: (() => void) | undefined;
 
   constructor(parts: ClientParts) {
@@ -43,18 +43,18 @@ export class Client {
     this.lastCommandMs = parts.openedMs;
   }
 
-  get hasLogin(): boolean {
-    return this.#login !== undefined;
+  get isLoggedIn(): boolean {
+    return this.#access !== undefined;
   }
 
-  get login(): Login {
-    assert(this.#login !== undefined, 'the connection logs in before it runs this command');
-    return this.#login;
+  get access(): CallerAccess {
+    assert(this.#access !== undefined, 'the connection logs in before it runs this command');
+    return this.#access;
   }
 
   /** The name that Redis clients see. */
   get user(): string {
-    return this.#login?.user ?? 'default';
+    return this.#access?.user ?? 'default';
   }
 
   /**
@@ -62,24 +62,27 @@ export class Client {
    * other command may be running.
    * @throws KvError
    */
-  async logIn(credentials?: Credentials, accepts?: (login: Login) => boolean): Promise<boolean> {
-    const login = await this.parts.logIn(credentials);
-    if (accepts?.(login) === false) {
-      login.close();
+  async logIn(
+    credentials?: Credentials,
+    accepts?: (access: CallerAccess) => boolean,
+  ): Promise<boolean> {
+    const access = await this.parts.logIn(credentials);
+    if (accepts?.(access) === false) {
+      access.close();
       return false;
     }
     this.logOut();
-    this.#login = login;
-    if (login.ended.aborted) this.parts.lockedOut();
-    else this.#stopWatching = onAbort(login.ended, this.parts.lockedOut);
+    this.#access = access;
+    if (access.ended.aborted) this.parts.lockedOut();
+    else this.#stopWatching = onAbort(access.ended, this.parts.lockedOut);
     return true;
   }
 
   logOut(): void {
     this.#stopWatching?.();
-    this.#login?.close();
+    this.#access?.close();
     this.#stopWatching = undefined;
-    this.#login = undefined;
+    this.#access = undefined;
   }
 }
 

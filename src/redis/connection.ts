@@ -95,7 +95,7 @@ export class Connection {
   /** A barrier that waits for the earlier replies. */
   #held: ParsedCommand | undefined;
   #isInBarrier = false;
-  /** The login's identity when the running commands started. */
+  /** The caller's identity when the running commands started. */
   #identity: string | undefined;
   #writingBytes = 0;
   #isReading = true;
@@ -194,7 +194,7 @@ export class Connection {
         this.#schedule();
         break;
       }
-      const parsed = this.#held ?? this.#parser.next(client.hasLogin);
+      const parsed = this.#held ?? this.#parser.next(client.isLoggedIn);
       this.#held = undefined;
       if (parsed === undefined) {
         client.isClosing = this.#hasInputEnded;
@@ -219,7 +219,7 @@ export class Connection {
 
   #isBackedUp(): boolean {
     const isListenerFull = this.#context.metrics.unsentBytes >= LISTENER_LIMITS.listenerUnsentBytes;
-    const mayHoldFew = isListenerFull || !this.#client.hasLogin;
+    const mayHoldFew = isListenerFull || !this.#client.isLoggedIn;
     return this.#unsentBytes >= (mayHoldFew ? FEW_UNSENT_BYTES : LISTENER_LIMITS.unsentBytes);
   }
 
@@ -236,10 +236,10 @@ export class Connection {
     const client = this.#client;
     const named = commands.named(parsed.args[0]);
     if (named === undefined && this.#closesOnHttp(parsed)) return;
-    if (!client.hasLogin && this.#closesOnRefusal()) return;
+    if (!client.isLoggedIn && this.#closesOnRefusal()) return;
     const command = parsed.oversized ? OVERSIZED[parsed.oversized] : resolve(named, parsed.args);
     const isBarrier =
-      !client.hasLogin || (!isErrorReply(command) && this.#isBarrier(command, parsed));
+      !client.isLoggedIn || (!isErrorReply(command) && this.#isBarrier(command, parsed));
     if (isBarrier && this.#slots.size > 0) {
       this.#held = parsed;
       return;
@@ -248,7 +248,7 @@ export class Connection {
     metrics.received(slot.startMs, named?.name);
     client.lastCommandMs = slot.startMs;
     this.#isInBarrier = isBarrier;
-    if (client.hasLogin || named?.flags.includes('no_auth') === true) {
+    if (client.isLoggedIn || named?.flags.includes('no_auth') === true) {
       this.#run(command, parsed, slot);
       return;
     }
@@ -268,7 +268,7 @@ export class Connection {
     if (this.#context.listener.settings.isStrict) return true;
     if ('run' in command) return command.isBarrier === true;
     // A partition's commands keep their order only within one identity.
-    const hasChanged = this.#slots.size > 0 && client.login.identity !== this.#identity;
+    const hasChanged = this.#slots.size > 0 && client.access.identity !== this.#identity;
     return hasChanged || client.parts.session.isBarrier(command, args);
   }
 
@@ -284,10 +284,10 @@ export class Connection {
     client.lastCommand = command.name;
     try {
       if (!('run' in command)) {
-        const { login, database } = client;
-        this.#identity = login.identity;
+        const { access, database } = client;
+        this.#identity = access.identity;
         session.run(
-          { spec: command, args, login, namespace: listener.namespaces[database]! },
+          { spec: command, args, access, namespace: listener.namespaces[database]! },
           done,
         );
       } else if (session.queued === undefined || command.inMulti === 'runs') {
@@ -435,7 +435,7 @@ export class Connection {
     });
   }
 
-  /** Commands that are running still finish, and the login is closed after them. */
+  /** Commands that are running still finish, and the access is closed after them. */
   #release(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;

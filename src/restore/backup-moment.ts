@@ -35,7 +35,7 @@ export async function logsAt(
   const { series, backup, atMs: wallMs, runner } = options;
   if (wallMs < sameRingSinceMs(series, backup) || wallMs > backup.upToMs)
     throw await refusal(options);
-  const times = await runner.all({
+  const times = await runner.runAllTasks({
     name: 'moment',
     tasks: Math.min(DATING_LOGS, backup.logs.length),
     run: (source) => versionTimeOf(backup.logs[source]!, searchOf(options, source, wallMs)),
@@ -48,7 +48,7 @@ export async function logsAt(
     await runner.store(`segments-${source}`, segments);
     return { count: segments.length, bytes: segments.reduce((sum, one) => sum + one.bytes, 0) };
   };
-  const sizes = await runner.all({ name: 'history', tasks: backup.logs.length, run });
+  const sizes = await runner.runAllTasks({ name: 'history', tasks: backup.logs.length, run });
   if (sizes.includes(null)) throw await refusal(options);
   const logs = backup.logs.map((log, source) => ({
     ...log,
@@ -68,7 +68,7 @@ function searchOf(
   sinceMs: number,
 ): HistoryOptions {
   const log = backup.logs[source]!;
-  const tasks = runner.ofWorker(backup.logs.length);
+  const tasks = runner.tasksOfWorker(backup.logs.length);
   return {
     parts: series.flatMap(({ logs }) => logs.filter(({ nodeId }) => nodeId === log.nodeId)),
     // Versions come from clients' clocks, and the times in a log from the node's.
@@ -96,7 +96,7 @@ async function spansOf(options: MomentOptions, sinceMs: number): Promise<readonl
       .map(({ fromMs, toMs }) => [fromMs, Math.min(toMs, upToMs)] as const)
       .filter(isSpan);
   let shared: readonly Span[] = [[sameRingSinceMs(series, backup), upToMs]];
-  for (const own of await runner.all({ name: `windows-${id}`, tasks: logs.length, run }))
+  for (const own of await runner.runAllTasks({ name: `windows-${id}`, tasks: logs.length, run }))
     shared = shared
       .flatMap((a) => own.map((b) => [Math.max(a[0], b[0]), Math.min(a[1], b[1])] as const))
       .filter(isSpan);

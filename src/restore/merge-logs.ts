@@ -58,13 +58,17 @@ export async function mergeLogs(parts: MergeOptions): Promise<Snapshot> {
   const { backup, namespaces, pieces, folder, runner } = options;
   const sorted = await sortLogs(options);
   const merge = new LogMerge(options, sorted);
-  const results = await runner.own({ name: 'merge', tasks: pieces, run: (at) => merge.run(at) });
+  const results = await runner.runOwnTasks({
+    name: 'merge',
+    tasks: pieces,
+    run: (at) => merge.run(at),
+  });
   const own = sumOf(results, namespaces);
   const whole = sumOf(await runner.exchange('merge', own), namespaces);
-  for (const task of runner.ofJob(pieces)) await folder.remove(eventsFile(task));
+  for (const task of runner.tasksOfJob(pieces)) await folder.remove(eventsFile(task));
   const before = (index: number, count: 'keys' | 'sizeBytes'): number =>
     results
-      .slice(0, runner.ofWorker(pieces).indexOf(index))
+      .slice(0, runner.tasksOfWorker(pieces).indexOf(index))
       .flat()
       .reduce((sum, tally) => sum + tally[count], 0);
   const pieceOf = (index: number): Piece => ({
@@ -88,7 +92,8 @@ export async function mergeLogs(parts: MergeOptions): Promise<Snapshot> {
     corrupt: sorted.notes
       .map(({ source, corruptValues: values }) => ({ node: backup.logs[source]!.name, values }))
       .filter(({ values }) => values > 0),
-    eachPiece: (name, run) => runner.own({ name, tasks: pieces, run: (at) => run(pieceOf(at)) }),
+    eachPiece: (name, run) =>
+      runner.runOwnTasks({ name, tasks: pieces, run: (at) => run(pieceOf(at)) }),
     forget: (name, { index }) => runner.forget(name, index),
   };
 }
@@ -151,7 +156,7 @@ class LogMerge {
   /** Merges one piece into its file. */
   async run(piece: number): Promise<readonly Tally[]> {
     const { namespaces, pieces, folder, runner, onProgress } = this.#options;
-    const tasks = runner.ofWorker(pieces);
+    const tasks = runner.tasksOfWorker(pieces);
     const total = (tasks.length * this.#events) / pieces;
     let done = (tasks.indexOf(piece) * this.#events) / pieces;
     const sort = new ExternalSort(folder.scratch);

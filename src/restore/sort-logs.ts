@@ -39,11 +39,11 @@ export function eventsFile(task: number): string {
  */
 export async function sortLogs(parts: ReadParts): Promise<SortedLogs> {
   const { backup, pieces, runner } = parts;
-  for (const task of runner.ofJob(pieces))
+  for (const task of runner.tasksOfJob(pieces))
     for await (const { source, segments } of segmentsOf(parts, task))
       await backup.logs[source]!.checkSizes(segments);
   const run = (task: number): Promise<SortedLogs> => sortSegments(parts, task);
-  const own = await runner.own({ name: 'read', tasks: pieces, run });
+  const own = await runner.runOwnTasks({ name: 'read', tasks: pieces, run });
   return joined(await runner.exchange('read', joined(own)));
 }
 
@@ -83,7 +83,7 @@ async function sortSegments(parts: ReadParts, task: number): Promise<SortedLogs>
   const { backup, atMs = Infinity, pieces, folder, runner, onProgress } = parts;
   const namespaces = new Set(parts.namespaces.map(({ id }) => id));
   const taskBytes = backup.logs.reduce((sum, { bytes }) => sum + bytes, 0) / pieces;
-  const tasks = runner.ofWorker(pieces);
+  const tasks = runner.tasksOfWorker(pieces);
   const totalBytes = tasks.length * taskBytes;
   let doneBytes = tasks.indexOf(task) * taskBytes;
   const sort = new ExternalSort(folder.scratch);

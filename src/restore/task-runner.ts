@@ -34,7 +34,7 @@ export class TaskRunner {
   }
 
   /** Returns the numbers of this worker's tasks. */
-  ofWorker(tasks: number): readonly number[] {
+  tasksOfWorker(tasks: number): readonly number[] {
     const { worker, workers } = this.#share;
     const from = Math.floor(((worker - 1) * tasks) / workers);
     const to = Math.floor((worker * tasks) / workers);
@@ -42,17 +42,17 @@ export class TaskRunner {
   }
 
   /** Returns the numbers of the tasks that this process runs. */
-  ofJob(tasks: number): readonly number[] {
+  tasksOfJob(tasks: number): readonly number[] {
     const { job, jobs } = this.#share;
-    return this.ofWorker(tasks).filter((_, at) => at % jobs === job);
+    return this.tasksOfWorker(tasks).filter((_, at) => at % jobs === job);
   }
 
   /** Returns the results of this worker's tasks, in order. */
-  async own<T>({ name, tasks, run }: Stage<T>): Promise<readonly T[]> {
-    for (const task of this.ofJob(tasks))
+  async runOwnTasks<T>({ name, tasks, run }: Stage<T>): Promise<readonly T[]> {
+    for (const task of this.tasksOfJob(tasks))
       if ((await this.load(`${name}-${task}`)) === undefined)
         await this.store(`${name}-${task}`, await run(task));
-    const names = this.ofWorker(tasks).map((task) => `${name}-${task}`);
+    const names = this.tasksOfWorker(tasks).map((task) => `${name}-${task}`);
     return await this.#loadAll<T>(names, false);
   }
 
@@ -65,8 +65,8 @@ export class TaskRunner {
   }
 
   /** Returns the results of all workers' tasks, in order. */
-  async all<T>(stage: Stage<T>): Promise<readonly T[]> {
-    return (await this.exchange(stage.name, await this.own(stage))).flat();
+  async runAllTasks<T>(stage: Stage<T>): Promise<readonly T[]> {
+    return (await this.exchange(stage.name, await this.runOwnTasks(stage))).flat();
   }
 
   /** Makes the next run repeat a task. */

@@ -1,12 +1,12 @@
 import { KvError } from '../core/errors.js';
 import type { Clock } from '../env/clock.js';
-import { Flights, type Passenger } from '../env/flights.js';
+import { Flights, type Waiter } from '../env/flights.js';
 import { ROUTER_LIMITS } from './router-limits.js';
 
 /** Sends one call to the nodes. */
 type View<T> = (remainingMs: number) => Promise<T>;
 
-interface Viewer<T> extends Passenger {
+interface Viewer<T> extends Waiter {
   readonly view: View<T>;
   readonly deadlineMs: number;
   readonly resolve: (response: Promise<T>) => void;
@@ -26,9 +26,9 @@ export class SharedViews<T> {
     this.#flights = new Flights({
       clock,
       overdueMs: ROUTER_LIMITS.sharedViewWaitMs,
-      fly: (viewers, land) => {
+      start: (viewers, finish) => {
         const deadlineMs = viewers.reduce((max, one) => Math.max(max, one.deadlineMs), -Infinity);
-        const response = viewers[0]!.view(deadlineMs - clock.monotonicMs()).finally(land);
+        const response = viewers[0]!.view(deadlineMs - clock.monotonicMs()).finally(finish);
         for (const { resolve } of viewers) resolve(response);
       },
       // These flights are never closed: once the router is, their requests fail.

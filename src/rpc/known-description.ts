@@ -4,7 +4,7 @@ import { VIEW_LIMITS } from '../core/views/view-limits.js';
 import type { DescribeRequest, DescribeResponse } from '../generated/kv/v1/admin.js';
 import { equalBytes, utf8Encode } from '../stdx/bytes.js';
 import { hash64 } from '../stdx/hash64.js';
-import { perObject } from '../stdx/per-object.js';
+import { memoize } from '../stdx/per-object.js';
 import { eachIndex, Lazy, type Steps } from '../stdx/steps.js';
 
 // Every client polls the description, which has 850 KB at 1,200 members. So it is cut into parts: the
@@ -71,7 +71,7 @@ export function* withoutKnownParts(
   };
 }
 
-const pagesOf = perObject((nodes: readonly DescribedNode[]) => new Lazy(hashPages(nodes)));
+const pagesOf = memoize((nodes: readonly DescribedNode[]) => new Lazy(hashPages(nodes)));
 
 function* hashPages(nodes: readonly DescribedNode[]) {
   const length = Math.ceil(nodes.length / PAGE_MEMBERS);
@@ -91,7 +91,7 @@ function contentOf(node: DescribedNode): unknown[] {
   return Object.values({ ...node, liveness: '', tokens, plannedTokens });
 }
 
-const digestOf = perObject((list: readonly unknown[]) => {
+const digestOf = memoize((list: readonly unknown[]) => {
   const { hi, lo } = hash64(utf8Encode(JSON.stringify(list)), { hi: 0, lo: 0 });
   const digest = Buffer.alloc(DIGEST_BYTES);
   digest.writeUInt32BE(lo, digest.writeUInt32BE(hi));
@@ -109,7 +109,7 @@ function pageOf<T>(nodes: readonly T[], page: number): readonly T[] {
   return nodes.slice(page * PAGE_MEMBERS, (page + 1) * PAGE_MEMBERS);
 }
 
-const withoutTokens = perObject((nodes: readonly DescribedNode[]) =>
+const withoutTokens = memoize((nodes: readonly DescribedNode[]) =>
   nodes.map((node) => ({ ...node, tokens: [], plannedTokens: [] })),
 );
 

@@ -4,7 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import { formatAddress } from '../../stdx/address.js';
-import type { Persistence } from '../operations/persistence.js';
+import type { RetryLoop } from '../operations/persistence.js';
 import { NotForwarded, type ClientConnection, type Endpoint } from '../transport.js';
 import type { ClusterPin } from './cluster-pin.js';
 import type { Connections } from './connections.js';
@@ -23,7 +23,7 @@ export interface NodeCallsParts {
   readonly connections: Connections;
   readonly ranking: NodeRanking;
   readonly pin: ClusterPin;
-  readonly persistence: Persistence;
+  readonly retryLoop: RetryLoop;
   readonly isClosed: () => boolean;
   /** Connections that can forward a request, best first. */
   readonly routes: () => readonly ClientConnection[];
@@ -84,7 +84,7 @@ export class NodeCalls {
         leftMs,
         tried: new TriedRoutes(this.#parts.ranking),
       });
-    await this.#parts.persistence.repeat(async (leftMs) => {
+    await this.#parts.retryLoop.repeat(async (leftMs) => {
       try {
         await Promise.any(endpoints.map((endpoint) => describe(endpoint, leftMs)));
       } catch (error) {
@@ -97,7 +97,7 @@ export class NodeCalls {
 
   /** Tries the nodes of the client's cluster in turn until one replies. @throws KvError */
   callAny<T>(query: NodeRequest<T>, timeoutMs: number): Promise<T> {
-    return this.#parts.persistence.repeat(
+    return this.#parts.retryLoop.repeat(
       (leftMs, round) => this.callEachOnce(query, leftMs, ATTEMPT_MS * 2 ** round),
       timeoutMs,
     );
@@ -139,13 +139,13 @@ export class NodeCalls {
     query: (node: AdminCalls, timeoutMs: number) => Promise<T>,
     timeoutMs: number,
   ): Promise<T> {
-    const { ranking, persistence } = this.#parts;
+    const { ranking, retryLoop } = this.#parts;
     let tried = new TriedRoutes(ranking);
     const round = (leftMs: number): Promise<T> => {
       tried = new TriedRoutes(ranking);
       return this.#callOnce(target, query, { leftMs, tried });
     };
-    return await persistence.repeat(round, timeoutMs, () => tried.isReportedDown);
+    return await retryLoop.repeat(round, timeoutMs, () => tried.isReportedDown);
   }
 
   async #callOnce<T>(
@@ -182,15 +182,15 @@ export class NodeCalls {
     options: { readonly intervalMs: number; readonly timeoutMs: number },
     signal: AbortSignal,
   ): AsyncGenerator<WatchTick, void, undefined> {
-    const { ranking, persistence } = this.#parts;
+    const { ranking, retryLoop } = this.#parts;
     let tried = new TriedRoutes(ranking);
     const round = (): Promise<OpenWatch> => {
       tried = new TriedRoutes(ranking);
       return this.#openWatch(target, (calls) => calls.watch(options, signal), tried);
     };
     // The commands that watch move on to another endpoint themselves.
-    const isFinal = (): boolean => persistence.failsFast || tried.isReportedDown || signal.aborted;
-    const opened = await persistence
+    const isFinal = (): boolean => retryLoop.failsFast || tried.isReportedDown || signal.aborted;
+    const opened = await retryLoop
       .repeat(round, options.timeoutMs, isFinal)
       .catch((error: unknown) => {
         if (!signal.aborted) throw error;

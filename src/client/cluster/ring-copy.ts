@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { Clock } from '../../env/clock.js';
 import { inTurns } from '../../env/incremental.js';
-import type { Persistence } from '../operations/persistence.js';
+import type { RetryLoop } from '../operations/persistence.js';
 import type { ClientConnection, Endpoint } from '../transport.js';
 import { TokenMap } from './token-map.js';
 
@@ -13,7 +13,7 @@ export interface RingCopyParts {
   readonly dc: string | undefined;
   /** Tries each node in turn until one replies. @throws KvError */
   readonly fetch: () => Promise<NodeRingView>;
-  readonly persistence: Persistence;
+  readonly retryLoop: RetryLoop;
   /** All candidate connections. */
   readonly connections: () => readonly ClientConnection[];
   /** Called with each newly adopted token map. */
@@ -87,7 +87,7 @@ export class RingCopy {
 
   /** Resolves once the ring is known. @throws KvError if no node returns it in time */
   async known(timeoutMs: number): Promise<void> {
-    await this.#parts.persistence.repeat((leftMs) => this.#fetched(leftMs), timeoutMs);
+    await this.#parts.retryLoop.repeat((leftMs) => this.#fetched(leftMs), timeoutMs);
   }
 
   async #fetched(timeoutMs: number): Promise<void> {

@@ -8,7 +8,7 @@ import { formatAddress } from '../../stdx/address.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import type { ReadCache } from '../hot/read-cache.js';
-import type { Persistence } from '../operations/persistence.js';
+import type { RetryLoop } from '../operations/persistence.js';
 import type { ClientOptions, ReadOptions } from '../options.js';
 import { allRoutes, isLocal, type RouteSources } from '../policies/route-policy.js';
 import type { ClientConnection } from '../transport.js';
@@ -24,7 +24,7 @@ export interface PageSource {
   readonly ring: RingCopy;
   readonly pin: ClusterPin;
   readonly ranking: NodeRanking;
-  readonly persistence: Persistence;
+  readonly retryLoop: RetryLoop;
   readonly cache: ReadCache;
   /** False in a router, which passes a rate limit's refusal to its caller. */
   readonly waitsForLimits: boolean;
@@ -90,7 +90,7 @@ export async function fetchPage(
     const isWorthWaiting =
       replied !== undefined ||
       all.some((error) =>
-        request.cursor === '' ? source.persistence.mayPass(error) : mayPass(error),
+        request.cursor === '' ? source.retryLoop.mayPass(error) : mayPass(error),
       );
     if (!isWorthWaiting || leftMs() < 2 * SHORTEST_ATTEMPT_MS) throw replied ?? mergeErrors(all);
     const restMs = Math.min(backoff.nextMs(), leftMs() / 2);

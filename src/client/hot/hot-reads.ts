@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { resultValueBytes, type ClientResult, type KeyRead } from '../../core/operations.js';
 import type { Timer } from '../../env/clock.js';
-import { Flights, type Land, type Passenger } from '../../env/flights.js';
+import { Flights, type Finish, type Waiter } from '../../env/flights.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { readU32be } from '../../stdx/bytes.js';
 import { onAbort } from '../../stdx/on-abort.js';
@@ -31,7 +31,7 @@ interface Spreaders {
   readonly nodes: readonly RoutedNode[];
 }
 
-class Reader implements Passenger {
+class Reader implements Waiter {
   readonly request: KeyRead;
   readonly mark: Mark;
   readonly start: number;
@@ -94,8 +94,8 @@ export class HotReads {
     this.#marks = new KeyMarks(context.clock);
     this.#flights = new Flights({
       clock: context.clock,
-      fly: (readers, land) => {
-        this.#fly(readers, land);
+      start: (readers, finish) => {
+        this.#start(readers, finish);
       },
       abandon: (reader) => {
         reader.end(clientClosed());
@@ -131,7 +131,7 @@ export class HotReads {
     this.#flights.close();
   }
 
-  #fly(readers: readonly Reader[], land: Land<Reader>): void {
+  #start(readers: readonly Reader[], finish: Finish<Reader>): void {
     const { clock } = this.#context;
     const { request, mark, start } = readers[0]!;
     const startMs = clock.monotonicMs();
@@ -162,7 +162,7 @@ export class HotReads {
     runOperation(this.#context, call, (result) => {
       timer?.cancel();
       if (isMarked(result)) this.#marks.add(mark);
-      land();
+      finish();
       this.#deliver(readers, result);
     });
   }

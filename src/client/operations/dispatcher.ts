@@ -28,7 +28,7 @@ import {
   type OperationContext,
   type OperationStats,
 } from './operation.js';
-import { Persistence } from './persistence.js';
+import { RetryLoop } from './persistence.js';
 import { StallDetector } from './stall-detector.js';
 
 /** A client's counters. */
@@ -62,9 +62,9 @@ export class Dispatcher {
   constructor(options: ClientOptions, routerWindow?: SendWindow) {
     this.#options = options;
     this.timeoutMs = options.timeoutMs ?? LIMITS.clientTotalMs;
-    const persistence = new Persistence(options);
+    const retryLoop = new RetryLoop(options);
     const shut = (): void => {
-      persistence.close();
+      retryLoop.close();
       this.#hotReads.close();
       this.context.window.close(clientClosed());
       this.context.gates?.close();
@@ -83,7 +83,7 @@ export class Dispatcher {
     );
     this.ranking = new NodeRanking(options.clock, this.#connections);
     this.nodes = new NodeCalls({
-      persistence,
+      retryLoop,
       pin: this.pin,
       ranking: this.ranking,
       clock: options.clock,
@@ -91,7 +91,7 @@ export class Dispatcher {
       routes: () => allRoutes(ANYWHERE, this.context.sources),
       isClosed: () => this.calls.isClosed,
     });
-    this.ring = this.#ringCopy(persistence);
+    this.ring = this.#ringCopy(retryLoop);
     this.cache = new ReadCache({
       clock: options.clock,
       send: (call, done) => this.#sendUncached(call, done),
@@ -109,7 +109,7 @@ export class Dispatcher {
       modeOf: (namespace) => this.ring.map?.modeOf(namespace),
       waiting: { bytes: 0 },
       gates: routerWindow === undefined ? new LimitGates(options.clock) : undefined,
-      persistence,
+      retryLoop,
       sources: this.#sources(),
       refresh: () => {
         if (options.routing !== 'any') this.ring.renew();
@@ -160,8 +160,8 @@ export class Dispatcher {
   /** Returns the parts that a scan uses. */
   pageSource(): PageSource {
     const { ring, pin, ranking, cache } = this;
-    const { sources, observe, persistence, gates } = this.context;
-    const parts = { sources, observe, persistence, ring, pin, ranking, cache };
+    const { sources, observe, retryLoop, gates } = this.context;
+    const parts = { sources, observe, retryLoop, ring, pin, ranking, cache };
     return { options: this.#options, waitsForLimits: gates !== undefined, ...parts };
   }
 
@@ -184,12 +184,12 @@ export class Dispatcher {
     else runOperation(this.context, call, observed);
   }
 
-  #ringCopy(persistence: Persistence): RingCopy {
+  #ringCopy(retryLoop: RetryLoop): RingCopy {
     const { clock, dc, endpoints } = this.#options;
     return new RingCopy({
       clock,
       dc,
-      persistence,
+      retryLoop,
       fetch: () => this.#fetchRing(),
       connections: () => allRoutes(ANYWHERE, this.context.sources),
       taken: ({ nodes, epoch, isFromRouter }) => {

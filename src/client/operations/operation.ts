@@ -31,7 +31,7 @@ import {
 import { QueueFull, type ClientConnection } from '../transport.js';
 import type { LimitGate, LimitGates } from './limit-gates.js';
 import { clientClosed } from './open-calls.js';
-import type { Persistence } from './persistence.js';
+import type { RetryLoop } from './persistence.js';
 import type { Attempt, AttemptOwner, StallDetector } from './stall-detector.js';
 
 /** The counters of a client's operations. */
@@ -57,7 +57,7 @@ export interface OperationContext extends RestampRules {
   readonly waiting: { bytes: number };
   /** Undefined if a rate limit's refusal goes back to the caller at once. */
   readonly gates: LimitGates | undefined;
-  readonly persistence: Persistence;
+  readonly retryLoop: RetryLoop;
   readonly sources: RouteSources;
   /** Called after a failure that refreshing the ring might avoid. */
   readonly refresh: () => void;
@@ -441,13 +441,13 @@ class Operation implements Sendable, AttemptOwner {
    */
   #isNoNodeRunning(error: KvError): boolean {
     if (error.code !== 'KV_UNREACHABLE' || !this.#state.isAnswered) return false;
-    const { window, persistence } = this.#context;
+    const { window, retryLoop } = this.#context;
     if (window.hasReply) return false;
     const routes = allRoutes(this.#call.request, this.#context.sources);
     if (routes.every((route) => this.#unreached?.get(route) instanceof HandshakeError)) return true;
     const broken = routes.every((connection) => connection.state() === 'broken');
     if (!broken || this.#tried.length <= routes.length + 1) return false;
-    return ![...(this.#unreached?.values() ?? [])].some((one) => persistence.mayPass(one));
+    return ![...(this.#unreached?.values() ?? [])].some((one) => retryLoop.mayPass(one));
   }
 
   #verdict(error: KvError): KvError {

@@ -9,7 +9,7 @@ import type { ClientOptions } from '../options.js';
 const MIN_ROUND_MS = 50;
 
 /** Keeps a call trying until its timeout while no node serves it, unless waiting cannot help. */
-export class Persistence {
+export class RetryLoop {
   readonly #options: Pick<ClientOptions, 'clock' | 'random' | 'failFast'>;
   readonly #closing = new AbortController();
 

@@ -39,7 +39,7 @@ export class ReplyTime {
 type ByKind = Readonly<Record<ClientRequest['kind'] | 'large', ReplyTime>>;
 
 /** Reply times by namespace, level and kind of operation, across all nodes. */
-export class ReplyTimes {
+export class UsualReplyTimes {
   readonly #byNamespace = new Map<string, Map<string, ByKind>>();
   #groups = 0;
 

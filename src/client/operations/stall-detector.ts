@@ -5,7 +5,7 @@ import { LinkedList, type Linked } from '../../stdx/linked-list.js';
 import type { Connections } from '../cluster/connections.js';
 import type { NodeHealth } from '../cluster/node-health.js';
 import type { ClientConnection } from '../transport.js';
-import { ReplyTimes, type ReplyTime } from './reply-times.js';
+import { UsualReplyTimes, type ReplyTime } from './reply-times.js';
 
 /** The shortest timer, which also lets the event loop read the sockets once. */
 const TURN_MS = 1;
@@ -43,7 +43,7 @@ export interface Attempt extends Linked<Attempt> {
 export class StallDetector {
   readonly #clock: Clock;
   readonly #connections: Connections;
-  readonly #times = new ReplyTimes();
+  readonly #times = new UsualReplyTimes();
   readonly #attempts = new LinkedList<Attempt>();
   #timer: Timer | undefined;
   #timerAtMs = Infinity;

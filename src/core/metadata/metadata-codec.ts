@@ -1,5 +1,5 @@
 import { concatBytes, utf8Encode } from '../../stdx/bytes.js';
-import { perObject } from '../../stdx/per-object.js';
+import { memoize } from '../../stdx/per-object.js';
 import { each, Lazy, type Steps } from '../../stdx/steps.js';
 import { BACKUP_CHANGES, readScheduleState } from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';
@@ -60,7 +60,7 @@ export function encodeSnapshot(state: ClusterMetadata): Uint8Array {
 }
 
 /** A node stores the base of its log, and sends the same bytes to each peer that needs them. */
-export const snapshotOf = perObject((state: ClusterMetadata) => new Lazy(snapshotBytes(state)));
+export const snapshotOf = memoize((state: ClusterMetadata) => new Lazy(snapshotBytes(state)));
 
 function* snapshotBytes(state: ClusterMetadata): Steps<Uint8Array> {
   const rest = canonicalJson({ format: state.minFormat, snapshot: { ...state, members: [] } });

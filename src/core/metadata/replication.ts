@@ -1,4 +1,4 @@
-import { perObject } from '../../stdx/per-object.js';
+import { memoize } from '../../stdx/per-object.js';
 import type { ClusterSettings } from '../settings.js';
 import type { Member, Namespace } from './cluster-metadata.js';
 
@@ -15,7 +15,7 @@ interface ReplicatedState {
   readonly settings: Pick<ClusterSettings, 'defaultReplicationFactor'>;
 }
 
-const nodesByDc = perObject((members: ReplicatedState['members']) => {
+const nodesByDc = memoize((members: ReplicatedState['members']) => {
   const nodes = new Map<string, number>();
   for (const { dc } of ringMembers({ members })) nodes.set(dc, (nodes.get(dc) ?? 0) + 1);
   return nodes;

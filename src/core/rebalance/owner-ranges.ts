@@ -1,4 +1,4 @@
-import { perObject } from '../../stdx/per-object.js';
+import { memoize } from '../../stdx/per-object.js';
 import { each, eachIndex, Lazy, type Steps } from '../../stdx/steps.js';
 import type { Namespace, NodeId } from '../metadata/cluster-metadata.js';
 import { changedPieces, RingPieces, type RingPiece } from '../ring/ring-pieces.js';
@@ -55,7 +55,7 @@ export function movingRanges(view: RangeView, namespace: Namespace): Lazy<readon
   return allMoving(view.ownerMapOf(namespace));
 }
 
-const allMoving = perObject((map: OwnerMap) => new Lazy(findMoving(map)));
+const allMoving = memoize((map: OwnerMap) => new Lazy(findMoving(map)));
 
 function* findMoving(map: OwnerMap): Steps<readonly OwnedRange[]> {
   const { now, planned } = map;

@@ -1,4 +1,4 @@
-import { perPair } from '../../stdx/per-pair.js';
+import { memoizePair } from '../../stdx/per-pair.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import type { Placement } from '../ring/placement.js';
 import { RingPieces } from '../ring/ring-pieces.js';
@@ -30,7 +30,7 @@ export interface PlannedPlacement {
   readonly movesHome?: boolean | undefined;
 }
 
-const mapsOf = perPair((_now: Placement, _next: Placement) => new Map<string, OwnerMap>());
+const mapsOf = memoizePair((_now: Placement, _next: Placement) => new Map<string, OwnerMap>());
 
 /** Maps a namespace's tokens to their owners, now and after the running plan. */
 export class OwnerMap {

@@ -1,4 +1,4 @@
-import { perObject } from '../../stdx/per-object.js';
+import { memoize } from '../../stdx/per-object.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import { imbalanceOf, ownershipOf, type NodeOwnership } from './ownership.js';
 import type { Replication } from './placement.js';
@@ -80,11 +80,11 @@ export function afterMoves<M extends Pick<RingMember, 'nodeId' | 'tokens'>>(
 }
 
 /** A member's tokens after the moves, and those it loses. Each epoch of a plan needs them. */
-export const tokensAfter = perObject((moves: readonly TokenMove[]) => {
+export const tokensAfter = memoize((moves: readonly TokenMove[]) => {
   const to = new Map(moves.map((move) => [move.token, move.to]));
   const gains = new Map<string, Token[]>(moves.map((move) => [move.to, []]));
   for (const move of moves) gains.get(move.to)?.push(move.token);
-  return perObject(({ nodeId, tokens }: Pick<RingMember, 'nodeId' | 'tokens'>) => {
+  return memoize(({ nodeId, tokens }: Pick<RingMember, 'nodeId' | 'tokens'>) => {
     const lost = tokens.filter((token) => (to.get(token) ?? nodeId) !== nodeId);
     const given = gains.get(nodeId)?.filter((token) => !tokens.includes(token)) ?? [];
     if (given.length === 0 && lost.length === 0) return { tokens, lost };

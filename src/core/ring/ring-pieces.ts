@@ -1,4 +1,4 @@
-import { lazyPerPair } from '../../stdx/per-pair.js';
+import { memoizeLazyPair } from '../../stdx/per-pair.js';
 import { eachIndex } from '../../stdx/steps.js';
 import { upperBound } from '../../stdx/upper-bound.js';
 import type { Placement } from './placement.js';
@@ -20,7 +20,7 @@ export class RingPieces {
     return RingPieces.lazy(ring, other).get();
   }
 
-  static readonly lazy = lazyPerPair(function* (ring: Ring, other: Ring) {
+  static readonly lazy = memoizeLazyPair(function* (ring: Ring, other: Ring) {
     const starts = new Uint32Array(ring.size + other.size);
     let [i, j, count] = [0, 0, 0];
     yield* eachIndex(starts.length, () => {
@@ -84,7 +84,7 @@ export class RingPieces {
  * Returns the pieces whose set of replicas differs between two placements, sorted by start. The
  * result is cached.
  */
-export const changedPieces = lazyPerPair(function* (now: Placement, next: Placement) {
+export const changedPieces = memoizeLazyPair(function* (now: Placement, next: Placement) {
   if (now === next) return [];
   const pieces = yield* RingPieces.lazy(now.ring, next.ring).steps();
   const renumbered = Int32Array.from(now.ring.members, ({ nodeId }) => next.ring.indexOf(nodeId));

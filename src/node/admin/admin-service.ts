@@ -29,7 +29,7 @@ import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
 import { inBatches, nextTurn } from '../../env/incremental.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
-import { perObject } from '../../stdx/per-object.js';
+import { memoize } from '../../stdx/per-object.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { DATA_FORMAT_NUMBER } from '../../store/format.js';
 import type { Inspection } from '../coordinator/inspect.js';
@@ -371,7 +371,7 @@ export class AdminService {
   }
 }
 
-const describedNamespaces = perObject((metadata: ClusterMetadata) =>
+const describedNamespaces = memoize((metadata: ClusterMetadata) =>
   metadata.namespaces.map((one) => ({
     name: one.name,
     copies: effectiveReplication(metadata, one),

@@ -112,9 +112,9 @@ export class Coordinator {
   readonly #parts: CoordinatorParts;
   readonly #context: OperationContext;
   readonly #metrics: CoordinatorMetrics;
-  readonly #admission: RequestValidator;
-  readonly #room: OperationAdmission;
-  readonly #missed: HintedHandoff;
+  readonly #validator: RequestValidator;
+  readonly #admission: OperationAdmission;
+  readonly #handoff: HintedHandoff;
   readonly #reads: OperationStats;
   readonly #writes: OperationStats;
   readonly #readFlights: ReadFlights;
@@ -127,13 +127,13 @@ export class Coordinator {
     this.#sketch = parts.sketch ?? new HotSketch();
     const { clock, buggify, hlc, expiry, metadata } = parts;
     this.#metrics = new CoordinatorMetrics(parts.metrics, metadata);
-    this.#admission = new RequestValidator(parts);
+    this.#validator = new RequestValidator(parts);
     const limiter = new RateLimiter(parts.metrics, metadata);
-    this.#room = new OperationAdmission(parts.budget, limiter);
+    this.#admission = new OperationAdmission(parts.budget, limiter);
     this.#reads = new OperationStats(clock);
     this.#writes = new OperationStats(clock);
     const timers = new OperationTimers(clock, LIMITS.timerStepMs);
-    this.#missed = new HintedHandoff(parts.hints, timers);
+    this.#handoff = new HintedHandoff(parts.hints, timers);
     const router = new ReplicaRouter(parts);
     this.#context = {
       clock,
@@ -153,7 +153,7 @@ export class Coordinator {
       },
     };
     this.#readFlights = new ReadFlights(this.#context);
-    this.#writeFlights = new WriteFlights(this.#context, this.#missed);
+    this.#writeFlights = new WriteFlights(this.#context, this.#handoff);
     const healer = new CorruptHealer(this.#context, parts.log, parts.serial);
   }
 
@@ -193,7 +193,7 @@ export class Coordinator {
 
   #start(running: Running, remainingMs: number): void {
     const { request } = running;
-    const refusal = this.#admission.refusalOf(request, remainingMs);
+    const refusal = this.#validator.refusalOf(request, remainingMs);
     if (refusal !== undefined) {
       this.#end(running, refusal);
       return;
@@ -206,14 +206,14 @@ export class Coordinator {
     }
     running.heat = this.#sketch.count(running);
     const sizeBytes = sizeOfRequest(request);
-    const excess = this.#room.admit(running, namespace, sizeBytes);
+    const excess = this.#admission.admit(running, namespace, sizeBytes);
     if (excess !== undefined) {
       this.#end(running, excess);
       return;
     }
     const holder = holderOf(running.heat);
     const release = (result: ClientResult | KvError): void => {
-      this.#room.release(holder, sizeBytes);
+      this.#admission.release(holder, sizeBytes);
       if (result instanceof KvError && result.code === 'KV_SUPERSEDED' && !running.isForwarded)
         this.#context.limiter.refund(namespace, request.key, this.#parts.clock.monotonicMs());
       this.#end(running, result);
@@ -242,13 +242,13 @@ export class Coordinator {
     } as const;
     const request = { level: 'each-quorum', ...put };
     // Serial namespaces refuse that level to clients.
-    const refusal = this.#admission.refusalOf({ level: '', ...put }, remainingMs);
+    const refusal = this.#validator.refusalOf({ level: '', ...put }, remainingMs);
     const sizeBytes = sizeOfRequest(request);
     if (refusal !== undefined || !budget.admit(sizeBytes)) {
       done(refusal ?? budget.overloaded('this node'));
       return;
     }
-    new WriteOperation(this.#context, this.#missed, {
+    new WriteOperation(this.#context, this.#handoff, {
       request,
       deadlineMs: clock.monotonicMs() + remainingMs,
       trace: undefined,
@@ -295,7 +295,7 @@ export class Coordinator {
   close(): void {
     this.#readFlights.close();
     this.#writeFlights.close();
-    this.#missed.close();
+    this.#handoff.close();
     this.#context.timers.close();
   }
 
@@ -317,7 +317,7 @@ export class Coordinator {
         if (request.kind === 'put' || request.kind === 'delete')
           new SiblingWriteOperation(
             this.#context,
-            this.#missed,
+            this.#handoff,
             this.#writeTask(running, request, done),
           ).start();
         else this.#read(running, done);
@@ -328,7 +328,7 @@ export class Coordinator {
   #write(running: Running, request: WriteClientRequest, done: Done): void {
     const task = this.#writeTask(running, request, done);
     if (sharesFlights(running) && this.#writeFlights.join(task)) return;
-    new WriteOperation(this.#context, this.#missed, task).start();
+    new WriteOperation(this.#context, this.#handoff, task).start();
   }
 
   #writeTask(running: Running, request: WriteClientRequest, done: Done): WriteTask {

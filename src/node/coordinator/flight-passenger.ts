@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import type { Passenger } from '../../env/flights.js';
+import type { Waiter } from '../../env/flights.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { OperationTimer, type OperationTimers, type Timed } from './operation-timers.js';
 
@@ -10,7 +10,7 @@ interface Task<R> {
 }
 
 /** A client's operation that shares a flight. It ends once, by its own deadline. */
-export abstract class FlightPassenger<R, T extends Task<R>> implements Passenger, Timed {
+export abstract class FlightWaiter<R, T extends Task<R>> implements Waiter, Timed {
   readonly task: T;
   readonly #timers: OperationTimers;
   readonly #timer = new OperationTimer(this);

@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import { Flights, type Land } from '../../env/flights.js';
+import { Flights, type Finish } from '../../env/flights.js';
 import type { KeyHeat } from '../../core/hot/key-heat.js';
 import { LIMITS } from '../../core/limits.js';
 import type { RecordDigest } from '../../core/messages.js';
@@ -7,7 +7,7 @@ import { decodeVerifiedRecord, digestOf } from '../../core/version/record-codec.
 import type { StoredRecord } from '../../core/version/record.js';
 import { assert } from '../../stdx/assert.js';
 import { LruCache } from '../../stdx/lru-cache.js';
-import { flightName, FlightPassenger, stopping } from './flight-passenger.js';
+import { flightName, FlightWaiter, stopping } from './flight-passenger.js';
 import type { OperationContext } from './operation-context.js';
 import { ReadOperation, type ReadResult, type ReadTask } from './read.js';
 import { sameDigest } from './record-digest.js';
@@ -22,11 +22,11 @@ interface KeptRecord {
 
 interface ReadFlight {
   readonly name: string;
-  readonly passengers: readonly Reader[];
-  readonly land: Land<Reader>;
+  readonly waiters: readonly Reader[];
+  readonly finish: Finish<Reader>;
 }
 
-class Reader extends FlightPassenger<ReadResult, ReadTask> {
+class Reader extends FlightWaiter<ReadResult, ReadTask> {
   /** Set once its flight has started. */
   operation: ReadOperation | undefined;
 
@@ -38,7 +38,7 @@ class Reader extends FlightPassenger<ReadResult, ReadTask> {
 
 /**
  * Answers the reads of a hot key with shared flights. A flight is an ordinary read that starts
- * after all its passengers arrived, so it meets the level for each of them.
+ * after all its waiters arrived, so it meets the level for each of them.
  *
  * A node that is no replica keeps the key's last record, and then requests only digests. That
  * record never counts as a reply: it supplies the value once the replicas have agreed on its digest.
@@ -57,8 +57,8 @@ export class ReadFlights {
     this.#context = context;
     this.#flights = new Flights({
       clock: context.clock,
-      fly: (passengers, land) => {
-        this.#fly({ name: flightName(passengers[0]!.task.parameters), passengers, land });
+      start: (waiters, finish) => {
+        this.#start({ name: flightName(waiters[0]!.task.parameters), waiters, finish });
       },
       abandon: (reader) => {
         reader.end(stopping());
@@ -83,11 +83,11 @@ export class ReadFlights {
     this.#flights.close();
   }
 
-  #fly(flight: ReadFlight): void {
+  #start(flight: ReadFlight): void {
     const { metrics } = this.#context;
     metrics.readFlights.inc();
-    metrics.sharedReads.inc(flight.passengers.length - 1);
-    const wantsRecord = flight.passengers.some(({ task }) => task.parameters.wantsRecord);
+    metrics.sharedReads.inc(flight.waiters.length - 1);
+    const wantsRecord = flight.waiters.some(({ task }) => task.parameters.wantsRecord);
     const kept = wantsRecord ? this.#kept.get(flight.name) : undefined;
     if (kept?.record !== undefined) this.#confirm(flight, kept.record);
     else this.#read(flight, wantsRecord, (result) => this.#keep(flight.name, result));
@@ -109,25 +109,25 @@ export class ReadFlights {
 
   /** `complete` returns the flight's result, or undefined if it has started another read. */
   #read(
-    { passengers, land }: ReadFlight,
+    { waiters, finish }: ReadFlight,
     wantsRecord: boolean,
     complete: (result: ReadResult) => ReadResult | undefined,
   ): void {
-    const { parameters, token } = passengers[0]!.task;
+    const { parameters, token } = waiters[0]!.task;
     const operation = new ReadOperation(this.#context, {
       parameters: { ...parameters, wantsRecord },
       token,
       turn: this.#turns++,
-      deadlineMs: passengers.reduce((ms, { task }) => Math.max(ms, task.deadlineMs), -Infinity),
+      deadlineMs: waiters.reduce((ms, { task }) => Math.max(ms, task.deadlineMs), -Infinity),
       trace: undefined,
       done: (read) => {
         const result = read instanceof KvError ? read : complete(read);
         if (result === undefined) return;
-        land();
-        for (const reader of passengers) reader.end(result);
+        finish();
+        for (const reader of waiters) reader.end(result);
       },
     });
-    for (const reader of passengers) reader.operation = operation;
+    for (const reader of waiters) reader.operation = operation;
     operation.start();
   }
 

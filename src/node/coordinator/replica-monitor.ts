@@ -3,7 +3,7 @@ import type { DataReply } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
 import type { MetadataService } from '../services.js';
-import { HedgeDelay, REPLY_WEIGHT, ReplyTimes } from './reply-times.js';
+import { HedgeDelay, REPLY_WEIGHT, ReplicaReplyTimes } from './reply-times.js';
 
 /** Requests whose times are comparable. A write waits for a sync, and a page of a scan is long. */
 export type RequestKind = 'read' | 'write' | 'page';
@@ -19,7 +19,7 @@ interface SentRequest {
 }
 
 /** What this node has seen of one member. */
-interface Observed extends Readonly<Record<RequestKind, ReplyTimes>> {
+interface Observed extends Readonly<Record<RequestKind, ReplicaReplyTimes>> {
   readonly dc: string;
   /** Since when it has been silent with requests pending, in monotonic time, or Infinity. */
   silentSinceMs: number;
@@ -217,8 +217,8 @@ function newObserved(dc: string, { read, write, page }: Delays): Observed {
     dc,
     silentSinceMs: Infinity,
     forwarded: 0,
-    read: new ReplyTimes(read),
-    write: new ReplyTimes(write),
-    page: new ReplyTimes(page),
+    read: new ReplicaReplyTimes(read),
+    write: new ReplicaReplyTimes(write),
+    page: new ReplicaReplyTimes(page),
   };
 }

@@ -21,7 +21,7 @@ const INSERTION_SORT_MAX = 16;
  */
 export class HedgeDelay {
   /** One for each node of the data centre. */
-  replicas: ReplyTimes[] = [];
+  replicas: ReplicaReplyTimes[] = [];
   readonly #minMs: number;
   #ms: number = LIMITS.silentReplicaMs;
   #measured = 0;
@@ -84,7 +84,7 @@ function sortNumbers(numbers: number[]): void {
 }
 
 /** One replica's replies to one kind of request, and whether it is late. Times are monotonic. */
-export class ReplyTimes {
+export class ReplicaReplyTimes {
   readonly delay: HedgeDelay;
   averageMs: number | undefined = undefined;
   /** Requests without a reply. */

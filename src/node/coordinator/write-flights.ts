@@ -1,67 +1,67 @@
 import { KvError } from '../../core/errors.js';
-import { Flights, type Land } from '../../env/flights.js';
+import { Flights, type Finish } from '../../env/flights.js';
 import { LIMITS } from '../../core/limits.js';
 import { REPORTS_NEW_SINCE } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
-import { flightName, FlightPassenger, stopping } from './flight-passenger.js';
+import { flightName, FlightWaiter, stopping } from './flight-passenger.js';
 import type { HintedHandoff } from './hinted-handoff.js';
 import type { OperationContext } from './operation-context.js';
 import { findRoute } from './route.js';
 import { issue, WriteOperation } from './write.js';
 import type { WriteResult, WriteTask } from './write-task.js';
 
-class Writer extends FlightPassenger<WriteResult, WriteTask> {
+class Writer extends FlightWaiter<WriteResult, WriteTask> {
   /** The client's version, or else the one that this node issued for the running flight. */
   version = this.task.request.version;
   /** A higher version that an earlier flight found on the replicas. */
   newer: Version | undefined;
-  /** Its own KV_SUPERSEDED, if it has led a flight. Only then may a replica have stored it. */
+  /** Its own KV_SUPERSEDED, if it has won a flight. Only then may a replica have stored it. */
   superseded: KvError | undefined;
   /** The write that is sent in its place. */
-  leader: WriteOperation | undefined;
+  winner: WriteOperation | undefined;
   flights = 0;
 
   onTimer(): void {
     const message = 'write timeout: it waited for another write of this hot key, and was not sent';
-    const replicas = this.leader?.reports();
+    const replicas = this.winner?.reports();
     this.end(this.superseded ?? new KvError('KV_WRITE_TIMEOUT', message, { replicas }));
   }
 }
 
 /** A flight: the write that is sent, and those that wait for its result. */
 interface WriteFlight {
-  readonly leader: Writer;
+  readonly winner: Writer;
   readonly followers: readonly Writer[];
-  readonly land: Land<Writer>;
+  readonly finish: Finish<Writer>;
 }
 
 /**
- * Merges the `lww` writes of a hot key. A flight sends only its highest version, the leader.
+ * Merges the `lww` writes of a hot key. A flight sends only its highest version, the winner.
  *
- * The followers succeed if enough replicas for the level **newly stored** the leader. No such set
+ * The followers succeed if enough replicas for the level **newly stored** the winner. No such set
  * of replicas had it or a higher version when the flight started, so it exceeds every write that
  * was complete when a follower arrived. The followers are ordered just before it. Replicas that
- * already had it prove nothing: the leader may be a late copy of a write that finished long ago,
+ * already had it prove nothing: the winner may be a late copy of a write that finished long ago,
  * and a follower must not lose to that.
  *
- * Otherwise the followers, which were never sent, take the next flight. So does a superseded leader.
- * A later arrival usually leads that flight with a version that is high enough. If none does, all
+ * Otherwise the followers, which were never sent, take the next flight. So does a superseded winner.
+ * A later arrival usually wins that flight with a version that is high enough. If none does, all
  * get KV_SUPERSEDED, and their clients restamp. This node restamps only writes without a version.
  */
 export class WriteFlights {
   readonly #context: OperationContext;
-  readonly #missed: HintedHandoff;
+  readonly #handoff: HintedHandoff;
   readonly #flights: Flights<Writer>;
 
-  constructor(context: OperationContext, missed: HintedHandoff) {
+  constructor(context: OperationContext, handoff: HintedHandoff) {
     this.#context = context;
-    this.#missed = missed;
+    this.#handoff = handoff;
     this.#flights = new Flights({
       clock: context.clock,
-      fly: (writers, land) => {
-        this.#fly(writers, land);
+      start: (writers, finish) => {
+        this.#start(writers, finish);
       },
       abandon: (writer) => {
         writer.end(writer.superseded ?? stopping());
@@ -91,31 +91,32 @@ export class WriteFlights {
     return route.requirement.groups.every(({ members }) => members.every(reportsNew));
   }
 
-  #fly(writers: readonly Writer[], land: Land<Writer>): void {
-    let leader = writers[0]!;
+  #start(writers: readonly Writer[], finish: Finish<Writer>): void {
+    let winner = writers[0]!;
     let newer: Version | undefined;
     for (const writer of writers) {
       writer.flights += 1;
       newer = higherOf(newer, writer.newer);
-      if (outranks(writer, leader)) leader = writer;
+      if (outranks(writer, winner)) winner = writer;
     }
-    const { version } = leader.task.request;
-    const others = writers.filter((writer) => writer !== leader);
-    if (version === undefined) this.#send({ leader, followers: this.#stamp(others, newer), land });
+    const { version } = winner.task.request;
+    const others = writers.filter((writer) => writer !== winner);
+    if (version === undefined)
+      this.#send({ winner, followers: this.#stamp(others, newer), finish });
     else if (newer !== undefined && compareVersions(version, newer) < 0) {
-      land();
+      finish();
       const error = supersededBy(newer);
       for (const writer of writers) writer.end(writer.superseded ?? error);
     } else {
-      // Another copy of the leader is not overwritten by it, and may have other bytes.
+      // Another copy of the winner is not overwritten by it, and may have other bytes.
       const copies = others.filter((writer) => hasVersion(writer, version));
       const followers = others.filter((writer) => !hasVersion(writer, version));
-      this.#send({ leader, followers, land });
+      this.#send({ winner, followers, finish });
       for (const copy of copies) this.#leave(copy);
     }
   }
 
-  /** Gives each follower a version, below the one that this node will issue for their leader. */
+  /** Gives each follower a version, below the one that this node will issue for their winner. */
   #stamp(followers: readonly Writer[], newer: Version | undefined): readonly Writer[] {
     const { hlc } = this.#context;
     if (newer !== undefined) hlc.observe(newer);
@@ -133,64 +134,64 @@ export class WriteFlights {
   }
 
   #send(flight: WriteFlight): void {
-    const { leader, followers } = flight;
+    const { winner, followers } = flight;
     this.#context.metrics.writeFlights.inc();
-    // Only the operation knows the leader's outcome at its deadline.
-    leader.stopTimer();
-    const operation = new WriteOperation(this.#context, this.#missed, {
-      ...leader.task,
+    // Only the operation knows the winner's outcome at its deadline.
+    winner.stopTimer();
+    const operation = new WriteOperation(this.#context, this.#handoff, {
+      ...winner.task,
       reportsNew: followers.length > 0,
       done: (result) => {
         if (result instanceof KvError) this.#failed(flight, result);
         else this.#written(flight, result);
       },
     });
-    for (const follower of followers) follower.leader = operation;
+    for (const follower of followers) follower.winner = operation;
     operation.start();
   }
 
-  #written({ leader, followers, land }: WriteFlight, result: WriteResult): void {
+  #written({ winner, followers, finish }: WriteFlight, result: WriteResult): void {
     const { version: overwrittenBy, acks, warnings, route } = result;
     if (result.isNew !== true) {
-      this.#flyAgain(followers, land, overwrittenBy);
-      leader.end(result);
+      this.#requeue(followers, finish, overwrittenBy);
+      winner.end(result);
       return;
     }
-    land();
+    finish();
     this.#context.metrics.mergedWrites.inc(followers.length);
     for (const follower of followers) {
       const { version } = follower;
       assert(version !== undefined, 'a follower has a version');
       follower.end({ version, overwrittenBy, isHot: true, acks, warnings, route });
     }
-    leader.end({ isHot: true, ...result });
+    winner.end({ isHot: true, ...result });
   }
 
-  #failed({ leader, followers, land }: WriteFlight, error: KvError): void {
+  #failed({ winner, followers, finish }: WriteFlight, error: KvError): void {
     if (error.supersededBy !== undefined) {
-      leader.superseded = error;
-      leader.startTimer();
-      this.#flyAgain([...followers, leader], land, error.supersededBy);
+      winner.superseded = error;
+      winner.startTimer();
+      this.#requeue([...followers, winner], finish, error.supersededBy);
       return;
     }
-    if (error.code === 'KV_WRITE_TIMEOUT') this.#flyAgain(followers, land, undefined);
+    if (error.code === 'KV_WRITE_TIMEOUT') this.#requeue(followers, finish, undefined);
     else {
-      // A refusal may concern only the leader: a full disk still takes deletes.
-      land();
+      // A refusal may concern only the winner: a full disk still takes deletes.
+      finish();
       for (const follower of followers) this.#leave(follower);
     }
-    leader.end(error);
+    winner.end(error);
   }
 
-  #flyAgain(writers: readonly Writer[], land: Land<Writer>, newer: Version | undefined): void {
+  #requeue(writers: readonly Writer[], finish: Finish<Writer>, newer: Version | undefined): void {
     const again: Writer[] = [];
     const spent: Writer[] = [];
     for (const writer of writers) {
       writer.newer = higherOf(writer.newer, newer);
-      writer.leader = undefined;
+      writer.winner = undefined;
       (writer.flights < LIMITS.writeFlights ? again : spent).push(writer);
     }
-    land(again);
+    finish(again);
     for (const writer of spent) this.#leave(writer);
   }
 
@@ -199,11 +200,11 @@ export class WriteFlights {
     if (writer.superseded !== undefined) writer.end(writer.superseded);
     if (!writer.isWaiting(this.#context.clock.monotonicMs())) return;
     writer.stopTimer();
-    new WriteOperation(this.#context, this.#missed, writer.task).start();
+    new WriteOperation(this.#context, this.#handoff, writer.task).start();
   }
 }
 
-/** The last write without a version leads, because this node can give it the highest one. */
+/** The last write without a version wins, because this node can give it the highest one. */
 function outranks({ task: later }: Writer, { task: earlier }: Writer): boolean {
   const [a, b] = [later.request.version, earlier.request.version];
   return a === undefined || (b !== undefined && compareVersions(a, b) > 0);

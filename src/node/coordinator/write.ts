@@ -48,7 +48,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
   readonly requestKind = 'write';
   readonly context: OperationContext;
   readonly trace: TraceRecorder | undefined;
-  readonly #missed: HintedHandoff;
+  readonly #handoff: HintedHandoff;
   readonly #task: WriteTask;
   readonly #timer = new OperationTimer(this);
   readonly #token: number;
@@ -61,9 +61,9 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
   #replans = 0;
   #finished = false;
 
-  constructor(context: OperationContext, missed: HintedHandoff, task: WriteTask) {
+  constructor(context: OperationContext, handoff: HintedHandoff, task: WriteTask) {
     this.context = context;
-    this.#missed = missed;
+    this.#handoff = handoff;
     this.#task = task;
     this.trace = task.trace;
     this.#token = task.token ?? tokenOf(task.request.key);
@@ -193,7 +193,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
   }
 
   onLateReply(attempt: WriteAttempt, replica: number, reply: DataReply): void {
-    this.#missed.replied(attempt, replica, reply);
+    this.#handoff.replied(attempt, replica, reply);
   }
 
   #wakeAt(atMs: number): void {
@@ -219,7 +219,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
   /** Satisfies level `any` with durable hints for all replicas, when none accepts the write. */
   #handOver(attempt: WriteAttempt): void {
     if (attempt.hinted) return;
-    this.#missed.keep(attempt, (kept) => {
+    this.#handoff.keep(attempt, (kept) => {
       if (attempt !== this.#attempt) return;
       const { version, route } = attempt;
       const warnings = [hintWarning(this.context, attempt)];
@@ -246,7 +246,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
       warnings: shortfall === undefined ? [] : [shortfall],
       isNew: this.#task.reportsNew && isNewlyStored(route.requirement, attempt.replies),
     });
-    this.#missed.follow(attempt, this.#task.deadlineMs);
+    this.#handoff.follow(attempt, this.#task.deadlineMs);
   }
 
   /** Handles a write that can meet its level only with a newer version. */
@@ -338,7 +338,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
     this.#finish(error);
     // Store hints for a write that may have applied. A write reported as not applied must stay
     // unapplied.
-    if (error.outcome === 'unknown') this.#missed.follow(attempt, this.#task.deadlineMs);
+    if (error.outcome === 'unknown') this.#handoff.follow(attempt, this.#task.deadlineMs);
   }
 
   #finish(result: WriteResult | KvError): void {

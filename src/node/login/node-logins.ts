@@ -8,7 +8,7 @@ import { authorize, authorizeNeed, type Need } from '../../core/security/authori
 import type { Caller } from '../../core/security/caller.js';
 import { admittedCaller } from '../../core/security/requester.js';
 import { VersionIssuer } from '../../core/version/version-issuer.js';
-import type { Login } from '../../env/login.js';
+import type { CallerAccess } from '../../env/login.js';
 import type { Random } from '../../env/random.js';
 import {
   LocalOperation,
@@ -36,14 +36,16 @@ export interface NodeLoginsParts extends FirstNamespacesParts {
   readonly random: Random;
   /** A `KvNode` fits. */
   readonly node: FirstNamespacesParts['node'] &
-    Pick<Login, 'execute' | 'scan'> & { readonly readiness: Pick<Readiness, 'refusesClients'> };
+    Pick<CallerAccess, 'execute' | 'scan'> & {
+      readonly readiness: Pick<Readiness, 'refusesClients'>;
+    };
   readonly observer?: LoginObserver | undefined;
 }
 
 interface Shared extends NodeLoginsParts {
   readonly context: LocalContext;
   readonly namespaces: FirstNamespaces;
-  readonly open: Set<NodeLogin>;
+  readonly open: Set<NodeAccess>;
 }
 
 const CREATE: Need = { action: 'change-cluster' };
@@ -68,22 +70,22 @@ export class NodeLogins {
       issue: () => versions.issue(clock.wallMs()),
       observe: (version) => versions.observe(version),
     };
-    const open = new Set<NodeLogin>();
+    const open = new Set<NodeAccess>();
     this.#shared = { context, open, namespaces, ...parts };
     node.metadata.subscribe(() => {
-      for (const login of open) login.review();
+      for (const access of open) access.review();
     });
   }
 
-  /** Returns a login for a caller who is accepted. */
-  open(caller: Caller): Login {
-    const login = new NodeLogin(this.#shared, caller);
-    this.#shared.open.add(login);
-    return login;
+  /** Returns the access of a caller who is accepted. */
+  open(caller: Caller): CallerAccess {
+    const access = new NodeAccess(this.#shared, caller);
+    this.#shared.open.add(access);
+    return access;
   }
 }
 
-class NodeLogin implements Login {
+class NodeAccess implements CallerAccess {
   readonly user: string | undefined;
   readonly #shared: Shared;
   readonly #caller: Caller;

@@ -3,7 +3,7 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import { placeRings } from '../../core/metadata/cluster-view.js';
 import type { Placement } from '../../core/ring/placement.js';
 import { changedPieces } from '../../core/ring/ring-pieces.js';
-import { lazyPerPair } from '../../stdx/per-pair.js';
+import { memoizeLazyPair } from '../../stdx/per-pair.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import type { ClusterView } from '../services.js';
 
@@ -20,7 +20,7 @@ export function* gainedRuns(view: ClusterView, namespace: Namespace): Steps<Runs
 
 export type RunsByNode = ReadonlyMap<NodeId, readonly LeafRun[]>;
 
-const runsByGainer = lazyPerPair(function* (now: Placement, next: Placement) {
+const runsByGainer = memoizeLazyPair(function* (now: Placement, next: Placement) {
   const runs = new Map<NodeId, LeafRun[]>();
   yield* each(yield* changedPieces(now, next).steps(), ({ start, end }) => {
     for (const nodeId of next.replicaSetOf(start)) {

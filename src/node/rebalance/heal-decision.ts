@@ -10,8 +10,8 @@ import { healingPlan, jobOf } from '../../core/rebalance/topology-plan.js';
 import { hostsOf } from '../../core/views/locations.js';
 import type { NodeReport, PeerLivenessView } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { perObject } from '../../stdx/per-object.js';
-import { perPair } from '../../stdx/per-pair.js';
+import { memoize } from '../../stdx/per-object.js';
+import { memoizePair } from '../../stdx/per-pair.js';
 import { each, Lazy, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { claimantsIn } from '../metadata/name-claims.js';
@@ -90,7 +90,7 @@ export function decideHealing(facts: HealFacts): HealDecision {
 }
 
 /** The costly part of `decideHealing`, which its caller can run in steps first. */
-export const obstacleOf = perObject((facts: HealFacts) => new Lazy(findObstacle(facts)));
+export const obstacleOf = memoize((facts: HealFacts) => new Lazy(findObstacle(facts)));
 
 function* findObstacle(facts: HealFacts): Steps<Obstacle | undefined> {
   const { reports } = facts;
@@ -186,7 +186,7 @@ function lacksData({ recovery, damage }: NodeReport): boolean {
 }
 
 /** Placing a large ring is costly, so the result lasts as long as the epoch. */
-const viewWithout = perPair((view: ClusterView, { dc, host }: Member) => {
+const viewWithout = memoizePair((view: ClusterView, { dc, host }: Member) => {
   const nodes = ringMembers(view.metadata).filter((one) => one.dc === dc && one.host === host);
   return clusterViewOf(changeHealing(view.metadata, removalOf(nodes)), view);
 });

@@ -8,7 +8,7 @@ import type { Placement } from '../../core/ring/placement.js';
 import { changedPieces } from '../../core/ring/ring-pieces.js';
 import { distanceBetween, RING_SIZE } from '../../core/ring/token.js';
 import type { LivenessState, NodeReport } from '../../core/views/node-views.js';
-import { lazyPerPair } from '../../stdx/per-pair.js';
+import { memoizeLazyPair } from '../../stdx/per-pair.js';
 import { safeSum } from '../../stdx/size.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { clusterUsage } from '../admin/usage-view.js';
@@ -31,7 +31,7 @@ export interface Move {
   readonly gains: ReadonlyMap<NodeId, number>;
 }
 
-const moveBetween = lazyPerPair(function* (now: Placement, after: Placement) {
+const moveBetween = memoizeLazyPair(function* (now: Placement, after: Placement) {
   const pieces: MovedPiece[] = [];
   const gains = new Map<NodeId, number>();
   yield* each(yield* changedPieces(now, after).steps(), ({ start, end }) => {

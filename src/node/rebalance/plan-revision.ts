@@ -3,7 +3,7 @@ import type { ChangeOf, Namespace, NodeId } from '../../core/metadata/cluster-me
 import { clusterViewOf, placeRings } from '../../core/metadata/cluster-view.js';
 import { forgottenNextOwners, revisePlan } from '../../core/rebalance/forget-entries.js';
 import { movingRanges, rangesWithin } from '../../core/rebalance/owner-ranges.js';
-import { lazyPerPair } from '../../stdx/per-pair.js';
+import { memoizeLazyPair } from '../../stdx/per-pair.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import type { ClusterView } from '../services.js';
 import { keepsReplicas } from './check-replicas-remain.js';
@@ -31,7 +31,7 @@ export function revisedRuns(view: ClusterView, namespace: Namespace): Steps<Runs
   return runsByGainer(view, namespace).steps();
 }
 
-const runsByGainer = lazyPerPair(function* (view: ClusterView, namespace: Namespace) {
+const runsByGainer = memoizeLazyPair(function* (view: ClusterView, namespace: Namespace) {
   const runs = new Map<NodeId, LeafRun[]>();
   const revised = revisionOf(view)?.view;
   if (revised === undefined) return runs;

@@ -73,10 +73,12 @@ export class BulkCopy {
   constructor(parts: BulkCopyParts) {
     const { partners, gainers, random } = parts;
     this.#parts = parts;
-    const complete = [...partners.keys()].filter((place) => !gainers.includes(place));
+    const complete = [...partners.keys()].filter((partnerIndex) => !gainers.includes(partnerIndex));
     // Prefer the nearest sources. Data that the driver reads locally crosses the network only once.
     const nearest = (['here', 'near', 'far'] as const)
-      .map((distance) => complete.filter((place) => partners[place]!.scans === distance))
+      .map((distance) =>
+        complete.filter((partnerIndex) => partners[partnerIndex]!.scans === distance),
+      )
       .find(({ length }) => length > 0);
     const first = nearest === undefined ? 0 : random.nextU32() % nearest.length;
     this.#sources =
@@ -120,11 +122,12 @@ export class BulkCopy {
     const { partners, sources, checkpoint } = this.#parts;
     checkpoint();
     // A cursor is a key, so any source can continue. They take turns, unless one is throttled.
-    const delayOf = (place: number): number => Math.max(0, sources?.delayMs(place) ?? 0);
-    const from = this.#sources.reduce((best, place) =>
-      delayOf(place) < delayOf(best) ? place : best,
+    const delayOf = (partnerIndex: number): number =>
+      Math.max(0, sources?.delayMs(partnerIndex) ?? 0);
+    const from = this.#sources.reduce((best, partnerIndex) =>
+      delayOf(partnerIndex) < delayOf(best) ? partnerIndex : best,
     );
-    this.#sources = [...this.#sources.filter((place) => place !== from), from];
+    this.#sources = [...this.#sources.filter((partnerIndex) => partnerIndex !== from), from];
     const allowed = Math.ceil(
       (sources?.pageBytes(from) ?? this.#parts.pageBytes()) / this.#weight(),
     );
@@ -159,9 +162,13 @@ export class BulkCopy {
     const dataKeys = copies.map(({ dataKey }) => dataKey);
     // One key is usually enough to show that they do not.
     for (const some of [dataKeys.slice(0, 1), dataKeys.slice(1)])
-      for (const place of some.length === 0 ? [] : at) {
+      for (const partnerIndex of some.length === 0 ? [] : at) {
         const request = { kind: 'fetch', dataKeys: some } as const;
-        const { records } = await callPartner(this.#parts.partners[place]!, request, 'fetched');
+        const { records } = await callPartner(
+          this.#parts.partners[partnerIndex]!,
+          request,
+          'fetched',
+        );
         if (records.includes(undefined)) return false;
       }
     return dataKeys.length > 0;
@@ -178,11 +185,11 @@ export class BulkCopy {
     const slots = new Set(copies.map(({ dataKey }) => slotOf(tokenOfData(dataKey))));
     const forwarded = forwardCopies(
       partners,
-      partners.map((_, place) => (at.includes(place) ? copies : [])),
+      partners.map((_, partnerIndex) => (at.includes(partnerIndex) ? copies : [])),
     );
-    const write = async (place: number): Promise<void> => {
-      if (!forwarded.has(place) || (await forwarded.get(place)) !== true)
-        await callPartner(partners[place]!, { kind: 'apply', copies, drops: [] }, 'applied');
+    const write = async (partnerIndex: number): Promise<void> => {
+      if (!forwarded.has(partnerIndex) || (await forwarded.get(partnerIndex)) !== true)
+        await callPartner(partners[partnerIndex]!, { kind: 'apply', copies, drops: [] }, 'applied');
       add({ sent: copies.length, sentBytes: sentBytes(copies) });
     };
     await Promise.all(at.map(write));

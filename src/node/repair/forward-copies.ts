@@ -19,17 +19,18 @@ export function forwardCopies(
     const dc = partners[first]!.remote?.dc;
     if (dc === undefined || copies.length === 0 || applied.has(first)) continue;
     const group = [...partners.keys()].filter(
-      (place) => partners[place]!.remote?.dc === dc && isSame(copiesAt[place]!, copies),
+      (partnerIndex) =>
+        partners[partnerIndex]!.remote?.dc === dc && isSame(copiesAt[partnerIndex]!, copies),
     );
     if (group.length < 2) continue;
     const sent = send(
-      group.map((place) => partners[place]!),
+      group.map((partnerIndex) => partners[partnerIndex]!),
       copies,
     );
-    for (const place of group)
+    for (const partnerIndex of group)
       applied.set(
-        place,
-        sent.then((done) => done.includes(partners[place]!)),
+        partnerIndex,
+        sent.then((done) => done.includes(partners[partnerIndex]!)),
       );
   }
   return applied;

@@ -171,12 +171,14 @@ export class GroupRepairs {
     if (isAlone) return 'alone';
     const isWhole = partners.length === group.owners.length;
     const { runs, isMoving = false } = group;
-    const gainers = queried.flatMap((id, place) => (group.gainers?.includes(id) ? [place] : []));
+    const gainers = queried.flatMap((id, partnerIndex) =>
+      group.gainers?.includes(id) ? [partnerIndex] : [],
+    );
     const watermarkMs = isWhole && !isMoving ? this.#watermarkMs(group, view.metadata) : 0;
     const rate = options.bytesPerSecond;
     const bulkRate = (): number => (isMoving ? rate : this.#refillRate(group.owners.length));
     const isFar = partners.some(({ scans }) => scans === 'far');
-    const place = tries.done.push(NOTHING_DONE) - 1;
+    const tryIndex = tries.done.push(NOTHING_DONE) - 1;
     const paces = group.gainers
       ? this.#streams.of(queried, { signal, checkpoint })
       : this.#streams.ofRepair(group.owners, { rate, bulkRate, isFar }, { signal, checkpoint });
@@ -189,7 +191,7 @@ export class GroupRepairs {
         checkpoint,
         onStep,
         onDone: (soFar) => {
-          tries.done[place] = soFar;
+          tries.done[tryIndex] = soFar;
           onDone?.(tries.done.reduce(sumOf));
         },
         pause: wait,
@@ -219,7 +221,7 @@ export class GroupRepairs {
     const isSerial = modeOf(view, group) === 'serial';
     const counts = ({ hasLost, droppedFrame = false }: Begun): boolean =>
       !hasLost || (areDead && (droppedFrame || !isSerial));
-    const intact = queried.filter((_, place) => counts(begun[place]!));
+    const intact = queried.filter((_, partnerIndex) => counts(begun[partnerIndex]!));
     if (absent.length === 0 || isEnough?.(intact) !== false) return;
     const otherwise = areDead ? 'remove both with --forget' : 'remove it';
     throw new KvError(
@@ -241,7 +243,9 @@ export class GroupRepairs {
     return (holders, lost) => {
       const intact = queried.filter((_, i) => !holders.includes(i) && !lost.includes(i));
       if (isEnough?.(intact) === true) return;
-      const names = holders.map((place) => this.#parts.peers.nameOf(queried[place]!)).join(' ');
+      const names = holders
+        .map((partnerIndex) => this.#parts.peers.nameOf(queried[partnerIndex]!))
+        .join(' ');
       const { metadata } = view;
       const isGivenUp = (nodeId: NodeId): boolean =>
         modeOf(view, group) === 'serial'

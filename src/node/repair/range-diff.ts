@@ -22,7 +22,7 @@ type Hashed = Extract<RepairReply, { readonly kind: 'hashes' }>;
 
 /** A piece whose hash differs between partners. */
 interface DifferingPiece {
-  readonly place: number;
+  readonly index: number;
   /** Indexes of the gainers that match no other partner. */
   readonly behind: readonly number[];
   /** Indexes of the gainers that have no record in it. */
@@ -65,11 +65,11 @@ export class RangeDiff {
     const hashed = await this.#hashes(runs, pieces);
     const replies = hashed.map(({ hashes }) => hashes);
     const differing = [];
-    for (let place = 0; place < pieces; place++) {
-      if (replies.every((hashes) => isSameAt(hashes, replies[0]!, place))) continue;
-      const behind = gainers.filter((gainer) => this.#isBehind(replies, gainer, place));
-      const empty = gainers.filter((gainer) => isEmptyAt(replies[gainer]!, place));
-      differing.push({ place, behind, empty, records: recordsAt(hashed, place) });
+    for (let index = 0; index < pieces; index++) {
+      if (replies.every((hashes) => isSameAt(hashes, replies[0]!, index))) continue;
+      const behind = gainers.filter((gainer) => this.#isBehind(replies, gainer, index));
+      const empty = gainers.filter((gainer) => isEmptyAt(replies[gainer]!, index));
+      differing.push({ index, behind, empty, records: recordsAt(hashed, index) });
     }
     return differing;
   }
@@ -84,10 +84,10 @@ export class RangeDiff {
   }
 
   /** Whether a gainer's piece matches that of no complete partner. */
-  #isBehind(replies: readonly LeafHashes[], gainer: number, place: number): boolean {
+  #isBehind(replies: readonly LeafHashes[], gainer: number, index: number): boolean {
     return replies.every(
       (hashes, other) =>
-        this.#parts.gainers.includes(other) || !isSameAt(hashes, replies[gainer]!, place),
+        this.#parts.gainers.includes(other) || !isSameAt(hashes, replies[gainer]!, index),
     );
   }
 
@@ -102,18 +102,18 @@ export class RangeDiff {
     if (pieces.length < SAMPLE.minPieces) return [];
     const step = Math.ceil(pieces.length / SAMPLE.runs);
     const runs = pieces
-      .filter((_, place) => place % step === 0)
+      .filter((_, index) => index % step === 0)
       .map((piece) => piece[0]!)
       .map(({ from, to }) => ({ from, to: Math.min(to, from + SAMPLE.runSlots) }));
     const slots = leavesIn(runs);
     const hashed = await this.#hashes(runs, slots);
     const replies = hashed.map(({ hashes }) => hashes);
-    const occupied = Array.from({ length: slots }, (_, place) => place).filter((place) =>
-      replies.some((hashes) => !isEmptyAt(hashes, place)),
+    const occupied = Array.from({ length: slots }, (_, index) => index).filter((index) =>
+      replies.some((hashes) => !isEmptyAt(hashes, index)),
     );
     return this.#parts.gainers.filter((gainer) => {
       const behind = occupied.filter(
-        (place) => recordsAt(hashed, place) === 0 && this.#isBehind(replies, gainer, place),
+        (index) => recordsAt(hashed, index) === 0 && this.#isBehind(replies, gainer, index),
       );
       return 2 * behind.length > occupied.length;
     });
@@ -133,14 +133,14 @@ export class RangeDiff {
     found: readonly DifferingPiece[],
     slots: number,
   ): Promise<readonly LackedPiece[]> {
-    const open = found.filter(({ place }) => !this.#isFilled(pieces[place]!));
+    const open = found.filter(({ index }) => !this.#isFilled(pieces[index]!));
     const unclear = open
       .filter(({ behind, empty }) => behind.some((gainer) => !empty.includes(gainer)))
-      .map(({ place }) => pieces[place]!);
+      .map(({ index }) => pieces[index]!);
     const far = slots === REPAIR_LIMITS.pieceSlots[0] ? await this.#farBehind(unclear) : [];
     const lacked: LackedPiece[] = [];
     for (const piece of open) {
-      const runs = pieces[piece.place]!;
+      const runs = pieces[piece.index]!;
       const isFar = (one: number): boolean =>
         piece.records === 0 && piece.behind.includes(one) && far.includes(one);
       const at =
@@ -188,18 +188,18 @@ export class RangeDiff {
       for (const run of lacked.flatMap((piece) => piece.runs)) this.#filled.raise(run, 1);
       // Most pieces match after the copy, so compare again and narrow down only the rest.
       if (isFilled) found = await this.differing(runs, pieces.length);
-      differing.push(...found.map(({ place }) => pieces[place]!));
+      differing.push(...found.map(({ index }) => pieces[index]!));
     }
     return differing;
   }
 }
 
-function recordsAt(replies: readonly Hashed[], place: number): number {
-  return Math.max(...replies.map(({ records }) => records[place] ?? 0));
+function recordsAt(replies: readonly Hashed[], index: number): number {
+  return Math.max(...replies.map(({ records }) => records[index] ?? 0));
 }
 
-function isEmptyAt(hashes: LeafHashes, place: number): boolean {
-  return sameHash(hashAt(hashes, place), NO_RECORDS);
+function isEmptyAt(hashes: LeafHashes, index: number): boolean {
+  return sameHash(hashAt(hashes, index), NO_RECORDS);
 }
 
 function slotsOf(runs: readonly LeafRun[]): readonly number[] {

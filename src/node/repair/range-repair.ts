@@ -146,39 +146,39 @@ export class RangeRepair {
     const watermarks = this.#purgedUpTo.runs();
     if (watermarks.length > 0 && !isMoving) await this.#settle(watermarks);
     this.#step('hash');
-    const lost = begun.flatMap(({ hasLost }, place) => (hasLost ? [place] : []));
+    const lost = begun.flatMap(({ hasLost }, partnerIndex) => (hasLost ? [partnerIndex] : []));
     const { handover } = this.#parts;
     if (handover !== undefined) await handover.finishOpen(lost);
-    const emptied = lost.filter((place) => begun[place]!.droppedFrame !== true);
+    const emptied = lost.filter((partnerIndex) => begun[partnerIndex]!.droppedFrame !== true);
     const search = this.#searchFor([...(this.#plan.gainers ?? []), ...emptied]);
     const differing = await search.slots(runs);
     if (differing.length > 0) await this.#repairSlots(search, differing);
     this.#requireNoneFull();
     if (handover !== undefined) await handover.copyState();
-    const complete = async (places: readonly number[], upToMs: number): Promise<void> => {
+    const complete = async (partnerIndexes: readonly number[], upToMs: number): Promise<void> => {
       const agoMs = Math.ceil(this.#parts.nowMs() - startMs);
       const about = { kind: 'complete', runs, watermarkMs: upToMs, agoMs } as const;
       await Promise.all(
-        places.map((i) =>
+        partnerIndexes.map((i) =>
           callPartner(partners[i]!, { ...about, boot: begun[i]!.boot }, 'completed'),
         ),
       );
     };
-    const places = [...partners.keys()];
+    const partnerIndexes = [...partners.keys()];
     if (isWhole && this.#unreadable.count() > 0) {
       // A partner that lost data serves no reads until it receives `complete`. Healing may need
       // those reads, and the partner now has every readable record, so notify it early. An older
       // release shows its loss only by having no watermarks.
       const isWaiting = (i: number): boolean =>
         lost.includes(i) || begun[i]!.watermarks.some(({ value }) => value === 0);
-      const early = places.filter((i) => isWaiting(i) && this.#unreadable.hasNoneAt(i));
+      const early = partnerIndexes.filter((i) => isWaiting(i) && this.#unreadable.hasNoneAt(i));
       await complete(early, 0);
     }
     await this.#awaitHealing(lost);
     this.#requireNoneFull();
     if (isWhole && this.#unreadable.count() === 0) {
       this.#step('complete');
-      await complete(places, watermarkMs);
+      await complete(partnerIndexes, watermarkMs);
     }
     return this.#tally;
   }
@@ -247,7 +247,7 @@ export class RangeRepair {
       const some = slots.slice(at, at + REPAIR_LIMITS.hashes);
       const runs = some.map((slot) => ({ from: slot, to: slot + 1 }));
       const differing = await search.differing(runs, runs.length);
-      let left = differing.map(({ place }) => some[place]!);
+      let left = differing.map(({ index }) => some[index]!);
       while (left.length > 0) {
         const compared = await comparison.compare(left);
         // Repairing small slots one at a time would be dominated by latency.

@@ -18,8 +18,8 @@ interface Abort {
 /** The limits on the sources of a bulk copy, by their index among the partners. */
 export interface SourcePace {
   /** How long the next page from a source would have to wait. */
-  delayMs(place: number): number;
-  pageBytes(place: number): number;
+  delayMs(partnerIndex: number): number;
+  pageBytes(partnerIndex: number): number;
   /** Waits until the limits allow these bytes from a source to the partners at `to`. */
   pass(bytes: number, from: number, to: readonly number[]): Promise<void>;
 }
@@ -96,8 +96,8 @@ export class StreamPace {
     // Outside a bulk copy, any partner may be the source.
     const passSlowest = (bytes: number): Promise<void> =>
       pass(bytes, [pace.slowest(partners.filter((one) => one !== ownId))?.nodeId ?? ownId]);
-    const pageBytes = (place = 0): number =>
-      pageOf(this.#peer(partners[place]!), this.#own.rate() / PACE.pages.receiverPerSecond);
+    const pageBytes = (partnerIndex = 0): number =>
+      pageOf(this.#peer(partners[partnerIndex]!), this.#own.rate() / PACE.pages.receiverPerSecond);
     return {
       pageBytes,
       fetchBytes: pageBytes,
@@ -106,12 +106,13 @@ export class StreamPace {
       minRecordBytes: () =>
         Math.ceil(PACE.recordBytes.stream * Math.min(1, 2 * this.#yieldOf(partners))),
       sources: {
-        delayMs: (place) => this.#peer(partners[place]!).delayMs(REPAIR_LIMITS.batchBytes),
+        delayMs: (partnerIndex) =>
+          this.#peer(partners[partnerIndex]!).delayMs(REPAIR_LIMITS.batchBytes),
         pageBytes,
         pass: (bytes, from, to) =>
           pass(
             bytes,
-            [from, ...to].map((place) => partners[place]!),
+            [from, ...to].map((partnerIndex) => partners[partnerIndex]!),
           ),
       },
     };

@@ -37,12 +37,12 @@ export class UnreadableCopies {
   /** Returns, for each slot, the partners with unreadable records in it. */
   holders(): readonly (readonly number[])[] {
     return [...this.#slots.values()].map(({ copies }) =>
-      [...copies.keys()].filter((place) => copies[place] !== 0),
+      [...copies.keys()].filter((partnerIndex) => copies[partnerIndex] !== 0),
     );
   }
 
   /** Whether a partner has no unreadable records. */
-  hasNoneAt(place: number): boolean {
-    return [...this.#slots.values()].every(({ copies }) => copies[place] === 0);
+  hasNoneAt(partnerIndex: number): boolean {
+    return [...this.#slots.values()].every(({ copies }) => copies[partnerIndex] === 0);
   }
 }

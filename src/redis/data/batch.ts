@@ -10,7 +10,7 @@ import { byteText } from '../../stdx/byte-text.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { additionOf } from './counter-batch.js';
 import { DATA_LIMITS } from './data-limits.js';
-import { Draft, NEVER, type Change, type DraftBasis, type Entry } from './draft.js';
+import { KeyDraft, NEVER, type Change, type KeyDraftBasis, type Entry } from './draft.js';
 import { fail, finish, isOpen, onlySets, writes, type Job, type JobResult } from './job.js';
 import {
   execute,
@@ -119,7 +119,7 @@ export class Batch {
     assert(sum !== undefined, 'an addition returns its sum');
     const before = { stored: utf8Encode(`${sum - addition.amount}`), expiry: NEVER };
     this.#entries.set(byteText(addition.key), before);
-    const draft = new Draft(this.#basisAt({ nowMs: 0, defaultTtlMs: undefined }));
+    const draft = new KeyDraft(this.#basisAt({ nowMs: 0, defaultTtlMs: undefined }));
     for (const job of this.#jobs)
       finish(
         job,
@@ -129,7 +129,7 @@ export class Batch {
   }
 
   /** Reads the keys of all jobs but those that only set. */
-  async #read(): Promise<DraftBasis | KvError> {
+  async #read(): Promise<KeyDraftBasis | KvError> {
     const byName = new Map<string, Uint8Array>();
     for (const job of this.#jobs)
       if (!onlySets(job)) for (const key of job.keys) byName.set(byteText(key), key);
@@ -150,7 +150,7 @@ export class Batch {
     if (mode === undefined || keys.length === 0)
       return { entries: keys.map(() => MISSING), ...local };
     const keysOnly = this.#jobs.every(({ steps }) =>
-      steps.every(({ spec, access }) => access === 'set' || NEEDS_NO_VALUE.has(spec.name)),
+      steps.every(({ spec, effect }) => effect === 'set' || NEEDS_NO_VALUE.has(spec.name)),
     );
     if (mode === 'serial' && (keys.length > 1 || !this.#jobs.every(isPlainRead)))
       return snapshotIn(await this.#execute(snapshotRequest(this.#namespace, keys, keysOnly)));
@@ -165,20 +165,20 @@ export class Batch {
     return { entries, ...local };
   }
 
-  #basisAt({ nowMs, defaultTtlMs }: Omit<PartitionSnapshot, 'entries'>): DraftBasis {
+  #basisAt({ nowMs, defaultTtlMs }: Omit<PartitionSnapshot, 'entries'>): KeyDraftBasis {
     const key = this.#jobs[0]!.keys[0];
     const partition = key && partitionOf(key);
     return { partition, nowMs, defaultTtlMs, entries: this.#entries };
   }
 
   /** Runs jobs in order until the batch is full, or a script needs more keys. The others stay in the queue. */
-  async #runJobs(basis: DraftBasis): Promise<void> {
+  async #runJobs(basis: KeyDraftBasis): Promise<void> {
     const { clock, mode } = this.#options;
     const endMs = clock.monotonicMs() + DATA_LIMITS.batchMs;
     let workBytes = 0;
     for (const job of readsFirst(this.#jobs)) {
       if (!isOpen(job)) continue;
-      const draft = new Draft(basis);
+      const draft = new KeyDraft(basis);
       const running = this.#hasChanged(job) ? 'changed' : runSteps(job, draft, clock);
       const result = running instanceof Promise ? await running : running;
       if (result === 'missing-keys') break;
@@ -186,7 +186,7 @@ export class Batch {
       // A job that timed out while it ran was reported as not applied.
       if (result instanceof KvError || !isOpen(job)) continue;
       // A read in lww mode can miss a value, so a delete does not depend on it.
-      if (mode === 'lww' && job.steps[0]?.access === 'delete')
+      if (mode === 'lww' && job.steps[0]?.effect === 'delete')
         for (const key of job.keys) draft.changes.set(byteText(key), { key, entry: undefined });
       if (!this.#accept({ job, result }, draft)) break;
       workBytes += draft.workBytes;
@@ -206,7 +206,7 @@ export class Batch {
   }
 
   /** Adds a job's changes to the batch. Returns false if they do not fit. */
-  #accept(provisional: Provisional, { changes }: Draft): boolean {
+  #accept(provisional: Provisional, { changes }: KeyDraft): boolean {
     const { job, result } = provisional;
     if (changes.size === 0 && this.#changes.size === 0) {
       finish(job, result);
@@ -286,10 +286,11 @@ export class Batch {
   }
 
   async #execute(request: ClientRequest): Promise<ClientResult | KvError> {
-    // The login of a finished job may be closed.
+    // The access of a finished job may be closed.
     const job = this.#jobs.findLast(isOpen);
     const remainingMs = this.#options.deadlineMs - this.#options.clock.monotonicMs();
-    if (job !== undefined && remainingMs > 0) return await execute(job.login, request, remainingMs);
+    if (job !== undefined && remainingMs > 0)
+      return await execute(job.access, request, remainingMs);
     return new KvError('KV_UNAVAILABLE', 'the command timed out before it was sent');
   }
 }
@@ -317,6 +318,6 @@ function entryOf({ found, value, expiresAtMs }: KeyState): Entry | undefined {
 function isPlainRead({ steps, watched }: Job): boolean {
   return (
     watched === undefined &&
-    steps.every(({ spec, access }) => access === 'read' && !spec.name.endsWith('ttl'))
+    steps.every(({ spec, effect }) => effect === 'read' && !spec.name.endsWith('ttl'))
   );
 }

@@ -1,12 +1,12 @@
 import { keyRefusal } from '../../core/size-refusals.js';
 import { errorReply, type ErrorReply, type Reply } from '../reply.js';
-import type { Draft } from './draft.js';
+import type { KeyDraft } from './draft.js';
 
 /** A command as the client sent it. The name comes first. */
 export type Args = readonly Uint8Array[];
 
 /** A command as a pure function. It may assume that the arity is valid. */
-export type Apply = (draft: Draft, args: Args) => Reply;
+export type Apply = (draft: KeyDraft, args: Args) => Reply;
 
 /** A row of the command table. */
 export interface CommandSpec {

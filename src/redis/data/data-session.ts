@@ -129,8 +129,8 @@ export class DataSession {
   }
 
   #runOnKeys(call: DataCall, done: Done): void {
-    const { spec, login, namespace } = call;
-    const refusal = login.refusal(spec.isWrite ? 'write' : 'read', namespace);
+    const { spec, access, namespace } = call;
+    const refusal = access.refusal(spec.isWrite ? 'write' : 'read', namespace);
     if (refusal !== undefined || this.#transaction !== undefined) {
       done(refusal === undefined ? this.#enqueue(call) : this.#refuse(failureReply(refusal)));
       return;
@@ -177,17 +177,17 @@ export class DataSession {
     else this.#exec(call, { commands, watch }, done);
   }
 
-  async #startWatch({ spec, args, login, namespace }: DataCall): Promise<Reply> {
+  async #startWatch({ spec, args, access, namespace }: DataCall): Promise<Reply> {
     const keys = keysOf(spec, args);
     // The set stops at one key more than can be watched. It then never empties, so EXEC fails.
     for (const key of keys)
       if (this.#unguarded.size <= DATA_LIMITS.keys) this.#unguarded.add(byteText(key));
-    const refusal = login.refusal('read', namespace);
+    const refusal = access.refusal('read', namespace);
     if (refusal !== undefined) return failureReply(refusal);
     try {
       const watch = await extendWatch(
         this.#watch,
-        { login, namespace, keys },
+        { access, namespace, keys },
         this.#options.timeoutMs,
       );
       if (isErrorReply(watch)) return watch;
@@ -217,7 +217,7 @@ export class DataSession {
   }
 
   #exec(
-    { login, namespace }: Target,
+    { access, namespace }: Target,
     {
       commands,
       watch,
@@ -239,18 +239,18 @@ export class DataSession {
       else void withLocalReplies(commands, result, new Turn(this.#options.clock)).then(done);
     };
     if (steps.length === 0 && watched.length === 0) end([]);
-    else this.#runner.run({ login, namespace: home }, { steps, watched, done: end });
+    else this.#runner.run({ access, namespace: home }, { steps, watched, done: end });
   }
 
   #stepOf({ spec, args }: DataCall): Step {
     const { clock, prepareScript } = this.#options;
     if (spec.group !== 'scripting') return stepOf(spec, args, clock.wallMs());
     const keys = scriptKeysOf(args);
-    if (isErrorReply(keys)) return { spec, args, access: 'update', keys: [], script: keys };
+    if (isErrorReply(keys)) return { spec, args, effect: 'update', keys: [], script: keys };
     return {
       spec,
       args,
-      access: 'update',
+      effect: 'update',
       keys,
       script: prepareScript?.(args, this) ?? NO_SCRIPTS,
     };

@@ -26,7 +26,7 @@ export interface Change {
 }
 
 /** Some keys of one partition at one instant. It is plain data, so a worker thread can receive it. */
-export interface DraftBasis {
+export interface KeyDraftBasis {
   /** Undefined until a script without declared keys uses its first key. */
   readonly partition: Uint8Array | undefined;
   /** The cluster's time. */
@@ -37,8 +37,8 @@ export interface DraftBasis {
 }
 
 /** Collects the writes of commands on top of a basis, which it never changes. */
-export class Draft {
-  readonly basis: DraftBasis;
+export class KeyDraft {
+  readonly basis: KeyDraftBasis;
   /** The last write of each key, by `byteText`. */
   readonly changes = new Map<string, Change>();
   /** The bytes of all values that were got or set, as a measure of processor time. */
@@ -46,12 +46,12 @@ export class Draft {
   /** The writes of the running command. */
   readonly #pending = new Map<string, Change>();
 
-  constructor(basis: DraftBasis) {
+  constructor(basis: KeyDraftBasis) {
     this.basis = basis;
   }
 
   /** Runs a command. If it fails, or sets an invalid key, it changes nothing. */
-  run<A>(apply: (draft: Draft, args: A) => Reply, args: A): Reply {
+  run<A>(apply: (draft: KeyDraft, args: A) => Reply, args: A): Reply {
     let reply = apply(this, args);
     if (this.#pending.size === 0) return reply;
     for (const { key } of this.#pending.values()) {

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { KeyState } from '../../core/snapshot.js';
-import type { Login } from '../../env/login.js';
+import type { CallerAccess } from '../../env/login.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { isErrorReply, type ErrorReply, type Reply } from '../reply.js';
 import { keysOf, type Args, type CommandSpec } from './command.js';
@@ -13,7 +13,7 @@ import type { ScriptStep } from './script-step.js';
 /** Who runs a command, and in which namespace. */
 export interface Target {
   /** It must stay open until the reply. */
-  readonly login: Login;
+  readonly access: CallerAccess;
   readonly namespace: string;
 }
 
@@ -21,13 +21,13 @@ export interface Target {
  * What a step does to its keys. A `set` does not depend on what they hold, and a `delete` does only
  * for its reply. An `update` may write what depends on them, so it needs serial mode.
  */
-type Access = 'read' | 'set' | 'delete' | 'update';
+type Effect = 'read' | 'set' | 'delete' | 'update';
 
 /** One command of a job. */
 export interface Step {
   readonly spec: CommandSpec;
   readonly args: Args;
-  readonly access: Access;
+  readonly effect: Effect;
   /** The keys that can exist. A script adds those that it uses without declaring them. */
   keys: readonly Uint8Array[];
   /** A script, or the reason why it cannot run. */
@@ -69,17 +69,17 @@ export interface Job extends Target {
 /** Returns the step of a command that is not a script. */
 export function stepOf(spec: CommandSpec, args: Args, wallMs: number): Step {
   const keys = keysOf(spec, args);
-  const access = accessOf({ spec, args, keys }, wallMs);
+  const effect = effectOf({ spec, args, keys }, wallMs);
   // A command that must fail needs no key for that.
-  if (access === undefined) return { spec, args, access: 'read', keys: [], script: undefined };
-  return { spec, args, access, keys, script: undefined };
+  if (effect === undefined) return { spec, args, effect: 'read', keys: [], script: undefined };
+  return { spec, args, effect, keys, script: undefined };
 }
 
 /** Returns undefined for a set that must fail. So a `set` always succeeds on a draft. */
-function accessOf(
+function effectOf(
   { spec: { name, isWrite }, args, keys }: Pick<Step, 'spec' | 'args' | 'keys'>,
   wallMs: number,
-): Access | undefined {
+): Effect | undefined {
   if (!isWrite) return 'read';
   if (name === 'del' || name === 'unlink') return 'delete';
   if (name === 'mset') return args.length === 1 + 2 * keys.length ? 'set' : undefined;
@@ -93,10 +93,10 @@ function accessOf(
 /** Whether a job needs no read: it sets keys, and may then give them a time to live. */
 export function onlySets({ steps, watched }: Job): boolean {
   if (watched !== undefined && watched.length > 0) return false;
-  if (steps.every(({ access }) => access === 'set')) return true;
+  if (steps.every(({ effect }) => effect === 'set')) return true;
   const names = new Set<string>();
   return steps.every((step) => {
-    if (step.access !== 'set')
+    if (step.effect !== 'set')
       return ttlOf(step) !== undefined && names.has(byteText(step.args[1]!));
     for (const key of step.keys) names.add(byteText(key));
     return true;
@@ -118,17 +118,17 @@ export function distinct(keys: readonly Uint8Array[]): readonly Uint8Array[] {
 }
 
 export function jobOf(
-  { login, namespace }: Target,
+  { access, namespace }: Target,
   { steps, keys, watched, halve, done }: JobContent,
   { connection, deadlineMs }: Pick<Job, 'connection' | 'deadlineMs'>,
 ): Job {
   const state = 'waiting';
-  return { login, namespace, connection, steps, keys, watched, halve, done, deadlineMs, state };
+  return { access, namespace, connection, steps, keys, watched, halve, done, deadlineMs, state };
 }
 
 /** Whether any of the steps may write. */
 export function writes(steps: readonly Step[]): boolean {
-  return steps.some(({ access }) => access !== 'read');
+  return steps.some(({ effect }) => effect !== 'read');
 }
 
 /** Ends a job, unless its deadline already has. */

@@ -98,7 +98,7 @@ export class PartitionQueue {
     const jobs = this.#jobs;
     const claim: Claim = {
       requestBytes: requestBytesOf(jobs),
-      awaitsValue: jobs[0]!.steps[0]?.access === 'read',
+      awaitsValue: jobs[0]!.steps[0]?.effect === 'read',
       isResumed,
       start: (release) => this.#run(release, isResumed),
     };
@@ -121,7 +121,7 @@ export class PartitionQueue {
     const request = mayGoDirect ? directRequestOf(job) : undefined;
     if (request === undefined) return void this.#runBatch(release);
     if (request.kind === 'put') job.state = 'committing';
-    job.login.execute(request, leftMs, (result) => this.#endDirect(job, result, release));
+    job.access.execute(request, leftMs, (result) => this.#endDirect(job, result, release));
   }
 
   /**
@@ -193,7 +193,7 @@ export class PartitionQueue {
       if (!isOpen(job)) continue;
       if (job.deadlineMs < earliestMs) fail(job, this.#timeoutOf(job));
       else if (job.keys.length > DATA_LIMITS.keys) fail(job, tooManyKeys(job.keys.length));
-      else if (job.login.ended.aborted)
+      else if (job.access.ended.aborted)
         fail(job, new KvError('KV_FORBIDDEN', 'the login is no longer accepted; log in again'));
     }
     this.#jobs = this.#jobs.filter(isOpen);
@@ -206,10 +206,10 @@ export class PartitionQueue {
   /** @throws KvError if the namespace cannot be looked up */
   async #attempt(waiting: readonly Job[]): Promise<void> {
     const { clock, timeoutMs, isStrict, batches } = this.#parts;
-    const { login, namespace } = waiting[0]!;
+    const { access, namespace } = waiting[0]!;
     const mode =
-      (this.#isModeStale ? undefined : login.modeOf(namespace)) ??
-      (await login.openNamespace(namespace, { create: false }));
+      (this.#isModeStale ? undefined : access.modeOf(namespace)) ??
+      (await access.openNamespace(namespace, { create: false }));
     this.#isModeStale = false;
     for (const job of waiting) {
       const refusal = modeRefusal(job, mode, isStrict);
@@ -259,7 +259,7 @@ export class PartitionQueue {
     const job = jobs.find(isOpen);
     if (job === undefined) return;
     try {
-      await job.login.openNamespace(job.namespace, { create: true });
+      await job.access.openNamespace(job.namespace, { create: true });
     } catch (thrown) {
       // Whatever became of the namespace, the command has written nothing.
       const { code, message, hints } = asKvError(thrown);
@@ -344,15 +344,15 @@ export class PartitionQueue {
 
 /** Returns the one request that runs a job, if it is a GET or an unconditional SET. */
 function directRequestOf(job: Job): ClientRequest | undefined {
-  const { steps, keys, watched, login, namespace } = job;
+  const { steps, keys, watched, access, namespace } = job;
   const step = steps[0];
   const key = keys[0];
   if (watched !== undefined || step === undefined || steps.length > 1 || key === undefined)
     return undefined;
-  const mode = login.modeOf(namespace);
+  const mode = access.modeOf(namespace);
   if (mode !== 'serial' && mode !== 'lww') return undefined;
   if (step.spec.name === 'get') return readRequest('get', namespace, key);
-  if (step.access !== 'set' || step.spec.name === 'mset') return undefined;
+  if (step.effect !== 'set' || step.spec.name === 'mset') return undefined;
   const entry = unconditionalEntryOf(step.args);
   return entry === undefined || isErrorReply(entry)
     ? undefined
@@ -392,15 +392,15 @@ function modeRefusal(
   if (mode === undefined || mode === 'serial') return undefined;
   const { namespace, steps, keys, watched } = job;
   if (watched !== undefined) return wrongMode('MULTI', namespace, mode);
-  for (const { spec, access } of steps) {
+  for (const { spec, effect } of steps) {
     const name = spec.name.toUpperCase();
-    if (mode === 'siblings' || access === 'update')
+    if (mode === 'siblings' || effect === 'update')
       return wrongMode(
         name === 'SET' && mode === 'lww' ? 'a conditional SET' : name,
         namespace,
         mode,
       );
-    if (isStrict && access !== 'read' && keys.length > 1)
+    if (isStrict && effect !== 'read' && keys.length > 1)
       return wrongMode(`with --redis-strict, ${name} of several keys`, namespace, mode);
   }
   return undefined;

@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
 import { firstKeyOf, type Transaction, type TransactionWrite } from '../../core/transaction.js';
-import type { Login } from '../../env/login.js';
+import type { CallerAccess } from '../../env/login.js';
 import { assert } from '../../stdx/assert.js';
 import type { Change, Entry } from './draft.js';
 
@@ -56,11 +56,11 @@ function putOf(key: Uint8Array, { stored, expiry }: Entry): TransactionWrite & {
 }
 
 export function execute(
-  login: Login,
+  access: CallerAccess,
   request: ClientRequest,
   remainingMs: number,
 ): Promise<ClientResult | KvError> {
-  return new Promise((resolve) => login.execute(request, remainingMs, resolve));
+  return new Promise((resolve) => access.execute(request, remainingMs, resolve));
 }
 
 /** Returns the snapshot in the result of a `snapshot` request. */

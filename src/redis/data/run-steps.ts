@@ -5,7 +5,7 @@ import { byteText } from '../../stdx/byte-text.js';
 import { formatSize } from '../../stdx/size.js';
 import { OK, type Reply } from '../reply.js';
 import { DATA_LIMITS } from './data-limits.js';
-import type { Change, Draft } from './draft.js';
+import type { Change, KeyDraft } from './draft.js';
 import { failureReply } from './failure-reply.js';
 import { distinct, isOpen, type Job, type Step } from './job.js';
 import type { ScriptStep } from './script-step.js';
@@ -15,7 +15,11 @@ import { Turn } from './turn.js';
 export type StepsResult = Reply[] | KvError | 'missing-keys';
 
 /** Runs the steps of a job on its own draft. Most jobs need no promise. */
-export function runSteps(job: Job, draft: Draft, clock: Clock): StepsResult | Promise<StepsResult> {
+export function runSteps(
+  job: Job,
+  draft: KeyDraft,
+  clock: Clock,
+): StepsResult | Promise<StepsResult> {
   const step = job.steps[0];
   if (job.steps.length > 1 || step === undefined || step.script !== undefined)
     return runSlowly(job, draft, clock);
@@ -24,12 +28,12 @@ export function runSteps(job: Job, draft: Draft, clock: Clock): StepsResult | Pr
 }
 
 /** Runs a step that is not a script. */
-export function runCommand({ spec, args }: Step, draft: Draft): Reply {
+export function runCommand({ spec, args }: Step, draft: KeyDraft): Reply {
   assert(spec.apply !== undefined, 'the command is a pure function');
   return draft.run(spec.apply, args);
 }
 
-async function runSlowly(job: Job, draft: Draft, clock: Clock): Promise<StepsResult> {
+async function runSlowly(job: Job, draft: KeyDraft, clock: Clock): Promise<StepsResult> {
   const replies: Reply[] = [];
   let bytes = 0;
   const turn = new Turn(clock);
@@ -53,7 +57,7 @@ async function runSlowly(job: Job, draft: Draft, clock: Clock): Promise<StepsRes
 async function runScript(
   script: ScriptStep,
   { job, step }: { readonly job: Job; readonly step: Step },
-  draft: Draft,
+  draft: KeyDraft,
 ): Promise<Reply | 'missing-keys'> {
   const result = await script({
     ...draft.basis,
@@ -64,14 +68,15 @@ async function runScript(
     job.keys = distinct([...job.keys, ...result.keys]);
     return result.kind;
   }
-  const refusal = result.changes.length > 0 ? job.login.refusal('write', job.namespace) : undefined;
+  const refusal =
+    result.changes.length > 0 ? job.access.refusal('write', job.namespace) : undefined;
   if (refusal !== undefined) return failureReply(refusal);
   // As in Redis, a script that raises an error keeps what it wrote before.
   draft.run(applyChanges, result.changes);
   return result.reply;
 }
 
-function applyChanges(draft: Draft, changes: readonly Change[]): Reply {
+function applyChanges(draft: KeyDraft, changes: readonly Change[]): Reply {
   for (const { key, entry } of changes) draft.set(key, entry);
   return OK;
 }
@@ -81,7 +86,7 @@ export function changeBytes(change: Change | undefined): number {
   return change === undefined ? 0 : change.key.length + (change.entry?.stored.length ?? 0);
 }
 
-function writeSizeRefusal(draft: Draft): KvError | undefined {
+function writeSizeRefusal(draft: KeyDraft): KvError | undefined {
   if (draft.workBytes <= DATA_LIMITS.transactionBytes) return undefined;
   let bytes = 0;
   for (const change of draft.changes.values()) bytes += changeBytes(change);

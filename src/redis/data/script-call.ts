@@ -5,7 +5,7 @@ import { errorReply, type ErrorReply, type Reply } from '../reply.js';
 import { DATA_COMMANDS } from './command-table.js';
 import { hasValidArity, keysOf, type Args } from './command.js';
 import { wordOf } from './commands/arguments.js';
-import type { Draft } from './draft.js';
+import type { KeyDraft } from './draft.js';
 import { crossSlotReply, failureReply } from './failure-reply.js';
 import { replyBytes, replySizeRefusal } from './run-steps.js';
 import type { MissingKeys } from './script-step.js';
@@ -23,7 +23,7 @@ export function isKvLimit({ text }: ErrorReply): boolean {
  * `missing-keys`, stop the script and return that as its result.
  */
 export function callFromScript(
-  draft: Draft,
+  draft: KeyDraft,
   args: Args,
   { isReadOnly }: { readonly isReadOnly: boolean },
 ): Reply | MissingKeys {

@@ -42,13 +42,13 @@ export function isBulk({ spec, keys }: Step): boolean {
 export function isSplittable(steps: readonly Step[]): boolean {
   const kinds = new Set<string>();
   const setKeys = new Set<string>();
-  for (const { spec, access, keys, script } of steps) {
+  for (const { spec, effect, keys, script } of steps) {
     if (script !== undefined) return false;
     if (keys.length === 0) continue;
-    if (SETS.has(spec.name) && access !== 'update') {
+    if (SETS.has(spec.name) && effect !== 'update') {
       for (const key of keys) setKeys.add(byteText(key));
       kinds.add('set');
-    } else if (access !== 'update') kinds.add(access);
+    } else if (effect !== 'update') kinds.add(effect);
     else if (!EXPIRES.has(spec.name) || !setKeys.has(byteText(keys[0]!))) return false;
   }
   return kinds.size <= 1;
@@ -190,11 +190,11 @@ export class SplitRun {
   #stepOf({ step: index, at }: Piece): Step {
     const step = this.#parts.steps[index]!;
     if (!isBulk(step)) return step;
-    const { spec, args, access } = step;
+    const { spec, args, effect } = step;
     const width = spec.keys[2];
     const own = args.slice(1 + at * width, 1 + (at + 1) * width);
     const keys = isValidKey(own[0]!) ? [own[0]!] : [];
-    return { spec, args: [args[0]!, ...own], access, keys, script: undefined };
+    return { spec, args: [args[0]!, ...own], effect, keys, script: undefined };
   }
 
   #keep(pieces: readonly Piece[], replies: readonly Reply[]): void {

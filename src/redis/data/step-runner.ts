@@ -131,10 +131,10 @@ export class StepRunner {
    * Connections share queues so that they share batches. In `lww` mode different keys cannot share
    * one, so a connection has its own queues. It changes over only while none of its jobs waits.
    */
-  #scopeOf({ login, namespace }: Target): Scope {
-    const { identity } = login;
+  #scopeOf({ access, namespace }: Target): Scope {
+    const { identity } = access;
     const old = this.#scope;
-    const isShared = this.#jobs > 0 ? old.isShared : login.modeOf(namespace) !== 'lww';
+    const isShared = this.#jobs > 0 ? old.isShared : access.modeOf(namespace) !== 'lww';
     if (identity !== old.identity || namespace !== old.namespace || isShared !== old.isShared) {
       const prefix = JSON.stringify([identity, namespace, isShared ? 0 : this.#id]);
       this.#scope = { prefix, keyless: `${this.#id}${prefix}`, identity, namespace, isShared };

@@ -33,7 +33,7 @@ export function atomicRefusal(keys: readonly Uint8Array[]): ErrorReply | undefin
  */
 export async function extendWatch(
   watch: Watch | undefined,
-  { login, namespace, keys }: Target & { readonly keys: readonly Uint8Array[] },
+  { access, namespace, keys }: Target & { readonly keys: readonly Uint8Array[] },
   timeoutMs: number,
 ): Promise<Watch | ErrorReply> {
   const known = watch?.keys ?? [];
@@ -45,12 +45,13 @@ export async function extendWatch(
     .map((key) => new Uint8Array(key));
   const refusal = atomicRefusal([...known.map(({ key }) => key), ...added]);
   if (refusal !== undefined) return refusal;
-  const mode = login.modeOf(namespace) ?? (await login.openNamespace(namespace, { create: false }));
+  const mode =
+    access.modeOf(namespace) ?? (await access.openNamespace(namespace, { create: false }));
   if (mode !== undefined && mode !== 'serial') throw wrongMode('WATCH', namespace, mode);
   const snapshot =
     mode === undefined || added.length === 0
       ? undefined
-      : snapshotIn(await execute(login, snapshotRequest(namespace, added, true), timeoutMs));
+      : snapshotIn(await execute(access, snapshotRequest(namespace, added, true), timeoutMs));
   if (snapshot instanceof KvError) throw snapshot;
   const states = added.map((key, at) => {
     const state = snapshot?.entries[at];

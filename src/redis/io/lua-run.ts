@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { createContext, Script } from 'node:vm';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
-import { Draft } from '../data/draft.js';
+import { KeyDraft } from '../data/draft.js';
 import { callFromScript, isKvLimit } from '../data/script-call.js';
 import type { MissingKeys } from '../data/script-step.js';
 import { isErrorReply, type Reply } from '../reply.js';
@@ -54,7 +54,7 @@ function isTimeout(error: unknown): boolean {
 /** Runs the commands of one script on a draft. */
 class DraftHost implements LuaHost {
   readonly #job: PackedJob;
-  readonly #draft: Draft | undefined;
+  readonly #draft: KeyDraft | undefined;
   readonly #logs: ScriptLog[] = [];
   #protocol = 2;
   #lastCommand: Uint8Array | undefined;
@@ -63,7 +63,7 @@ class DraftHost implements LuaHost {
 
   constructor(job: PackedJob) {
     this.#job = job;
-    this.#draft = job.basis && new Draft(job.basis);
+    this.#draft = job.basis && new KeyDraft(job.basis);
   }
 
   call(sent: readonly Uint8Array[]): Uint8Array {

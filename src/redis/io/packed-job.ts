@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import type { DraftBasis } from '../data/draft.js';
+import type { KeyDraftBasis } from '../data/draft.js';
 import type { ScriptJob } from '../scripts/script-runner.js';
 import { encodeArgs } from './lua-codec.js';
 
@@ -26,7 +26,7 @@ export function packJob({ body, args, keyCount, basis, isReadOnly }: ScriptJob):
 }
 
 /** Sending a view would copy the whole buffer behind it. */
-function detached(basis: DraftBasis): DraftBasis {
+function detached(basis: KeyDraftBasis): KeyDraftBasis {
   const entries = [...basis.entries].map(
     ([name, entry]) => [name, entry && { ...entry, stored: new Uint8Array(entry.stored) }] as const,
   );

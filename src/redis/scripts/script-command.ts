@@ -37,6 +37,6 @@ export function scriptCommand(scripts: Scripts): ListenerCommand {
 
 /** @throws KvError if the caller lacks the role in the selected database */
 function requireRole({ client, listener }: Call, action: 'read' | 'write'): void {
-  const refusal = client.login.refusal(action, listener.namespaces[client.database]!);
+  const refusal = client.access.refusal(action, listener.namespaces[client.database]!);
   if (refusal !== undefined) throw refusal;
 }

@@ -1,4 +1,4 @@
-import type { Change, DraftBasis } from '../data/draft.js';
+import type { Change, KeyDraftBasis } from '../data/draft.js';
 import type { MissingKeys } from '../data/script-step.js';
 
 /** One run of a script. */
@@ -9,7 +9,7 @@ export interface ScriptJob {
   readonly args: readonly Uint8Array[];
   readonly keyCount: number;
   /** Without a basis, the script is only compiled. */
-  readonly basis: DraftBasis | undefined;
+  readonly basis: KeyDraftBasis | undefined;
   readonly isReadOnly: boolean;
   /** Stands for the connection. Connections take turns, so a long pipeline delays only itself. */
   readonly client: object;

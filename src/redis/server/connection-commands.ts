@@ -52,16 +52,18 @@ async function hello({ args, client }: Call): Promise<Reply> {
   if (protocol === undefined)
     return errorReply('ERR Protocol version is not an integer or out of range');
   if (protocol !== 2 && protocol !== 3) return errorReply('NOPROTO unsupported protocol version');
-  let login: Args | undefined;
+  let credentials: Args | undefined;
   let name: string | ErrorReply = client.name;
   for (let at = 2; at < args.length; at++) {
     const option = wordOf(args[at]!);
-    if (option === 'auth' && at + 2 < args.length) login = [args[++at]!, args[++at]!];
+    if (option === 'auth' && at + 2 < args.length) credentials = [args[++at]!, args[++at]!];
     else if (option === 'setname' && at + 1 < args.length) name = labelOf(args[++at]!);
     else return errorReply(`ERR Syntax error in HELLO option '${shown(args[at])}'`);
     if (isErrorReply(name)) return name;
   }
-  const loggedIn = await (login === undefined ? ensureLogin(client) : logIn(client, login));
+  const loggedIn = await (credentials === undefined
+    ? ensureLogin(client)
+    : logIn(client, credentials));
   if (isErrorReply(loggedIn)) return loggedIn;
   client.name = name;
   client.protocol = protocol;
@@ -78,7 +80,7 @@ async function hello({ args, client }: Call): Promise<Reply> {
 
 async function ensureLogin(client: Client): Promise<Reply> {
   try {
-    if (!client.hasLogin) await client.logIn();
+    if (!client.isLoggedIn) await client.logIn();
     return OK;
   } catch (error) {
     return loginFailure(expected(error), HELLO_NEEDS_LOGIN);
@@ -98,7 +100,7 @@ async function logIn(client: Client, [first, second]: Args): Promise<Reply> {
     // An anonymous login means that the cluster ignores passwords. Answer as a Redis without one.
     const isAccepted = await client.logIn(
       { user, password },
-      (login) => login.user !== undefined || (namesUser && user === DEFAULT_USER),
+      (access) => access.user !== undefined || (namesUser && user === DEFAULT_USER),
     );
     if (isAccepted) return OK;
     return namesUser ? errorReply(WRONG_PASSWORD) : NO_PASSWORD;
@@ -169,7 +171,7 @@ function labelOf(arg: Uint8Array, subject = 'Client names'): string | ErrorReply
 function listClients(call: Call): Reply {
   const { args, client, listener } = call;
   const own = [...listener.clients].filter(
-    (other) => other.hasLogin && other.login.user === client.login.user,
+    (other) => other.isLoggedIn && other.access.user === client.access.user,
   );
   if (args.length === 2) return describe(own, call);
   const filter = wordOf(args[2]!);

@@ -21,7 +21,7 @@ export async function flush(call: Call, which: 'selected' | 'all'): Promise<Repl
     return SYNTAX_ERROR;
   const others = which === 'all' ? listener.namespaces : [];
   const modes = await Promise.all(
-    others.map((name) => client.login.openNamespace(name, { create: false })),
+    others.map((name) => client.access.openNamespace(name, { create: false })),
   );
   const existing = others.filter((_, i) => modes[i] !== undefined);
   const names = new Set([listener.namespaces[client.database]!, ...existing]);
@@ -95,7 +95,7 @@ async function deleteOld(
   first: ClientRequest,
 ): Promise<boolean | KvError> {
   const send = (request: ClientRequest) =>
-    execute(client.login, request, listener.settings.timeoutMs);
+    execute(client.access, request, listener.settings.timeoutMs);
   for (let restamps = 0, request = first; ; restamps++) {
     const result = await send(request);
     if (!(result instanceof KvError)) return true;

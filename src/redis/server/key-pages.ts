@@ -32,28 +32,28 @@ export class KeyPages {
 
   /** A missing namespace has no keys. @throws KvError without the role, and in siblings mode */
   static async open(call: Call, action: 'read' | 'write', namespace?: string): Promise<KeyPages> {
-    const { login, database } = call.client;
+    const { access, database } = call.client;
     const name = namespace ?? call.listener.namespaces[database]!;
-    const refusal = login.refusal(action, name);
+    const refusal = access.refusal(action, name);
     if (refusal !== undefined) throw refusal;
-    const mode = await login.openNamespace(name, { create: false });
+    const mode = await access.openNamespace(name, { create: false });
     if (mode === 'siblings')
       throw new KvError(
         'KV_WRONG_MODE',
         `namespace ${name} is in siblings mode, which Redis clients cannot use`,
       );
-    return new KeyPages(call, { login, namespace: name }, mode);
+    return new KeyPages(call, { access, namespace: name }, mode);
   }
 
   /** @throws KvError */
   async read(options: PageOptions): Promise<Page> {
     const { client, listener } = this.#call;
-    const { login, namespace } = this.database;
+    const { access, namespace } = this.database;
     if (client.isClosing) throw new KvError('KV_NOT_READY', 'the connection is closing');
     if (this.mode === undefined || (options.prefix?.length ?? 0) > LIMITS.keyBytes) return NO_KEYS;
     const filter = { prefix: NOTHING, tag: NOTHING, from: NOTHING, to: NOTHING };
     const request = { namespace, level: '', keysOnly: true, pageSize: 0, cursor: '', ...filter };
-    return await login.scan({ ...request, ...options }, listener.settings.timeoutMs);
+    return await access.scan({ ...request, ...options }, listener.settings.timeoutMs);
   }
 
   /** Returns the millisecond that divides the versions of earlier and later writes. @throws KvError */

@@ -1,4 +1,4 @@
-import type { Login } from '../../env/login.js';
+import type { CallerAccess } from '../../env/login.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import type { Client } from '../client.js';
 import { arityError, type Args, type CommandSpec } from '../data/command.js';
@@ -28,9 +28,9 @@ export interface ListenerCommand extends Pick<CommandSpec, 'name' | 'arity' | 'f
 
 export type Command = CommandSpec | ListenerCommand;
 
-/** A login, and the namespace of a database. */
+/** A caller's access, and the namespace of a database. */
 export interface Database {
-  readonly login: Login;
+  readonly access: CallerAccess;
   readonly namespace: string;
 }
 

@@ -74,7 +74,7 @@ function sectionsOf({ client, listener }: Call): Record<string, Record<string, s
       uptime_in_days: Math.floor(uptimeSeconds / 86_400),
       kv_version: listener.release,
       kv_namespace: namespace,
-      kv_namespace_mode: client.login.modeOf(namespace) ?? 'none',
+      kv_namespace_mode: client.access.modeOf(namespace) ?? 'none',
       kv_strict: Number(settings.isStrict),
     },
     Clients: {

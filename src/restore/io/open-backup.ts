@@ -42,7 +42,7 @@ interface OpenParts {
 const WORK_FORMAT = 1;
 const PIECE_BYTES = 16 * 1024 * 1024;
 /** Every piece reads a section from the file of every other piece, so their number is limited. */
-const PIECES_MAX = { ofWorker: 64, inAll: 32_768 };
+const PIECES_MAX = { tasksOfWorker: 64, inAll: 32_768 };
 
 /**
  * Chooses and checks a backup, and keeps its files open while `use` runs. The temporary files stay
@@ -92,7 +92,7 @@ async function openBackup(
   const workerBytes = chosen.logs.reduce((sum, { bytes }) => sum + bytes, 0) / workers;
   const piecesEach = Math.min(
     Math.ceil(workerBytes / pieceBytes) || 1,
-    PIECES_MAX.ofWorker,
+    PIECES_MAX.tasksOfWorker,
     Math.floor(PIECES_MAX.inAll / workers),
   );
   const pieces = piecesEach * workers;

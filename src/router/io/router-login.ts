@@ -1,6 +1,6 @@
 import { asKvError, KvError } from '../../core/errors.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
-import type { LogIn, Login } from '../../env/login.js';
+import type { LogIn, CallerAccess } from '../../env/login.js';
 import {
   LocalOperation,
   retryRead,
@@ -17,12 +17,12 @@ export function routerLogIn(security: RouterSecurity, router: Router, connection
   return async (credentials) => {
     const caller = await security.authenticator.logIn(connection, credentials);
     if (caller instanceof RouterCaller && caller.isAccepted())
-      return loginOf(security, router, caller);
+      return accessOf(security, router, caller);
     throw asKvError(caller.rights().refusal);
   };
 }
 
-function loginOf(security: RouterSecurity, router: Router, caller: RouterCaller): Login {
+function accessOf(security: RouterSecurity, router: Router, caller: RouterCaller): CallerAccess {
   const ending = new AbortController();
   const context = retryContext(router, caller);
   const byRights = caller.routed?.key ?? '';
@@ -49,7 +49,7 @@ function loginOf(security: RouterSecurity, router: Router, caller: RouterCaller)
   };
 }
 
-/** A Redis client does not retry, so its login does what the library would do in front of a router. */
+/** A Redis client does not retry, so its access does what the library would do in front of a router. */
 function retryContext(router: Router, caller: RouterCaller): LocalContext {
   return {
     ...router.dispatcher.context,

@@ -8,7 +8,7 @@ import type { Counter, Metrics } from '../../env/metrics.js';
 import { COMMON_OPTIONS } from '../../rpc/channel-options.js';
 import { pingRarelyWhileIdle } from '../../rpc/idle-pings.js';
 import { formatAddress } from '../../stdx/address.js';
-import { Acceptor, type TlsSource } from '../tls/tls-acceptor.js';
+import { TlsAcceptor, type TlsSource } from '../tls/tls-acceptor.js';
 import type { Inbound } from '../tls/tls-inbound.js';
 
 /** A listener's log, metrics and certificates. */
@@ -55,7 +55,7 @@ export class GrpcListener {
   readonly #log: Logger;
   /** Counts connections closed because of an invalid frame. */
   readonly badFrames: Counter;
-  readonly #acceptor: Acceptor;
+  readonly #acceptor: TlsAcceptor;
   readonly #injector: ReturnType<Server['createConnectionInjector']>;
   #listening: NetServer | undefined;
 
@@ -79,7 +79,7 @@ export class GrpcListener {
       help: 'Connections closed because of an invalid frame.',
       labels: { listener: name },
     });
-    this.#acceptor = new Acceptor({
+    this.#acceptor = new TlsAcceptor({
       tls: env.tls,
       protocol: 'h2',
       serve: (socket, inbound) => {

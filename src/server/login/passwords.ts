@@ -14,7 +14,7 @@ const CHECKS_PER_NETWORK = 8;
 const REMEMBERED = { maxEntries: 4096 };
 
 /** A password login. */
-export interface Login {
+export interface PasswordLogin {
   readonly user: string;
   readonly password: string;
   /** The client's IP address. */
@@ -58,7 +58,7 @@ export class Passwords {
    * Whether the password matches. Without a stored hash it never does, and takes as long.
    * @throws KvError KV_FORBIDDEN after too many failures, KV_OVERLOADED
    */
-  async verify(login: Login, stored = DECOY_HASH): Promise<boolean> {
+  async verify(login: PasswordLogin, stored = DECOY_HASH): Promise<boolean> {
     const nowMs = this.#clock.monotonicMs();
     const digest = createHmac('sha256', this.#digestKey)
       .update(`${stored.salt}:${login.user}:${login.password}`)

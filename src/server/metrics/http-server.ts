@@ -2,7 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo, Socket } from 'node:net';
 import { KvError } from '../../core/errors.js';
 import { formatAddress } from '../../stdx/address.js';
-import { Acceptor, type TlsSource } from '../tls/tls-acceptor.js';
+import { TlsAcceptor, type TlsSource } from '../tls/tls-acceptor.js';
 import { remoteOf, type Inbound } from '../tls/tls-inbound.js';
 
 /** The read-only data that the HTTP listener serves. */
@@ -69,9 +69,9 @@ export async function listenHttp(
  * Puts an acceptor between the server's socket and its parser. The server itself has to listen,
  * because it enforces its timeouts only then.
  */
-function acceptTls(server: Server, https: HttpTls | undefined): Acceptor {
+function acceptTls(server: Server, https: HttpTls | undefined): TlsAcceptor {
   const parsers = server.listeners('connection');
-  const acceptor = new Acceptor({
+  const acceptor = new TlsAcceptor({
     tls: https?.tls,
     protocol: 'http/1.1',
     failed: (host, why) => https?.handshakeFailed(host, why),
@@ -112,7 +112,7 @@ function bindError(
 }
 
 async function respond(
-  { facade, acceptor }: { readonly facade: HttpFacade; readonly acceptor: Acceptor },
+  { facade, acceptor }: { readonly facade: HttpFacade; readonly acceptor: TlsAcceptor },
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {

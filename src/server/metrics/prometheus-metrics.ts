@@ -47,7 +47,7 @@ export class PrometheusMetrics implements Metrics {
 
   /** Increments reach the library only at a scrape, because it hashes the labels on every call. */
   counter(spec: MetricSpec): Tally {
-    const family = memoize(this.#tallies, spec.name, () => {
+    const family = getOrAdd(this.#tallies, spec.name, () => {
       const tallies = new Map<string, Tally>();
       const collect = (): void => {
         metric.reset();
@@ -57,7 +57,7 @@ export class PrometheusMetrics implements Metrics {
       return tallies;
     });
     const { labels = {} } = spec;
-    return memoize(family, JSON.stringify(labels), () => new Tally(labels));
+    return getOrAdd(family, JSON.stringify(labels), () => new Tally(labels));
   }
 
   gauge(spec: MetricSpec): { set(value: number): void } {
@@ -68,13 +68,13 @@ export class PrometheusMetrics implements Metrics {
     spec: MetricSpec,
     buckets: readonly number[] = DURATION_BUCKETS,
   ): { observe(value: number): void } {
-    const { series } = memoize(
+    const { series } = getOrAdd(
       this.#histograms,
       spec.name,
       () => new CountedHistogram(this.#base(spec)),
     );
     const { labels = {} } = spec;
-    return memoize(series, JSON.stringify(labels), () => new BucketCounts(labels, buckets));
+    return getOrAdd(series, JSON.stringify(labels), () => new BucketCounts(labels, buckets));
   }
 
   gaugeFrom(spec: MetricSpec, read: () => number): void {
@@ -87,7 +87,7 @@ export class PrometheusMetrics implements Metrics {
 
   counterFrom(spec: Pick<MetricSpec, 'name' | 'help'>, read: () => number): void {
     this.#totals.set(spec.name, read);
-    memoize(this.#counters, spec.name, () => {
+    getOrAdd(this.#counters, spec.name, () => {
       const collect = (): void => {
         metric.reset();
         metric.inc(this.#totals.get(spec.name)?.() ?? 0);
@@ -117,7 +117,7 @@ export class PrometheusMetrics implements Metrics {
   }
 
   #gaugeFamily(spec: MetricSpec): GaugeFamily {
-    return memoize(this.#gauges, spec.name, () => {
+    return getOrAdd(this.#gauges, spec.name, () => {
       const readers: (() => void)[] = [];
       const collect = (): void => {
         for (const read of readers) read();
@@ -137,7 +137,7 @@ export class PrometheusMetrics implements Metrics {
   }
 }
 
-function memoize<T>(made: Map<string, T>, name: string, make: () => T): T {
+function getOrAdd<T>(made: Map<string, T>, name: string, make: () => T): T {
   let one = made.get(name);
   if (one === undefined) {
     one = make();

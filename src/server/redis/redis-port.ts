@@ -16,7 +16,7 @@ import type { Scripts } from '../../redis/scripts/scripts.js';
 import { formatAddress } from '../../stdx/address.js';
 import { assert } from '../../stdx/assert.js';
 import { listenOn, type ListenerEnv } from '../grpc/grpc-listener.js';
-import { Acceptor } from '../tls/tls-acceptor.js';
+import { TlsAcceptor } from '../tls/tls-acceptor.js';
 import type { Inbound } from '../tls/tls-inbound.js';
 import type { RedisConfig } from './redis-settings.js';
 
@@ -45,7 +45,7 @@ export class RedisPort {
   readonly #parts: RedisPortParts;
   readonly #scripts: Scripts;
   readonly #server: RedisServer;
-  readonly #acceptor: Acceptor;
+  readonly #acceptor: TlsAcceptor;
   readonly #listening: Server;
   readonly #served = new WeakMap<Inbound, Connection>();
   #bound: HostPort;
@@ -66,7 +66,7 @@ export class RedisPort {
       prepareScript: (args, client) => scripts.prepare(args, client),
       commands: [scriptCommand(scripts)],
     });
-    this.#acceptor = new Acceptor({
+    this.#acceptor = new TlsAcceptor({
       tls: parts.tls,
       protocol: undefined,
       allowsIdle: true,

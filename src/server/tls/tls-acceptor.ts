@@ -41,7 +41,7 @@ interface Accepted {
 }
 
 /** Serves plain and TLS connections on one port, and keeps the list of those that are open. */
-export class Acceptor {
+export class TlsAcceptor {
   readonly #parts: AcceptorParts;
   readonly #accepted = new Map<string, Accepted>();
   readonly #servers = new WeakMap<TlsFiles, Server>();

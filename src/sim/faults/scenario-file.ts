@@ -8,7 +8,9 @@ import { readFault } from './read-fault.js';
 import { ScenarioLine } from './scenario-line.js';
 import { durationOf, type Scenario, SCENARIO_DEFAULTS, SCENARIO_LIMITS } from './scenario.js';
 
-type Draft = { -readonly [Key in keyof Scenario]: Scenario[Key] } & { faults: ScheduledFault[] };
+type ScenarioDraft = { -readonly [Key in keyof Scenario]: Scenario[Key] } & {
+  faults: ScheduledFault[];
+};
 
 /**
  * The longest write plus the maximum clock skew, plus a second. Younger tombstones must not be
@@ -28,7 +30,7 @@ const LINE_START =
  * @throws KvError KV_USAGE with the line number, the invalid word and the expected input
  */
 export function parseScenario(text: string): Scenario {
-  const draft: Draft = { ...SCENARIO_DEFAULTS, faults: [] };
+  const draft: ScenarioDraft = { ...SCENARIO_DEFAULTS, faults: [] };
   const given = new Set<string>();
   for (const [i, written] of text.split(/\r\n|\r|\n/).entries()) {
     if (ABOUT.test(written)) {
@@ -47,7 +49,7 @@ export function parseScenario(text: string): Scenario {
   return draft;
 }
 
-function readSetting(line: ScenarioLine, draft: Draft, given: Set<string>): void {
+function readSetting(line: ScenarioLine, draft: ScenarioDraft, given: Set<string>): void {
   const setting = line.take(LINE_START);
   if (given.has(setting)) throw line.refusal(`${setting} is already set: remove one of the lines`);
   if (setting === 'name') draft.name = readName(line);
@@ -106,7 +108,7 @@ function readGrace(line: ScenarioLine): number {
 }
 
 /** Reads `at TIME FAULT` or `every TIME from TIME to TIME FAULT`. */
-function readFaults(line: ScenarioLine, draft: Draft): void {
+function readFaults(line: ScenarioLine, draft: ScenarioDraft): void {
   if (line.accept('at')) {
     const atMs = line.duration();
     for (const fault of readFault(line, draft)) add(line, draft, { atMs, fault });
@@ -135,7 +137,7 @@ function turnOf(faults: readonly Fault[], round: number): readonly Fault[] {
   return faults.slice(at, at + 1);
 }
 
-function add(line: ScenarioLine, draft: Draft, scheduled: ScheduledFault): void {
+function add(line: ScenarioLine, draft: ScenarioDraft, scheduled: ScheduledFault): void {
   const endMs = durationOf(draft);
   if (scheduled.atMs >= endMs || endOf(scheduled) > endMs) {
     const what = `at ${formatDuration(scheduled.atMs)} ${formatFault(scheduled.fault)}`;

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { expected, KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
 import type { ScanRequest } from '../../../src/core/scan/scan-messages.js';
-import type { Login } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/login.js';
 import { routerLogIn } from '../../../src/router/io/router-login.js';
 import { openRouterPort, type RouterPortOptions } from '../../support/rpc/router-port.js';
 
@@ -26,7 +26,7 @@ const OVERLOADED = new KvError('KV_OVERLOADED', 'full');
 const limited = (retryAfterMs: number): KvError =>
   new KvError('KV_RATE_LIMITED', 'too fast', { retryAfterMs });
 
-async function loginTo(node: RouterPortOptions): Promise<Login> {
+async function loginTo(node: RouterPortOptions): Promise<CallerAccess> {
   const { security, router } = await openRouterPort(node);
   const remote = { address: '127.0.0.1:1', host: '127.0.0.1', tls: false };
   return await routerLogIn(security, router, { ...remote, auth: 'none', end: () => undefined })();
@@ -35,12 +35,12 @@ async function loginTo(node: RouterPortOptions): Promise<Login> {
 /** Deletes a key on a node that first gives these errors. */
 async function deleteAfter(...errors: readonly KvError[]) {
   let attempts = 0;
-  const login = await loginTo({ execute: (_, done) => done(errors[attempts++] ?? WRITTEN) });
-  const end = await new Promise((done) => login.execute(DELETE, 30_000, done));
+  const access = await loginTo({ execute: (_, done) => done(errors[attempts++] ?? WRITTEN) });
+  const end = await new Promise((done) => access.execute(DELETE, 30_000, done));
   return { end, attempts };
 }
 
-describe("the login of a router's Redis client", () => {
+describe("the access of a router's Redis client", () => {
   it('retries after an overload and a rate limit', async () => {
     expect(await deleteAfter(OVERLOADED, limited(1))).toMatchObject({
       end: { kind: 'written' },
@@ -53,13 +53,13 @@ describe("the login of a router's Redis client", () => {
     const unknown = new KvError('KV_OVERLOADED', 'full', { outcome: 'unknown' });
     const errors = [unknown, unavailable, unavailable, unavailable];
     const versions = new Set<string>();
-    const login = await loginTo({
+    const access = await loginTo({
       execute: (request, done) => {
         versions.add(JSON.stringify('version' in request && request.version));
         done(errors.shift() ?? WRITTEN);
       },
     });
-    const end = await new Promise((done) => login.execute(DELETE, 30_000, done));
+    const end = await new Promise((done) => access.execute(DELETE, 30_000, done));
     expect(end).toMatchObject({ kind: 'written' });
     expect(versions.size).toBe(1);
   });
@@ -77,9 +77,9 @@ describe("the login of a router's Redis client", () => {
     [60_000, { code: 'KV_RATE_LIMITED' }],
   ])('retries a page of a scan only if it can wait %i ms', async (waitMs, end) => {
     let attempts = 0;
-    const login = await loginTo({
+    const access = await loginTo({
       scan: () => (attempts++ === 0 ? Promise.reject(limited(waitMs)) : Promise.resolve(PAGE)),
     });
-    expect(await login.scan(SCAN, 30_000).catch(expected)).toMatchObject(end);
+    expect(await access.scan(SCAN, 30_000).catch(expected)).toMatchObject(end);
   });
 });

@@ -2,12 +2,12 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { listenOn } from '../../../src/server/grpc/grpc-listener.js';
-import { Acceptor } from '../../../src/server/tls/tls-acceptor.js';
+import { TlsAcceptor } from '../../../src/server/tls/tls-acceptor.js';
 import { testAuthority } from '../../support/security/certificates.js';
 
 it('a port that allows idle connections closes only those that stall in a handshake', async () => {
   const files = await (await testAuthority()).node('n1');
-  const acceptor = new Acceptor({
+  const acceptor = new TlsAcceptor({
     tls: { current: () => files },
     protocol: undefined,
     allowsIdle: true,

@@ -8,7 +8,7 @@ import { GrpcTransport } from '../../../src/node/io/grpc/grpc-transport.js';
 import type { PeerGate } from '../../../src/node/security/io/peer-gate.js';
 import { PortSecurity } from '../../../src/node/security/io/port-security.js';
 import { peerRules } from '../../../src/node/security/peer-rules.js';
-import { Acceptor } from '../../../src/server/tls/tls-acceptor.js';
+import { TlsAcceptor } from '../../../src/server/tls/tls-acceptor.js';
 import { Stage } from '../../support/processes/stage.js';
 import { realEnv, neverCalled } from '../../support/rpc/grpc-fixtures.js';
 import {
@@ -124,7 +124,7 @@ it.each([
   ['sends nothing', ''],
   ['stops during the handshake', '\x16\x03'],
 ])('a port with a certificate closes a connection that %s', async (_, sent) => {
-  const acceptor = new Acceptor({
+  const acceptor = new TlsAcceptor({
     tls: { current: () => n1 },
     protocol: 'h2',
     openingMs: 50,

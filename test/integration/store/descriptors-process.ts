@@ -11,7 +11,7 @@ import { devNull } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { StoreDamage } from '../../../src/env/store-damage.js';
 import { NodeProcessFacts } from '../../../src/server/process/process-facts.js';
-import { Acceptor } from '../../../src/server/tls/tls-acceptor.js';
+import { TlsAcceptor } from '../../../src/server/tls/tls-acceptor.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 
 const BYTE = Uint8Array.of(7);
@@ -38,7 +38,7 @@ function outcome(work: Promise<unknown>): Promise<string> {
 
 async function connection(): Promise<string> {
   let response = 'refused';
-  const acceptor = new Acceptor({
+  const acceptor = new TlsAcceptor({
     tls: undefined,
     protocol: 'h2',
     failed: () => undefined,

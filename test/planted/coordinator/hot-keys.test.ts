@@ -22,28 +22,27 @@ vi.mock('../../../src/node/coordinator/write-quorum.js', async (importOriginal) 
 
 vi.mock('../../../src/env/flights.js', async (importOriginal) => {
   const original = await importOriginal<typeof FlightsModule>();
-  class Flights<P extends FlightsModule.Passenger> extends original.Flights<P> {
-    readonly #running: { passengers?: P[] | undefined };
+  class Flights<W extends FlightsModule.Waiter> extends original.Flights<W> {
+    readonly #running: { waiters?: W[] | undefined };
 
-    constructor(parts: FlightsModule.FlightsParts<P>) {
-      const running: { passengers?: P[] | undefined } = {};
-      const fly: typeof parts.fly = (passengers, land) => {
-        running.passengers = passengers as P[];
-        parts.fly(passengers, (again) => {
-          running.passengers = undefined;
-          land(again);
+    constructor(parts: FlightsModule.FlightsParts<W>) {
+      const running: { waiters?: W[] | undefined } = {};
+      const start: typeof parts.start = (waiters, finish) => {
+        running.waiters = waiters as W[];
+        parts.start(waiters, (again) => {
+          running.waiters = undefined;
+          finish(again);
         });
       };
-      super({ ...parts, fly });
+      super({ ...parts, start });
       this.#running = running;
     }
 
-    override join(name: string, passenger: P): void {
-      const { passengers } = this.#running;
-      const isRead = passenger.constructor.name === 'Reader';
-      if (planted.mistake === 'joins a running flight' && isRead && passengers)
-        passengers.push(passenger);
-      else super.join(name, passenger);
+    override join(name: string, waiter: W): void {
+      const { waiters } = this.#running;
+      const isRead = waiter.constructor.name === 'Reader';
+      if (planted.mistake === 'joins a running flight' && isRead && waiters) waiters.push(waiter);
+      else super.join(name, waiter);
     }
   }
   return { ...original, Flights };

@@ -1,6 +1,6 @@
 import { it, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import type { Login } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/login.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import type * as Batches from '../../../src/redis/data/batch.js';
 import { writes, type Job } from '../../../src/redis/data/job.js';
@@ -36,15 +36,15 @@ vi.mock('../../../src/redis/data/batch.js', async (original) => {
 });
 
 /** Changes what the listeners ask of the engine, or what they learn from it. */
-function inExecute(wrong: (right: Login['execute']) => Login['execute']) {
+function inExecute(wrong: (right: CallerAccess['execute']) => CallerAccess['execute']) {
   return inMethod(
     NodeLogins.prototype,
     'open',
     (right) =>
       function (this: NodeLogins, caller) {
-        const login = right.call(this, caller);
-        login.execute = wrong(login.execute.bind(login));
-        return login;
+        const access = right.call(this, caller);
+        access.execute = wrong(access.execute.bind(access));
+        return access;
       },
   );
 }

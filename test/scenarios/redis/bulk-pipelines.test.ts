@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import type { Login } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/login.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { addNamespace } from '../../support/redis/data-stage.js';
 import { MemoryListener, overriding } from '../../support/redis/memory-client.js';
@@ -24,18 +24,18 @@ const errorsIn = (replies: readonly unknown[]): unknown[] =>
 /** Eight clients send at once to a cluster that serves one request in `eachMs`. */
 function load(eachMs: number, commandsOf: (keys: string[]) => string[]) {
   const listener = new MemoryListener(cluster, 'n1');
-  const login = listener.openLogin();
+  const access = listener.openAccess();
   const seen = { requests: 0, busyUntilMs: 0 };
-  const execute: Login['execute'] = (request, remainingMs, done) => {
+  const execute: CallerAccess['execute'] = (request, remainingMs, done) => {
     seen.requests += 1;
     seen.busyUntilMs = Math.max(seen.busyUntilMs, nowMs()) + eachMs;
     const waitMs = seen.busyUntilMs - nowMs();
     cluster.scheduler.after(Math.min(waitMs, remainingMs), () => {
-      if (waitMs < remainingMs) login.execute(request, remainingMs - waitMs, done);
+      if (waitMs < remainingMs) access.execute(request, remainingMs - waitMs, done);
       else done(new KvError('KV_UNAVAILABLE', 'too slow'));
     });
   };
-  const connect = () => listener.connect(() => overriding(listener.openLogin(), { execute }));
+  const connect = () => listener.connect(() => overriding(listener.openAccess(), { execute }));
   const clients = Array.from({ length: 8 }, connect);
   for (const [at, client] of clients.entries()) {
     client.send(commandsOf(keysOf(at)));

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { ScannedKey } from '../../../src/core/scan/scan-messages.js';
-import type { Login } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/login.js';
 import { scriptCommand } from '../../../src/redis/scripts/script-command.js';
 import { Scripts } from '../../../src/redis/scripts/scripts.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
@@ -32,14 +32,14 @@ function withSlowKey(listener = new MemoryListener(cluster, 'n1')) {
   const started: string[] = [];
   let waiting: (() => void)[] | undefined = [];
   const client = listener.connect(() => {
-    const login = listener.openLogin();
-    const execute: Login['execute'] = (request, ms, done) => {
+    const access = listener.openAccess();
+    const execute: CallerAccess['execute'] = (request, ms, done) => {
       started.push(textOf(request.key));
-      const run = (): void => login.execute(request, ms, done);
+      const run = (): void => access.execute(request, ms, done);
       if (waiting !== undefined && textOf(request.key) === 'slow') waiting.push(run);
       else run();
     };
-    return overriding(login, { execute });
+    return overriding(access, { execute });
   });
   const release = (): void => {
     const runs = waiting ?? [];
@@ -197,12 +197,12 @@ describe('the script cache', () => {
     });
     const listener = new MemoryListener(cluster, 'n1', { commands: [scriptCommand(scripts)] });
     const audited: string[] = [];
-    const refusal: Login['refusal'] = (action) => {
+    const refusal: CallerAccess['refusal'] = (action) => {
       if (may.some((one) => one === action)) return undefined;
       audited.push(action);
       return new KvError('KV_FORBIDDEN', 'missing role');
     };
-    const client = listener.connect(() => overriding(listener.openLogin(), { refusal }));
+    const client = listener.connect(() => overriding(listener.openAccess(), { refusal }));
     await client.pipeline(['SCRIPT LOAD return', 'SCRIPT FLUSH']);
     expect([audited, Number(scripts.has(bytesOf(sha)))]).toEqual([refused, exists]);
   });
@@ -241,13 +241,13 @@ describe('closing', () => {
 
   it('answers a long queue before a draining listener closes', async () => {
     const listener = new MemoryListener(cluster, 'n1');
-    const slowLogin = (): Login => {
-      const login = listener.openLogin();
-      const execute: Login['execute'] = (request, ms, done) =>
-        void cluster.scheduler.after(250, () => login.execute(request, ms, done));
-      return overriding(login, { execute });
+    const slowAccess = (): CallerAccess => {
+      const access = listener.openAccess();
+      const execute: CallerAccess['execute'] = (request, ms, done) =>
+        void cluster.scheduler.after(250, () => access.execute(request, ms, done));
+      return overriding(access, { execute });
     };
-    const clients = [listener.connect(slowLogin), listener.connect(slowLogin)];
+    const clients = [listener.connect(slowAccess), listener.connect(slowAccess)];
     for (const client of clients) await client.pipeline(repeated(50, 'PING'));
     for (const [at, client] of clients.entries())
       client.send(Array.from({ length: 1_000 }, (_, i) => `SETNX {queue}${at}.${i} 1`));
@@ -292,7 +292,7 @@ describe('closing', () => {
     const scan = (): never => {
       throw new TypeError('a bug');
     };
-    const client = listener.connect(() => overriding(listener.openLogin(), { scan }));
+    const client = listener.connect(() => overriding(listener.openAccess(), { scan }));
     expect(await client.pipeline(['DBSIZE', 'PING'])).toEqual([
       '-ERR KV_INTERNAL outcome unknown: a bug',
       '+PONG',
@@ -304,9 +304,9 @@ it('KEYS keeps no view of a page, which would hold the whole page in memory', as
   const listener = new MemoryListener(cluster, 'n1');
   const page = bytesOf('ab');
   const client = listener.connect(() => {
-    const login = listener.openLogin();
-    const scan: Login['scan'] = async (request, ms) => {
-      const real = await login.scan({ ...request, cursor: '' }, ms);
+    const access = listener.openAccess();
+    const scan: CallerAccess['scan'] = async (request, ms) => {
+      const real = await access.scan({ ...request, cursor: '' }, ms);
       if (request.cursor === '') {
         const entry = { key: page.subarray(0, 1), value: page } as ScannedKey;
         return { ...real, entries: [entry], cursor: 'next' };
@@ -314,7 +314,7 @@ it('KEYS keeps no view of a page, which would hold the whole page in memory', as
       page.fill(0);
       return { ...real, entries: [], cursor: '' };
     };
-    return overriding(login, { scan });
+    return overriding(access, { scan });
   });
   expect(await client.call('KEYS *')).toEqual(['a']);
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Login } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/login.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { addNamespace } from '../../support/redis/data-stage.js';
@@ -30,13 +30,13 @@ describe.each(['serial', 'lww'] as const)('a flush in %s mode', (mode) => {
           'SET gone 1',
         ]);
       const listener = on('n1');
-      const login = listener.openLogin();
+      const access = listener.openAccess();
       const [deleting, written] = [new Deferred<void>(), new Deferred<void>()];
-      const execute: Login['execute'] = (...call) => {
+      const execute: CallerAccess['execute'] = (...call) => {
         deleting.resolve();
-        void written.promise.then(() => login.execute(...call));
+        void written.promise.then(() => access.execute(...call));
       };
-      const flusher = listener.connect(() => overriding(login, { execute }));
+      const flusher = listener.connect(() => overriding(access, { execute }));
       flusher.send(['FLUSHALL']);
       flusher.connection.endInput();
       await cluster.run(deleting.promise);
@@ -70,11 +70,11 @@ it('a flush in lww mode goes on after the nodes refuse versions as old as its st
     await cluster.scheduler.advance(3_000);
     await writer.pipeline(sets('a', 'old'));
   }
-  const login = listener.openLogin();
+  const access = listener.openAccess();
   const written = new Deferred<void>();
-  const execute: Login['execute'] = (...call) =>
-    void written.promise.then(() => login.execute(...call));
-  const flusher = listener.connect(() => overriding(login, { execute }));
+  const execute: CallerAccess['execute'] = (...call) =>
+    void written.promise.then(() => access.execute(...call));
+  const flusher = listener.connect(() => overriding(access, { execute }));
   flusher.send(['FLUSHDB']);
   await cluster.scheduler.advance(30_000);
   await writer.call('SET a0 new');

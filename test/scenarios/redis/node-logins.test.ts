@@ -53,7 +53,7 @@ async function execute(
   return { end, versions: new Set(versions).size };
 }
 
-describe("a node's login", () => {
+describe("a node's access", () => {
   it('retries with the same request id, so that an addition counts once', async () => {
     const cluster = await BootedCluster.of(1);
     const client = new MemoryListener(cluster, 'n1').connect();

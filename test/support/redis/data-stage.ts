@@ -3,7 +3,7 @@ import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.
 import { defaultLevelOf } from '../../../src/core/mode-rules.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import { Caller } from '../../../src/core/security/caller.js';
-import type { Login } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/login.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import { DATA_COMMANDS } from '../../../src/redis/data/command-table.js';
 import { DataCommands } from '../../../src/redis/data/data-commands.js';
@@ -46,7 +46,7 @@ export class DataStage {
   /** Takes the role `writer` away. */
   isReader = false;
   readonly cluster: BootedCluster;
-  readonly login: Login;
+  readonly access: CallerAccess;
   readonly #data: DataCommands;
 
   constructor(cluster: BootedCluster, options: StageOptions = {}) {
@@ -59,7 +59,7 @@ export class DataStage {
     );
     this.cluster = cluster;
     this.#data = new DataCommands({ metrics: this.metrics, isStrict, prepareScript, ...parts });
-    this.login = {
+    this.access = {
       user: real.user,
       identity: real.identity,
       ended: real.ended,
@@ -112,7 +112,7 @@ export class StageClient {
       const spec = DATA_COMMANDS.get(words[0]!.toLowerCase());
       assert(spec !== undefined, `${words[0]!} is a command`);
       const args = words.map((word) => Buffer.from(word, 'latin1'));
-      const call = { spec, args, login: this.#stage.login, namespace };
+      const call = { spec, args, access: this.#stage.access, namespace };
       return new Promise<Reply>((resolve) => session.run(call, resolve)).then(plain);
     });
     return Promise.all(replies);

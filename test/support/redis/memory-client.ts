@@ -1,5 +1,5 @@
 import { Caller } from '../../../src/core/security/caller.js';
-import type { Login } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/login.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import type { Connection } from '../../../src/redis/connection.js';
 import { RedisServer, type RedisServerParts } from '../../../src/redis/redis-server.js';
@@ -17,7 +17,7 @@ export class MemoryListener {
   readonly cluster: BootedCluster;
   readonly server: RedisServer;
   readonly metrics = new MetricsRecorder();
-  readonly openLogin: () => Login;
+  readonly openAccess: () => CallerAccess;
 
   constructor(
     cluster: BootedCluster,
@@ -30,7 +30,8 @@ export class MemoryListener {
     const logins = new NodeLogins({ ...env, ...settings, node });
     const metadata = () => node.metadata.current()?.metadata;
     this.cluster = cluster;
-    this.openLogin = () => logins.open(new Caller({ kind: 'none', tls: false }, 'app:1', metadata));
+    this.openAccess = () =>
+      logins.open(new Caller({ kind: 'none', tls: false }, 'app:1', metadata));
     this.server = new RedisServer({
       ...env,
       settings,
@@ -43,8 +44,8 @@ export class MemoryListener {
     });
   }
 
-  connect(login: () => Login = this.openLogin, address = 'app:1'): MemoryClient {
-    return new MemoryClient(this, login, address);
+  connect(access: () => CallerAccess = this.openAccess, address = 'app:1'): MemoryClient {
+    return new MemoryClient(this, access, address);
   }
 }
 
@@ -60,7 +61,7 @@ export class MemoryClient {
   #isReading = true;
   #unread: (() => void) | undefined;
 
-  constructor({ cluster, server }: MemoryListener, login: () => Login, address: string) {
+  constructor({ cluster, server }: MemoryListener, access: () => CallerAccess, address: string) {
     this.#cluster = cluster;
     const close = (state: 'ended' | 'destroyed'): void => {
       if (this.state !== 'open') return;
@@ -83,7 +84,7 @@ export class MemoryClient {
         end: () => close('ended'),
         destroy: () => close('destroyed'),
       },
-      async () => login(),
+      async () => access(),
     );
   }
 

@@ -2,7 +2,7 @@ import { isCounter } from '../../../core/transaction.js';
 import { utf8Decode } from '../../../stdx/bytes.js';
 import { errorReply, isErrorReply, type ErrorReply, type Reply } from '../../reply.js';
 import type { Apply, Args } from '../command.js';
-import { NEVER, type Draft, type Entry, type Expiry } from '../draft.js';
+import { NEVER, type KeyDraft, type Entry, type Expiry } from '../draft.js';
 import { integerOf, NOT_AN_INTEGER, wordOf } from './arguments.js';
 
 /** How a time is given, by the name of the option of SET. */
@@ -36,7 +36,7 @@ export function expiryOf(
 }
 
 /** Writes an entry with a new expiry. One in the past deletes the key. */
-export function setExpiring(draft: Draft, key: Uint8Array, entry: Entry): void {
+export function setExpiring(draft: KeyDraft, key: Uint8Array, entry: Entry): void {
   const { expiry } = entry;
   if (expiry.kind !== 'at' || expiry.atMs > draft.basis.nowMs) draft.set(key, entry);
   else if (!draft.isMissing(key)) draft.set(key, undefined);
@@ -77,7 +77,7 @@ function expireOptionsOf(args: Args): ReadonlySet<string> | ErrorReply {
   return options;
 }
 
-export function persist(draft: Draft, args: Args): Reply {
+export function persist(draft: KeyDraft, args: Args): Reply {
   const entry = draft.get(args[1]!);
   if (entry === undefined || draft.endOf(entry.expiry) === undefined) return 0;
   draft.set(args[1]!, { stored: entry.stored, expiry: NEVER });

@@ -7,7 +7,7 @@ import { compileGlob, type Glob } from '../../glob.js';
 import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../../reply.js';
 import { arityError, type Apply, type Args } from '../command.js';
 import { DATA_LIMITS } from '../data-limits.js';
-import { DEFAULT_EXPIRY, type Draft } from '../draft.js';
+import { DEFAULT_EXPIRY, type KeyDraft } from '../draft.js';
 import { failureReply } from '../failure-reply.js';
 import {
   EMPTY_HASH,
@@ -25,7 +25,7 @@ import { NOT_A_FLOAT, NOT_FINITE, OVERFLOW } from './numbers.js';
 const LAST_CURSOR = utf8Encode('0');
 
 /** Runs `use` on the hash of a command's key. A missing key is an empty hash. */
-function onHash(draft: Draft, args: Args, use: (hash: Uint8Array) => Reply): Reply {
+function onHash(draft: KeyDraft, args: Args, use: (hash: Uint8Array) => Reply): Reply {
   const entry = draft.get(args[1]!);
   if (entry === undefined) return use(EMPTY_HASH);
   return isHash(entry.stored) ? use(entry.stored) : WRONG_TYPE;
@@ -40,7 +40,7 @@ function valueOf(hash: Uint8Array, args: Args): Uint8Array | undefined {
 }
 
 /** Writes a hash and keeps its expiry. Removing the last field deletes the key. */
-function store(draft: Draft, key: Uint8Array, stored: Uint8Array): ErrorReply | undefined {
+function store(draft: KeyDraft, key: Uint8Array, stored: Uint8Array): ErrorReply | undefined {
   if (stored.length > DATA_LIMITS.hashBytes) {
     const message = `a hash can have at most ${formatSize(DATA_LIMITS.hashBytes)}, and this one would have ${stored.length} bytes; spread its fields over several keys`;
     return failureReply(new KvError('KV_VALUE_TOO_LARGE', message));
@@ -59,7 +59,7 @@ export const hgetall = reading((hash) => ({ kind: 'map', items: itemsOf(hash) })
 export const hkeys = reading((hash) => itemsOf(hash).filter((_, at) => at % 2 === 0));
 export const hvals = reading((hash) => itemsOf(hash).filter((_, at) => at % 2 === 1));
 
-export function hset(draft: Draft, args: Args): Reply {
+export function hset(draft: KeyDraft, args: Args): Reply {
   if (args.length % 2 === 1) return arityError(wordOf(args[0]!));
   return onHash(draft, args, (old) => {
     const updates: FieldUpdate[] = [];
@@ -69,16 +69,16 @@ export function hset(draft: Draft, args: Args): Reply {
   });
 }
 
-export function hmset(draft: Draft, args: Args): Reply {
+export function hmset(draft: KeyDraft, args: Args): Reply {
   const reply = hset(draft, args);
   return isErrorReply(reply) ? reply : OK;
 }
 
-export function hsetnx(draft: Draft, args: Args): Reply {
+export function hsetnx(draft: KeyDraft, args: Args): Reply {
   return onHash(draft, args, (hash) => (valueOf(hash, args) === undefined ? hset(draft, args) : 0));
 }
 
-export function hdel(draft: Draft, args: Args): Reply {
+export function hdel(draft: KeyDraft, args: Args): Reply {
   return onHash(draft, args, (old) => {
     const updates = args.slice(2).map((field): FieldUpdate => [field, undefined]);
     const { hash, existing } = withFields(old, updates);
@@ -86,7 +86,7 @@ export function hdel(draft: Draft, args: Args): Reply {
   });
 }
 
-export function hincrby(draft: Draft, args: Args): Reply {
+export function hincrby(draft: KeyDraft, args: Args): Reply {
   const amount = integerOf(args[3]!);
   if (amount === undefined) return NOT_AN_INTEGER;
   return onHash(draft, args, (old) => {
@@ -99,7 +99,7 @@ export function hincrby(draft: Draft, args: Args): Reply {
   });
 }
 
-export function hincrbyfloat(draft: Draft, args: Args): Reply {
+export function hincrbyfloat(draft: KeyDraft, args: Args): Reply {
   const amount = decimalOf(args[3]!);
   if (amount === undefined) return NOT_A_FLOAT;
   if (amount === 'infinite') return errorReply('ERR value is NaN or Infinity');
@@ -114,7 +114,7 @@ export function hincrbyfloat(draft: Draft, args: Args): Reply {
 }
 
 /** Returns the whole hash in one page, as Redis does for a small one. */
-export function hscan(draft: Draft, args: Args): Reply {
+export function hscan(draft: KeyDraft, args: Args): Reply {
   const cursor = /^\s*(?:\+|-(?=0+$))?0*(\d{1,20})$/.exec(byteText(args[2]!.subarray(0, 64)))?.[1];
   if (cursor === undefined || args[2]!.length > 64 || BigInt(cursor) >= 1n << 64n)
     return errorReply('ERR invalid cursor');

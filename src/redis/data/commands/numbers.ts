@@ -2,7 +2,7 @@ import { isCounter } from '../../../core/transaction.js';
 import { utf8Encode } from '../../../stdx/bytes.js';
 import { errorReply, type ErrorReply, type Reply } from '../../reply.js';
 import type { Args } from '../command.js';
-import { DEFAULT_EXPIRY, type Draft } from '../draft.js';
+import { DEFAULT_EXPIRY, type KeyDraft } from '../draft.js';
 import { isHash } from '../stored-value.js';
 import { integerOf, NOT_AN_INTEGER, WRONG_TYPE, wordOf } from './arguments.js';
 import { decimalOf, decimalSum } from './decimal.js';
@@ -20,7 +20,7 @@ export function amountOf(args: Args): bigint | ErrorReply {
 }
 
 /** INCR, DECR, INCRBY and DECRBY. */
-export function increment(draft: Draft, args: Args): Reply {
+export function increment(draft: KeyDraft, args: Args): Reply {
   const amount = amountOf(args);
   if (typeof amount !== 'bigint') return amount;
   const entry = draft.get(args[1]!);
@@ -33,7 +33,7 @@ export function increment(draft: Draft, args: Args): Reply {
   return sum;
 }
 
-export function incrbyfloat(draft: Draft, args: Args): Reply {
+export function incrbyfloat(draft: KeyDraft, args: Args): Reply {
   const entry = draft.get(args[1]!);
   if (entry !== undefined && isHash(entry.stored)) return WRONG_TYPE;
   const before = entry === undefined ? 0n : decimalOf(entry.stored);

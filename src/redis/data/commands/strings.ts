@@ -4,7 +4,7 @@ import { formatSize } from '../../../stdx/size.js';
 import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../../reply.js';
 import { arityError, type Args } from '../command.js';
 import { DATA_LIMITS } from '../data-limits.js';
-import { DEFAULT_EXPIRY, type Draft, type Entry, type Expiry } from '../draft.js';
+import { DEFAULT_EXPIRY, type KeyDraft, type Entry, type Expiry } from '../draft.js';
 import { failureReply } from '../failure-reply.js';
 import { storeString, stringIn } from '../stored-value.js';
 import { integerOf, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE, wordOf } from './arguments.js';
@@ -34,12 +34,12 @@ export function stringReply(stored: Uint8Array | undefined): Uint8Array | ErrorR
   return stored === undefined ? null : (stringIn(stored) ?? WRONG_TYPE);
 }
 
-export function get(draft: Draft, args: Args): Uint8Array | ErrorReply | null {
+export function get(draft: KeyDraft, args: Args): Uint8Array | ErrorReply | null {
   return stringReply(draft.get(args[1]!)?.stored);
 }
 
 /** SET, SETEX and PSETEX. */
-export function set(draft: Draft, args: Args): Reply {
+export function set(draft: KeyDraft, args: Args): Reply {
   const assignment = assignmentOf(args);
   if (isErrorReply(assignment)) return assignment;
   const { condition, comparison, returnsOld = false, lifetime, value, expiry } = assignment;
@@ -113,7 +113,7 @@ function expiryIn({ lifetime, time }: Options, args: Args): Expiry | ErrorReply 
   return expiryOf(args, { time, unit: lifetime }, 'positive');
 }
 
-export function getex(draft: Draft, args: Args): Reply {
+export function getex(draft: KeyDraft, args: Args): Reply {
   const options = optionsOf(args, 'getex');
   if (options === undefined) return SYNTAX_ERROR;
   const expiry = expiryIn(options, args);
@@ -125,19 +125,19 @@ export function getex(draft: Draft, args: Args): Reply {
   return stringReply(entry.stored);
 }
 
-export function getset(draft: Draft, args: Args): Reply {
+export function getset(draft: KeyDraft, args: Args): Reply {
   const old = get(draft, args);
   draft.set(args[1]!, { stored: storeString(args[2]!), expiry: DEFAULT_EXPIRY });
   return old;
 }
 
-export function getdel(draft: Draft, args: Args): Reply {
+export function getdel(draft: KeyDraft, args: Args): Reply {
   const old = get(draft, args);
   if (old !== null) draft.set(args[1]!, undefined);
   return old;
 }
 
-export function delifeq(draft: Draft, args: Args): Reply {
+export function delifeq(draft: KeyDraft, args: Args): Reply {
   const old = get(draft, args);
   if (isErrorReply(old)) return old;
   if (old === null || !equalBytes(old, args[2]!)) return 0;
@@ -145,7 +145,7 @@ export function delifeq(draft: Draft, args: Args): Reply {
   return 1;
 }
 
-export function mget(draft: Draft, args: Args): Reply {
+export function mget(draft: KeyDraft, args: Args): Reply {
   // It takes a walk over all fields to recognize a hash, and a key may be named many times.
   const strings = new Map<Uint8Array, Uint8Array | null>();
   return args.slice(1).map((key) => {
@@ -156,7 +156,7 @@ export function mget(draft: Draft, args: Args): Reply {
   });
 }
 
-export function mset(draft: Draft, args: Args): Reply {
+export function mset(draft: KeyDraft, args: Args): Reply {
   if (args.length % 2 === 0) return arityError('mset');
   for (let at = 1; at < args.length; at += 2)
     draft.set(args[at]!, { stored: storeString(args[at + 1]!), expiry: DEFAULT_EXPIRY });
@@ -164,20 +164,20 @@ export function mset(draft: Draft, args: Args): Reply {
 }
 
 /** MSETNX and SETNX. */
-export function msetnx(draft: Draft, args: Args): Reply {
+export function msetnx(draft: KeyDraft, args: Args): Reply {
   if (args.length % 2 === 0) return arityError('msetnx');
   if (args.some((key, at) => at % 2 === 1 && draft.get(key) !== undefined)) return 0;
   mset(draft, args);
   return 1;
 }
 
-export function strlen(draft: Draft, args: Args): Reply {
+export function strlen(draft: KeyDraft, args: Args): Reply {
   const value = get(draft, args) ?? EMPTY;
   return isErrorReply(value) ? value : value.length;
 }
 
 /** GETRANGE and SUBSTR. */
-export function getrange(draft: Draft, args: Args): Reply {
+export function getrange(draft: KeyDraft, args: Args): Reply {
   const start = integerOf(args[2]!);
   const end = integerOf(args[3]!);
   if (start === undefined || end === undefined) return NOT_AN_INTEGER;
@@ -190,12 +190,12 @@ export function getrange(draft: Draft, args: Args): Reply {
   return new Uint8Array(value.subarray(offsetOf(start), offsetOf(end) + 1));
 }
 
-export function append(draft: Draft, args: Args): Reply {
+export function append(draft: KeyDraft, args: Args): Reply {
   const old = get(draft, args) ?? EMPTY;
   return isErrorReply(old) ? old : overwrite(draft, args, { old, offset: old.length });
 }
 
-export function setrange(draft: Draft, args: Args): Reply {
+export function setrange(draft: KeyDraft, args: Args): Reply {
   const offset = integerOf(args[2]!);
   if (offset === undefined) return NOT_AN_INTEGER;
   if (offset < 0n) return errorReply('ERR offset is out of range');
@@ -207,7 +207,7 @@ export function setrange(draft: Draft, args: Args): Reply {
 
 /** Writes the last argument into a string, and returns the new length. */
 function overwrite(
-  draft: Draft,
+  draft: KeyDraft,
   args: Args,
   { old, offset }: { readonly old: Uint8Array; readonly offset: number },
 ): Reply {

@@ -63,7 +63,7 @@ class HotCluster {
     return this.cluster.begin(this.coordinator, request, remainingMs);
   }
 
-  /** Starts the requests together. The first flies alone, and the others wait for it. */
+  /** Starts the requests together. The first runs alone, and the others wait for it. */
   async all(requests: readonly ClientRequest[]): Promise<End[]> {
     return await this.ends(requests.map((request) => this.begin(request)));
   }
@@ -222,14 +222,14 @@ describe('the writes of a hot key', () => {
     const hot = await HotCluster.start();
     hot.silence('n2', 'n3');
     const running = [hot.begin(hot.put(1)), hot.begin(hot.put(2), 100), hot.begin(hot.put(3), 200)];
-    const [, follower, leader] = (await hot.ends(running)).map(failed);
+    const [, follower, winner] = (await hot.ends(running)).map(failed);
     expect(follower).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'not_applied' });
     expect(defined(follower).replicas).toHaveLength(3);
-    expect(leader).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
+    expect(winner).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
     expect(hot.cluster.node('n1').served).toHaveLength(2);
   });
 
-  it('outlive a leader with a short deadline', async () => {
+  it('outlive a winner with a short deadline', async () => {
     const hot = await HotCluster.start();
     hot.silence('n1', 'n2', 'n3');
     const running = [hot.begin(hot.put(1), 5), hot.begin(hot.put(2)), hot.begin(hot.put(3), 30)];
@@ -240,7 +240,7 @@ describe('the writes of a hot key', () => {
     expect(await hot.value()).toBe('v2');
   });
 
-  it('are sent alone when their leader is refused', async () => {
+  it('are sent alone when their winner is refused', async () => {
     const hot = await HotCluster.start();
     for (const node of hot.cluster.nodes)
       node.intercept = (request, done) => {

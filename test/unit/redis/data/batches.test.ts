@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { isWrite } from '../../../../src/core/operations.js';
 import { DATA_COMMANDS } from '../../../../src/redis/data/command-table.js';
-import { Draft } from '../../../../src/redis/data/draft.js';
+import { KeyDraft } from '../../../../src/redis/data/draft.js';
 import { callFromScript } from '../../../../src/redis/data/script-call.js';
 import type { PrepareScript } from '../../../../src/redis/data/script-step.js';
 import { OK, type Reply } from '../../../../src/redis/reply.js';
@@ -297,9 +297,9 @@ describe('namespaces', () => {
     const stage = new DataStage(cluster);
     const client = stage.connect('fresh');
     expect(await client.pipeline('GET k', 'DEL k', 'EXPIRE k 5')).toEqual([null, 0, 0]);
-    expect(stage.login.modeOf('fresh')).toBeUndefined();
+    expect(stage.access.modeOf('fresh')).toBeUndefined();
     expect(await client.pipeline('GET k', 'INCR k', 'GET k')).toEqual([null, 1, '1']);
-    expect(stage.login.modeOf('fresh')).toBe('serial');
+    expect(stage.access.modeOf('fresh')).toBe('serial');
   });
 
   it('PERSIST overrides the default time to live, and later changes keep that', async () => {
@@ -356,7 +356,7 @@ describe('the reply of EXEC', () => {
 describe('a script', () => {
   /** The source is a list of commands, and the last one gives the reply. */
   const prepareScript: PrepareScript = (args) => async (basis) => {
-    const draft = new Draft(structuredClone(basis));
+    const draft = new KeyDraft(structuredClone(basis));
     let reply: Reply = null;
     for (const line of utf8Decode(args[1]!).split(';')) {
       const result = callFromScript(draft, line.split(' ').map(utf8Encode), { isReadOnly: false });

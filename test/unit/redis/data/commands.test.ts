@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { DATA_COMMANDS } from '../../../../src/redis/data/command-table.js';
-import { Draft } from '../../../../src/redis/data/draft.js';
+import { KeyDraft } from '../../../../src/redis/data/draft.js';
 import { isHash, storeString, stringIn } from '../../../../src/redis/data/stored-value.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { fromHex, toHex } from '../../../../src/stdx/bytes.js';
@@ -10,11 +10,11 @@ const WRONG_TYPE = '-WRONGTYPE Operation against a key holding the wrong kind of
 const NOT_AN_INTEGER = '-ERR value is not an integer or out of range';
 const MARK = 'ff6b767265646973';
 
-function emptyDraft(defaultTtlMs?: number): Draft {
-  return new Draft({ partition: undefined, nowMs: 1_000_000, defaultTtlMs, entries: new Map() });
+function emptyDraft(defaultTtlMs?: number): KeyDraft {
+  return new KeyDraft({ partition: undefined, nowMs: 1_000_000, defaultTtlMs, entries: new Map() });
 }
 
-function run(draft: Draft, line: string): unknown {
+function run(draft: KeyDraft, line: string): unknown {
   const words = line.split(' ');
   const apply = DATA_COMMANDS.get(words[0]!.toLowerCase())?.apply;
   assert(apply !== undefined, `${line} is a command`);

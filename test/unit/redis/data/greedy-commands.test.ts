@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { DataCommands } from '../../../../src/redis/data/data-commands.js';
-import { Draft, NEVER } from '../../../../src/redis/data/draft.js';
+import { KeyDraft, NEVER } from '../../../../src/redis/data/draft.js';
 import { callFromScript } from '../../../../src/redis/data/script-call.js';
 import { isErrorReply } from '../../../../src/redis/reply.js';
 import { MetricsRecorder } from '../../../../src/sim/recorders.js';
@@ -34,7 +34,12 @@ describe('a command that names one large value many times', () => {
 
   it('fails in a script, before the reply is copied for Lua', () => {
     const entries = new Map([['s', { stored: utf8Encode(LARGE), expiry: NEVER }]]);
-    const draft = new Draft({ partition: undefined, nowMs: 0, defaultTtlMs: undefined, entries });
+    const draft = new KeyDraft({
+      partition: undefined,
+      nowMs: 0,
+      defaultTtlMs: undefined,
+      entries,
+    });
     const args = ['mget', ...repeated(5_000, 's')].map((word) => utf8Encode(word));
     expect(isErrorReply(callFromScript(draft, args, { isReadOnly: true }))).toBe(true);
   });
