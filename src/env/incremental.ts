@@ -1,4 +1,4 @@
-import { memoize } from '../stdx/per-object.js';
+import { memoize } from '../stdx/memoize.js';
 import { eachStep, Lazy, type Steps } from '../stdx/steps.js';
 import type { Clock } from './clock.js';
 

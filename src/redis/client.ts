@@ -1,5 +1,5 @@
 import type { KvError } from '../core/errors.js';
-import type { Credentials, LogIn, CallerAccess } from '../env/login.js';
+import type { Credentials, LogIn, CallerAccess } from '../env/caller-access.js';
 import { assert } from '../stdx/assert.js';
 import { onAbort } from '../stdx/on-abort.js';
 import type { DataSession } from './data/data-session.js';

@@ -1,7 +1,7 @@
 import { asKvError, KvError } from '../core/errors.js';
+import type { LogIn } from '../env/caller-access.js';
 import type { Timer } from '../env/clock.js';
 import type { Logger } from '../env/log.js';
-import type { LogIn } from '../env/login.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import { formatSize } from '../stdx/size.js';
 import { Client, loginFailure } from './client.js';

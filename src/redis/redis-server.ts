@@ -1,8 +1,8 @@
 import { KvError } from '../core/errors.js';
 import type { RedisReport } from '../core/views/node-views.js';
+import type { LogIn } from '../env/caller-access.js';
 import type { Clock } from '../env/clock.js';
 import type { Logger } from '../env/log.js';
-import type { LogIn } from '../env/login.js';
 import type { Metrics } from '../env/metrics.js';
 import type { Random } from '../env/random.js';
 import { within } from '../env/within.js';

@@ -4,7 +4,7 @@ import { VIEW_LIMITS } from '../core/views/view-limits.js';
 import type { DescribeRequest, DescribeResponse } from '../generated/kv/v1/admin.js';
 import { equalBytes, utf8Encode } from '../stdx/bytes.js';
 import { hash64 } from '../stdx/hash64.js';
-import { memoize } from '../stdx/per-object.js';
+import { memoize } from '../stdx/memoize.js';
 import { eachIndex, Lazy, type Steps } from '../stdx/steps.js';
 
 // Every client polls the description, which has 850 KB at 1,200 members. So it is cut into parts: the

@@ -4,7 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import { formatAddress } from '../../stdx/address.js';
-import type { RetryLoop } from '../operations/persistence.js';
+import type { RetryLoop } from '../operations/retry-loop.js';
 import { NotForwarded, type ClientConnection, type Endpoint } from '../transport.js';
 import type { ClusterPin } from './cluster-pin.js';
 import type { Connections } from './connections.js';

@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { Clock } from '../../env/clock.js';
 import { inTurns } from '../../env/incremental.js';
-import type { RetryLoop } from '../operations/persistence.js';
+import type { RetryLoop } from '../operations/retry-loop.js';
 import type { ClientConnection, Endpoint } from '../transport.js';
 import { TokenMap } from './token-map.js';
 

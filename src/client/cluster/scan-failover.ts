@@ -8,7 +8,7 @@ import { formatAddress } from '../../stdx/address.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import type { ReadCache } from '../hot/read-cache.js';
-import type { RetryLoop } from '../operations/persistence.js';
+import type { RetryLoop } from '../operations/retry-loop.js';
 import type { ClientOptions, ReadOptions } from '../options.js';
 import { allRoutes, isLocal, type RouteSources } from '../policies/route-policy.js';
 import type { ClientConnection } from '../transport.js';

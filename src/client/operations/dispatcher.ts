@@ -28,7 +28,7 @@ import {
   type OperationContext,
   type OperationStats,
 } from './operation.js';
-import { RetryLoop } from './persistence.js';
+import { RetryLoop } from './retry-loop.js';
 import { StallDetector } from './stall-detector.js';
 
 /** A client's counters. */

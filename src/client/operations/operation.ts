@@ -31,7 +31,7 @@ import {
 import { QueueFull, type ClientConnection } from '../transport.js';
 import type { LimitGate, LimitGates } from './limit-gates.js';
 import { clientClosed } from './open-calls.js';
-import type { RetryLoop } from './persistence.js';
+import type { RetryLoop } from './retry-loop.js';
 import type { Attempt, AttemptOwner, StallDetector } from './stall-detector.js';
 
 /** The counters of a client's operations. */

@@ -5,7 +5,7 @@ import { LinkedList, type Linked } from '../../stdx/linked-list.js';
 import type { Connections } from '../cluster/connections.js';
 import type { NodeHealth } from '../cluster/node-health.js';
 import type { ClientConnection } from '../transport.js';
-import { UsualReplyTimes, type ReplyTime } from './reply-times.js';
+import { UsualReplyTimes, type ReplyTime } from './usual-reply-times.js';
 
 /** The shortest timer, which also lets the event loop read the sockets once. */
 const TURN_MS = 1;

@@ -1,5 +1,5 @@
 import { concatBytes, utf8Encode } from '../../stdx/bytes.js';
-import { memoize } from '../../stdx/per-object.js';
+import { memoize } from '../../stdx/memoize.js';
 import { each, Lazy, type Steps } from '../../stdx/steps.js';
 import { BACKUP_CHANGES, readScheduleState } from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';

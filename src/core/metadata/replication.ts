@@ -1,4 +1,4 @@
-import { memoize } from '../../stdx/per-object.js';
+import { memoize } from '../../stdx/memoize.js';
 import type { ClusterSettings } from '../settings.js';
 import type { Member, Namespace } from './cluster-metadata.js';
 

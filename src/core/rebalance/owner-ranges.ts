@@ -1,4 +1,4 @@
-import { memoize } from '../../stdx/per-object.js';
+import { memoize } from '../../stdx/memoize.js';
 import { each, eachIndex, Lazy, type Steps } from '../../stdx/steps.js';
 import type { Namespace, NodeId } from '../metadata/cluster-metadata.js';
 import { changedPieces, RingPieces, type RingPiece } from '../ring/ring-pieces.js';

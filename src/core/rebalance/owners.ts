@@ -1,4 +1,4 @@
-import { memoizePair } from '../../stdx/per-pair.js';
+import { memoizePair } from '../../stdx/memoize-pair.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import type { Placement } from '../ring/placement.js';
 import { RingPieces } from '../ring/ring-pieces.js';

@@ -1,4 +1,4 @@
-import { memoize } from '../../stdx/per-object.js';
+import { memoize } from '../../stdx/memoize.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import { imbalanceOf, ownershipOf, type NodeOwnership } from './ownership.js';
 import type { Replication } from './placement.js';

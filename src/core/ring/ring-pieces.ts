@@ -1,4 +1,4 @@
-import { memoizeLazyPair } from '../../stdx/per-pair.js';
+import { memoizeLazyPair } from '../../stdx/memoize-pair.js';
 import { eachIndex } from '../../stdx/steps.js';
 import { upperBound } from '../../stdx/upper-bound.js';
 import type { Placement } from './placement.js';

@@ -29,7 +29,7 @@ import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
 import { inBatches, nextTurn } from '../../env/incremental.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
-import { memoize } from '../../stdx/per-object.js';
+import { memoize } from '../../stdx/memoize.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { DATA_FORMAT_NUMBER } from '../../store/format.js';
 import type { Inspection } from '../coordinator/inspect.js';

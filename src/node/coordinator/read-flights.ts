@@ -1,13 +1,13 @@
 import { KvError } from '../../core/errors.js';
-import { Flights, type Finish } from '../../env/flights.js';
 import type { KeyHeat } from '../../core/hot/key-heat.js';
 import { LIMITS } from '../../core/limits.js';
 import type { RecordDigest } from '../../core/messages.js';
 import { decodeVerifiedRecord, digestOf } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
+import { Flights, type Finish } from '../../env/flights.js';
 import { assert } from '../../stdx/assert.js';
 import { LruCache } from '../../stdx/lru-cache.js';
-import { flightName, FlightWaiter, stopping } from './flight-passenger.js';
+import { flightName, FlightWaiter, stopping } from './flight-waiter.js';
 import type { OperationContext } from './operation-context.js';
 import { ReadOperation, type ReadResult, type ReadTask } from './read.js';
 import { sameDigest } from './record-digest.js';

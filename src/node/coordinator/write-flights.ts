@@ -1,16 +1,16 @@
 import { KvError } from '../../core/errors.js';
-import { Flights, type Finish } from '../../env/flights.js';
 import { LIMITS } from '../../core/limits.js';
 import { REPORTS_NEW_SINCE } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
+import { Flights, type Finish } from '../../env/flights.js';
 import { assert } from '../../stdx/assert.js';
-import { flightName, FlightWaiter, stopping } from './flight-passenger.js';
+import { flightName, FlightWaiter, stopping } from './flight-waiter.js';
 import type { HintedHandoff } from './hinted-handoff.js';
 import type { OperationContext } from './operation-context.js';
 import { findRoute } from './route.js';
-import { issue, WriteOperation } from './write.js';
 import type { WriteResult, WriteTask } from './write-task.js';
+import { issue, WriteOperation } from './write.js';
 
 class Writer extends FlightWaiter<WriteResult, WriteTask> {
   /** The client's version, or else the one that this node issued for the running flight. */

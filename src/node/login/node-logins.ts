@@ -8,7 +8,7 @@ import { authorize, authorizeNeed, type Need } from '../../core/security/authori
 import type { Caller } from '../../core/security/caller.js';
 import { admittedCaller } from '../../core/security/requester.js';
 import { VersionIssuer } from '../../core/version/version-issuer.js';
-import type { CallerAccess } from '../../env/login.js';
+import type { CallerAccess } from '../../env/caller-access.js';
 import type { Random } from '../../env/random.js';
 import {
   LocalOperation,

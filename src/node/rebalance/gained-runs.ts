@@ -3,7 +3,7 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import { placeRings } from '../../core/metadata/cluster-view.js';
 import type { Placement } from '../../core/ring/placement.js';
 import { changedPieces } from '../../core/ring/ring-pieces.js';
-import { memoizeLazyPair } from '../../stdx/per-pair.js';
+import { memoizeLazyPair } from '../../stdx/memoize-pair.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import type { ClusterView } from '../services.js';
 

@@ -8,7 +8,7 @@ import type { Placement } from '../../core/ring/placement.js';
 import { changedPieces } from '../../core/ring/ring-pieces.js';
 import { distanceBetween, RING_SIZE } from '../../core/ring/token.js';
 import type { LivenessState, NodeReport } from '../../core/views/node-views.js';
-import { memoizeLazyPair } from '../../stdx/per-pair.js';
+import { memoizeLazyPair } from '../../stdx/memoize-pair.js';
 import { safeSum } from '../../stdx/size.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { clusterUsage } from '../admin/usage-view.js';

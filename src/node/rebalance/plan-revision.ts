@@ -3,7 +3,7 @@ import type { ChangeOf, Namespace, NodeId } from '../../core/metadata/cluster-me
 import { clusterViewOf, placeRings } from '../../core/metadata/cluster-view.js';
 import { forgottenNextOwners, revisePlan } from '../../core/rebalance/forget-entries.js';
 import { movingRanges, rangesWithin } from '../../core/rebalance/owner-ranges.js';
-import { memoizeLazyPair } from '../../stdx/per-pair.js';
+import { memoizeLazyPair } from '../../stdx/memoize-pair.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import type { ClusterView } from '../services.js';
 import { keepsReplicas } from './check-replicas-remain.js';

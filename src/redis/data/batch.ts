@@ -10,8 +10,8 @@ import { byteText } from '../../stdx/byte-text.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { additionOf } from './counter-batch.js';
 import { DATA_LIMITS } from './data-limits.js';
-import { KeyDraft, NEVER, type Change, type KeyDraftBasis, type Entry } from './draft.js';
 import { fail, finish, isOpen, onlySets, writes, type Job, type JobResult } from './job.js';
+import { KeyDraft, NEVER, type Change, type KeyDraftBasis, type Entry } from './key-draft.js';
 import {
   execute,
   readRequest,

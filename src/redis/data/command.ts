@@ -1,6 +1,6 @@
 import { keyRefusal } from '../../core/size-refusals.js';
 import { errorReply, type ErrorReply, type Reply } from '../reply.js';
-import type { KeyDraft } from './draft.js';
+import type { KeyDraft } from './key-draft.js';
 
 /** A command as the client sent it. The name comes first. */
 export type Args = readonly Uint8Array[];

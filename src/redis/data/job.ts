@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { KeyState } from '../../core/snapshot.js';
-import type { CallerAccess } from '../../env/login.js';
+import type { CallerAccess } from '../../env/caller-access.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { isErrorReply, type ErrorReply, type Reply } from '../reply.js';
 import { keysOf, type Args, type CommandSpec } from './command.js';

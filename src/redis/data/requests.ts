@@ -2,9 +2,9 @@ import { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
 import { firstKeyOf, type Transaction, type TransactionWrite } from '../../core/transaction.js';
-import type { CallerAccess } from '../../env/login.js';
+import type { CallerAccess } from '../../env/caller-access.js';
 import { assert } from '../../stdx/assert.js';
-import type { Change, Entry } from './draft.js';
+import type { Change, Entry } from './key-draft.js';
 
 // An empty level is the namespace's default.
 

@@ -5,9 +5,9 @@ import { byteText } from '../../stdx/byte-text.js';
 import { formatSize } from '../../stdx/size.js';
 import { OK, type Reply } from '../reply.js';
 import { DATA_LIMITS } from './data-limits.js';
-import type { Change, KeyDraft } from './draft.js';
 import { failureReply } from './failure-reply.js';
 import { distinct, isOpen, type Job, type Step } from './job.js';
+import type { Change, KeyDraft } from './key-draft.js';
 import type { ScriptStep } from './script-step.js';
 import { Turn } from './turn.js';
 

@@ -5,8 +5,8 @@ import { errorReply, type ErrorReply, type Reply } from '../reply.js';
 import { DATA_COMMANDS } from './command-table.js';
 import { hasValidArity, keysOf, type Args } from './command.js';
 import { wordOf } from './commands/arguments.js';
-import type { KeyDraft } from './draft.js';
 import { crossSlotReply, failureReply } from './failure-reply.js';
+import type { KeyDraft } from './key-draft.js';
 import { replyBytes, replySizeRefusal } from './run-steps.js';
 import type { MissingKeys } from './script-step.js';
 

@@ -1,6 +1,6 @@
 import type { ErrorReply, Reply } from '../reply.js';
 import type { Args } from './command.js';
-import type { Change, KeyDraftBasis } from './draft.js';
+import type { Change, KeyDraftBasis } from './key-draft.js';
 
 /** Keys of the partition that a script uses and that were not read. */
 export interface MissingKeys {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { createContext, Script } from 'node:vm';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
-import { KeyDraft } from '../data/draft.js';
+import { KeyDraft } from '../data/key-draft.js';
 import { callFromScript, isKvLimit } from '../data/script-call.js';
 import type { MissingKeys } from '../data/script-step.js';
 import { isErrorReply, type Reply } from '../reply.js';

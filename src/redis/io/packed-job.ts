@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import type { KeyDraftBasis } from '../data/draft.js';
+import type { KeyDraftBasis } from '../data/key-draft.js';
 import type { ScriptJob } from '../scripts/script-runner.js';
 import { encodeArgs } from './lua-codec.js';
 

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { LogIn } from '../../env/login.js';
+import type { LogIn } from '../../env/caller-access.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { Connection, RedisSocket } from '../connection.js';
 import type { RedisServer } from '../redis-server.js';

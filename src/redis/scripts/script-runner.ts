@@ -1,4 +1,4 @@
-import type { Change, KeyDraftBasis } from '../data/draft.js';
+import type { Change, KeyDraftBasis } from '../data/key-draft.js';
 import type { MissingKeys } from '../data/script-step.js';
 
 /** One run of a script. */

@@ -1,4 +1,4 @@
-import type { CallerAccess } from '../../env/login.js';
+import type { CallerAccess } from '../../env/caller-access.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import type { Client } from '../client.js';
 import { arityError, type Args, type CommandSpec } from '../data/command.js';

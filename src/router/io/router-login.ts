@@ -1,6 +1,6 @@
 import { asKvError, KvError } from '../../core/errors.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
-import type { LogIn, CallerAccess } from '../../env/login.js';
+import type { LogIn, CallerAccess } from '../../env/caller-access.js';
 import {
   LocalOperation,
   retryRead,

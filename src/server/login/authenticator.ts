@@ -4,8 +4,8 @@ import { Caller, type MetadataSource } from '../../core/security/caller.js';
 import { findUser, type Proof } from '../../core/security/rights.js';
 import { stageOf } from '../../core/security/security-state.js';
 import { TLS_REQUIRED_MESSAGE } from '../../core/security/tls-required.js';
+import type { Credentials } from '../../env/caller-access.js';
 import type { Clock } from '../../env/clock.js';
-import type { Credentials } from '../../env/login.js';
 import type { Inbound } from '../tls/tls-inbound.js';
 import type { Passwords } from './passwords.js';
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { expected, KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
 import type { ScanRequest } from '../../../src/core/scan/scan-messages.js';
-import type { CallerAccess } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { routerLogIn } from '../../../src/router/io/router-login.js';
 import { openRouterPort, type RouterPortOptions } from '../../support/rpc/router-port.js';
 

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import type { CallerAccess } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { addNamespace } from '../../support/redis/data-stage.js';
 import { MemoryListener, overriding } from '../../support/redis/memory-client.js';

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { ScannedKey } from '../../../src/core/scan/scan-messages.js';
-import type { CallerAccess } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { scriptCommand } from '../../../src/redis/scripts/script-command.js';
 import { Scripts } from '../../../src/redis/scripts/scripts.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';

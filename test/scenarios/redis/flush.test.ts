@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { CallerAccess } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { addNamespace } from '../../support/redis/data-stage.js';

@@ -3,7 +3,7 @@ import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.
 import { defaultLevelOf } from '../../../src/core/mode-rules.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import { Caller } from '../../../src/core/security/caller.js';
-import type { CallerAccess } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import { DATA_COMMANDS } from '../../../src/redis/data/command-table.js';
 import { DataCommands } from '../../../src/redis/data/data-commands.js';

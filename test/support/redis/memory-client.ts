@@ -1,5 +1,5 @@
 import { Caller } from '../../../src/core/security/caller.js';
-import type { CallerAccess } from '../../../src/env/login.js';
+import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import type { Connection } from '../../../src/redis/connection.js';
 import { RedisServer, type RedisServerParts } from '../../../src/redis/redis-server.js';

@@ -1,4 +1,4 @@
-import type { Entry } from '../../../src/redis/data/draft.js';
+import type { Entry } from '../../../src/redis/data/key-draft.js';
 import { ReplyWriter, type Protocol } from '../../../src/redis/reply-writer.js';
 import { isErrorReply, type Reply } from '../../../src/redis/reply.js';
 import type { Scripts } from '../../../src/redis/scripts/scripts.js';

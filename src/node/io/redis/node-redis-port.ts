@@ -1,7 +1,7 @@
 import type { KvError } from '../../../core/errors.js';
 import { findUser } from '../../../core/security/rights.js';
 import { stageOf } from '../../../core/security/security-state.js';
-import type { LogIn } from '../../../env/login.js';
+import type { LogIn } from '../../../env/caller-access.js';
 import type { AccessGate } from '../../../server/grpc/access-gate.js';
 import type { CallObserver } from '../../../server/grpc/call-observer.js';
 import { RedisPort, type RedisPortParts } from '../../../server/redis/redis-port.js';

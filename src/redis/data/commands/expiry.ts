@@ -2,7 +2,7 @@ import { isCounter } from '../../../core/transaction.js';
 import { utf8Decode } from '../../../stdx/bytes.js';
 import { errorReply, isErrorReply, type ErrorReply, type Reply } from '../../reply.js';
 import type { Apply, Args } from '../command.js';
-import { NEVER, type KeyDraft, type Entry, type Expiry } from '../draft.js';
+import { NEVER, type KeyDraft, type Entry, type Expiry } from '../key-draft.js';
 import { integerOf, NOT_AN_INTEGER, wordOf } from './arguments.js';
 
 /** How a time is given, by the name of the option of SET. */

@@ -7,8 +7,8 @@ import { compileGlob, type Glob } from '../../glob.js';
 import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../../reply.js';
 import { arityError, type Apply, type Args } from '../command.js';
 import { DATA_LIMITS } from '../data-limits.js';
-import { DEFAULT_EXPIRY, type KeyDraft } from '../draft.js';
 import { failureReply } from '../failure-reply.js';
+import { DEFAULT_EXPIRY, type KeyDraft } from '../key-draft.js';
 import {
   EMPTY_HASH,
   fieldCountOf,

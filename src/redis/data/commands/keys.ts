@@ -1,7 +1,7 @@
 import { equalBytes } from '../../../stdx/bytes.js';
 import { errorReply, OK, type Reply } from '../../reply.js';
 import type { Args } from '../command.js';
-import type { KeyDraft } from '../draft.js';
+import type { KeyDraft } from '../key-draft.js';
 import { isHash } from '../stored-value.js';
 import { SYNTAX_ERROR, wordOf } from './arguments.js';
 

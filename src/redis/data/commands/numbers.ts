@@ -2,7 +2,7 @@ import { isCounter } from '../../../core/transaction.js';
 import { utf8Encode } from '../../../stdx/bytes.js';
 import { errorReply, type ErrorReply, type Reply } from '../../reply.js';
 import type { Args } from '../command.js';
-import { DEFAULT_EXPIRY, type KeyDraft } from '../draft.js';
+import { DEFAULT_EXPIRY, type KeyDraft } from '../key-draft.js';
 import { isHash } from '../stored-value.js';
 import { integerOf, NOT_AN_INTEGER, WRONG_TYPE, wordOf } from './arguments.js';
 import { decimalOf, decimalSum } from './decimal.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { KvClient } from '../../../../src/client/client.js';
-import { ReplyTime } from '../../../../src/client/operations/reply-times.js';
+import { ReplyTime } from '../../../../src/client/operations/usual-reply-times.js';
 import { KvError } from '../../../../src/core/errors.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { isWrite, type ClientResult } from '../../../../src/core/operations.js';

@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { isWrite } from '../../../../src/core/operations.js';
 import { DATA_COMMANDS } from '../../../../src/redis/data/command-table.js';
-import { KeyDraft } from '../../../../src/redis/data/draft.js';
+import { KeyDraft } from '../../../../src/redis/data/key-draft.js';
 import { callFromScript } from '../../../../src/redis/data/script-call.js';
 import type { PrepareScript } from '../../../../src/redis/data/script-step.js';
 import { OK, type Reply } from '../../../../src/redis/reply.js';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { DATA_COMMANDS } from '../../../../src/redis/data/command-table.js';
-import { KeyDraft } from '../../../../src/redis/data/draft.js';
+import { KeyDraft } from '../../../../src/redis/data/key-draft.js';
 import { isHash, storeString, stringIn } from '../../../../src/redis/data/stored-value.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { fromHex, toHex } from '../../../../src/stdx/bytes.js';

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { DataCommands } from '../../../../src/redis/data/data-commands.js';
-import { KeyDraft, NEVER } from '../../../../src/redis/data/draft.js';
+import { KeyDraft, NEVER } from '../../../../src/redis/data/key-draft.js';
 import { callFromScript } from '../../../../src/redis/data/script-call.js';
 import { isErrorReply } from '../../../../src/redis/reply.js';
 import { MetricsRecorder } from '../../../../src/sim/recorders.js';

@@ -1,4 +1,4 @@
-import { memoize } from './per-object.js';
+import { memoize } from './memoize.js';
 import { Lazy, type Steps } from './steps.js';
 
 /** Memoises a function of two immutable objects. The result lives as long as both do. */
