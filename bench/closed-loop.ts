@@ -1,6 +1,6 @@
 import { closedLoop as runLoop } from '../src/cli/bench/loops.js';
 import { Tally } from '../src/cli/bench/tally.js';
-import { SystemClock } from '../src/server/process/system-clock.js';
+import { SystemClock } from '../src/host/system-clock.js';
 import { cpuSeconds } from './usage.js';
 
 export const clock = new SystemClock();

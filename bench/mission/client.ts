@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { openLoop } from '../../src/cli/bench/loops.js';
 import { Tally } from '../../src/cli/bench/tally.js';
 import type * as Library from '../../src/client/package-entry.js';
-import { SystemClock } from '../../src/server/process/system-clock.js';
+import { SystemClock } from '../../src/host/system-clock.js';
 import { eachAtOnce } from '../../src/stdx/at-once.js';
 import { DataSet, LongKeys } from '../data-set.js';
 import { dial, KINDS } from './floor-link.js';

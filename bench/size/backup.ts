@@ -17,6 +17,7 @@ import { clusterViewOf } from '../../src/core/metadata/cluster-view.js';
 import type { Transfer } from '../../src/env/backup-files.js';
 import { manifestPath, nodeFolder, segmentPath } from '../../src/host/backup/layout.js';
 import { readBackups } from '../../src/host/backup/read-backups.js';
+import { SystemClock } from '../../src/host/system-clock.js';
 import { eachTurn } from '../../src/host/turn.js';
 import { BackupJob, type JobEnv } from '../../src/node/backup/backup-job.js';
 import { DiskBackupFiles } from '../../src/node/backup/io/disk-backup-files.js';
@@ -25,7 +26,6 @@ import {
   NOTHING_YET,
   type PartState,
 } from '../../src/node/backup/part-messages.js';
-import { SystemClock } from '../../src/server/process/system-clock.js';
 import { LogRecorder } from '../../src/sim/recorders.js';
 import { Scheduler } from '../../src/sim/scheduler.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';

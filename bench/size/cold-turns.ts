@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, openSync, readSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { loadNativeChecksum } from '../../src/host/native-checksum.js';
-import { SystemClock } from '../../src/server/process/system-clock.js';
+import { SystemClock } from '../../src/host/system-clock.js';
 import { largestTurns, type RingShape } from './ring-turns.js';
 import type { SizeRow } from './size-row.js';
 

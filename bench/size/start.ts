@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { LogFolder, Storage, StorageOptions, TableCheck } from '../../src/env/storage.js';
-import { SystemClock } from '../../src/server/process/system-clock.js';
+import { SystemClock } from '../../src/host/system-clock.js';
 import { LogRecorder } from '../../src/sim/recorders.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
 import { LevelDisk } from '../../src/store/io/level/level-disk.js';

@@ -26,7 +26,7 @@ import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import { defaultLevelOf, levelRefusal } from '../core/mode-rules.js';
 import type { DescribeView } from '../core/views/describe-views.js';
-import { SystemClock } from '../server/process/system-clock.js';
+import { SystemClock } from '../host/system-clock.js';
 import { formatElapsed } from '../stdx/figures.js';
 import { formatSize } from '../stdx/size.js';
 import { countOf, namesText } from '../stdx/wording.js';

@@ -1,9 +1,9 @@
+import { FieldReader, FieldWriter } from '../core/fields.js';
 import { RING_SIZE } from '../core/ring/token.js';
-import { FieldReader, FieldWriter } from '../core/serial/fields.js';
 import type { Vote } from '../core/serial/serial-messages.js';
 import type { DataKey } from '../core/version/data-key.js';
-import type { RecordHead } from '../core/version/record.js';
 import { decodeRecordHead, decodeVerifiedRecord } from '../core/version/record-codec.js';
+import type { RecordHead } from '../core/version/record.js';
 import type { Version } from '../core/version/version.js';
 import { assert } from '../stdx/assert.js';
 import type { SegmentName } from './backup-log.js';

@@ -2,7 +2,6 @@ import { stat } from 'node:fs/promises';
 import type { BackupSegment } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import { addedBytesOf } from '../../host/backup/added-bytes.js';
-import { fileFailure, unlessMissing } from '../../host/backup/file-errors.js';
 import { manifestPath, segmentFileName, segmentPath } from '../../host/backup/layout.js';
 import { readSegmentList } from '../../host/backup/manifest-files.js';
 import {
@@ -11,6 +10,7 @@ import {
   type StoredBackup,
   type StoredPart,
 } from '../../host/backup/read-backups.js';
+import { fileFailure, unlessMissing } from '../../host/file-errors.js';
 import { verifySegment } from '../../restore/io/verify-segment.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { shortened } from '../../stdx/nearest.js';

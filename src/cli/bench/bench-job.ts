@@ -5,7 +5,7 @@ import { performance } from 'node:perf_hooks';
 import { systemEnv } from '../../client/grpc/system-env.js';
 import { asKvError } from '../../core/errors.js';
 import { pause } from '../../env/pause.js';
-import { SystemClock } from '../../server/process/system-clock.js';
+import { SystemClock } from '../../host/system-clock.js';
 import { connect } from '../connect.js';
 import type { JobFailure } from '../restore/restore-job.js';
 import { closedLoop, MAX_IN_FLIGHT, openLoop } from './loops.js';

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { open, realpath, rm, stat } from 'node:fs/promises';
-import { closeDraft, replaceWith } from '../output/draft-file.js';
+import { closeDraft, replaceWith } from '../../host/draft-file.js';
 import { ReaderGone } from '../output/output.js';
 import { fileError, unlessMissing } from './file-errors.js';
 

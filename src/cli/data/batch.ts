@@ -16,7 +16,6 @@ import { CONDITIONS, ExtraFields } from './extra-fields.js';
 import { invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
 import { decodingAdvice, storeOf } from './other-stores.js';
-import { outlastLimit } from './outlast-limit.js';
 import { Pipeline, type Settled, type Task } from './pipeline.js';
 import {
   decodeBytes,
@@ -27,6 +26,7 @@ import {
   requiredText,
   STORED_FIELDS,
 } from './records.js';
+import { outlastLimit } from './retry-while-limited.js';
 import type { Fields, Row } from './rows.js';
 import { fingerprintOf } from './seen-keys.js';
 

@@ -14,10 +14,10 @@ import { clusterClock } from './cluster-clock.js';
 import { fileError, RowError, unlessMissing } from './file-errors.js';
 import { ImportJournal, noCounts, type ImportCounts } from './import-journal.js';
 import type { ImportParts, PartRow } from './import-parts.js';
-import { outlastLimit } from './outlast-limit.js';
 import { Pipeline, type Settled, type Task } from './pipeline.js';
 import type { KeyRecord, RecordValue } from './records.js';
 import type { RejectedOptions } from './rejected-file.js';
+import { outlastLimit } from './retry-while-limited.js';
 import { fingerprintOf, SeenKeys } from './seen-keys.js';
 
 /** As many as `putMany` keeps in flight. */

@@ -4,9 +4,9 @@ import { open, rm, type FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { KvError } from '../../core/errors.js';
 import { makeDirectory, trySyncDirectory } from '../../host/directories.js';
+import { closeDraft, createFrom, replaceWith } from '../../host/draft-file.js';
 import { isExposed, isPrivate } from '../../host/secret-file.js';
 import { asError } from '../../stdx/as-error.js';
-import { closeDraft, createFrom, replaceWith } from '../output/draft-file.js';
 
 /**
  * Writes a file atomically, and as durably as the system allows. Only certificates are readable by

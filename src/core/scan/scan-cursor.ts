@@ -1,9 +1,9 @@
 import { concatBytes, fromHex, readU32be, toHex, utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { KvError } from '../errors.js';
+import { FieldReader, FieldWriter } from '../fields.js';
 import { LIMITS } from '../limits.js';
 import { tokenOf } from '../ring/token.js';
-import { FieldReader, FieldWriter } from '../serial/fields.js';
 import type { ScanFilter } from './scan-messages.js';
 
 /** The whole state of a scan. It names no node or range, so it outlives both. */

@@ -1,11 +1,11 @@
 import { readU32be, writeU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
+import { transientBytes } from '../../stdx/transient-bytes.js';
+import { FieldReader, FieldWriter, MalformedFields } from '../fields.js';
 import type { SlotRun } from '../repair/slot-map.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../ring/token.js';
 import type { Version } from '../version/version.js';
-import { FieldReader, FieldWriter, MalformedFields } from './fields.js';
 import type { OpenProposal, Receipt, Vote } from './serial-messages.js';
-import { transientBytes } from '../../stdx/transient-bytes.js';
 
 /** First byte of every key that holds Paxos state: `p`. */
 export const STATE_PREFIX = 0x70;

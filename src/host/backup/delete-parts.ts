@@ -2,7 +2,7 @@ import { lstat, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KvError } from '../../core/errors.js';
 import { trySyncDirectory } from '../directories.js';
-import { fileFailure, unlessMissing } from './file-errors.js';
+import { fileFailure, unlessMissing } from '../file-errors.js';
 import { COPY_SUFFIX, manifestPath, segmentFileOf, segmentsFolder } from './layout.js';
 import { readManifests, readSegmentList } from './manifest-files.js';
 import { eachFileName, poolNames } from './segment-pool.js';

@@ -1,6 +1,6 @@
 import { readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { unlessMissing } from './file-errors.js';
+import { unlessMissing } from '../file-errors.js';
 
 /** Lists the backup directories on the data disk, one on each line. Only figures depend on it. */
 const FILE = 'BACKUP-DIRS';

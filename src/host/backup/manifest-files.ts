@@ -13,8 +13,8 @@ import { bytesAdded } from '../../core/backup/segment-list.js';
 import { KvError } from '../../core/errors.js';
 import { eachStep } from '../../stdx/steps.js';
 import { syncDirectory } from '../directories.js';
+import { fileFailure, unlessMissing } from '../file-errors.js';
 import { nextTurn } from '../turn.js';
-import { fileFailure, unlessMissing } from './file-errors.js';
 import {
   draftPath,
   manifestPath,

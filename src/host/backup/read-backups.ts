@@ -13,7 +13,7 @@ import { KvError } from '../../core/errors.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { namesText } from '../../stdx/wording.js';
-import { fileFailure, unlessMissing } from './file-errors.js';
+import { fileFailure, unlessMissing } from '../file-errors.js';
 import { expiredPath, isNodeFolderName } from './layout.js';
 import {
   readManifests,

@@ -1,7 +1,7 @@
 import { opendir } from 'node:fs/promises';
 import type { BackupSegment } from '../../core/backup/manifest.js';
+import { unlessMissing } from '../file-errors.js';
 import { nextTurn } from '../turn.js';
-import { unlessMissing } from './file-errors.js';
 import { segmentFileName, segmentsFolder } from './layout.js';
 
 const NAMES_PER_TURN = 2048;

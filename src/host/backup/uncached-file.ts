@@ -1,5 +1,5 @@
 import { constants, open, type FileHandle } from 'node:fs/promises';
-import { systemCode } from './file-errors.js';
+import { systemCode } from '../file-errors.js';
 
 /** Direct I/O needs positions, lengths and memory aligned to at most this. It is one Wasm page. */
 const ALIGN_BYTES = 64 * 1024;

@@ -12,6 +12,7 @@ import { StoreDamage } from '../../env/store-damage.js';
 import { within } from '../../env/within.js';
 import { awaitedShortage } from '../../host/descriptors.js';
 import type { HostPort } from '../../host/host-port.js';
+import { SystemClock } from '../../host/system-clock.js';
 import { AuditLog } from '../../server/audit/audit-log.js';
 import {
   listenHttp,
@@ -29,7 +30,6 @@ import {
   writeReadyFile,
   type ReadyFacts,
 } from '../../server/process/ready-file.js';
-import { SystemClock } from '../../server/process/system-clock.js';
 import { SystemRandom } from '../../server/process/system-random.js';
 import type { RedisPort } from '../../server/redis/redis-port.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';

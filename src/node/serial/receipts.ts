@@ -1,5 +1,5 @@
 import { isErrorCode, KvError } from '../../core/errors.js';
-import { FieldReader, FieldWriter } from '../../core/serial/fields.js';
+import { FieldReader, FieldWriter } from '../../core/fields.js';
 import { ballotAt, isSame } from '../../core/serial/paxos-rules.js';
 import type { Receipt } from '../../core/serial/serial-messages.js';
 import type { Condition, Transaction, TransactionWrite } from '../../core/transaction.js';

@@ -1,4 +1,4 @@
-import { FieldReader, FieldWriter, MalformedFields } from '../../core/serial/fields.js';
+import { FieldReader, FieldWriter, MalformedFields } from '../../core/fields.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { errorReply, type Reply } from '../reply.js';
 import { SCRIPT_LIMITS } from './script-limits.js';

@@ -1,4 +1,4 @@
-import { MalformedFields } from '../../core/serial/fields.js';
+import { MalformedFields } from '../../core/fields.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';

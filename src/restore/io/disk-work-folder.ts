@@ -14,8 +14,8 @@ import {
 import { join } from 'node:path';
 import type { Share } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
-import { fileFailure, unlessMissing } from '../../host/backup/file-errors.js';
 import { PRIVATE_FILE, PRIVATE_FOLDER } from '../../host/backup/layout.js';
+import { fileFailure, unlessMissing } from '../../host/file-errors.js';
 import { assert } from '../../stdx/assert.js';
 import type { KeptFile, NewFile, ScratchFile, WorkFolder } from '../work-folder.js';
 import { readExactly } from './restore-files.js';

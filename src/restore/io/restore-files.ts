@@ -2,9 +2,9 @@ import { read } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { KvError } from '../../core/errors.js';
-import { fileFailure, systemCode } from '../../host/backup/file-errors.js';
 import { segmentPath } from '../../host/backup/layout.js';
 import { readSegments, type StoredPart } from '../../host/backup/read-backups.js';
+import { fileFailure, systemCode } from '../../host/file-errors.js';
 import { OpenFiles } from '../../store/io/files/open-files.js';
 import { damagedPart, type BackupLog } from '../backup-log.js';
 

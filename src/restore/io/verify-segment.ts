@@ -1,6 +1,6 @@
 import type { BackupSegment } from '../../core/backup/manifest.js';
-import { fileFailure, isMissing, systemCode } from '../../host/backup/file-errors.js';
 import { UncachedFile } from '../../host/backup/uncached-file.js';
+import { fileFailure, isMissing, systemCode } from '../../host/file-errors.js';
 import { frameEntries } from '../../store/log/frame.js';
 import { isWholeValue } from '../../store/log/record-keys.js';
 import { SegmentReader } from '../../store/log/segment-reader.js';

@@ -1,6 +1,6 @@
+import { FieldReader, FieldWriter, MalformedFields } from '../../core/fields.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
-import { FieldReader, FieldWriter, MalformedFields } from '../../core/serial/fields.js';
 import {
   replyBodyBytes,
   requestBodyBytes,

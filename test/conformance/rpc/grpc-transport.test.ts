@@ -1,7 +1,7 @@
 import type { Transport } from '../../../src/env/transport.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import { nextTurn } from '../../../src/host/turn.js';
 import { GrpcTransport } from '../../../src/node/io/grpc/grpc-transport.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
 import { SystemRandom } from '../../../src/server/process/system-random.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { transportConformance } from './transport-suite.js';

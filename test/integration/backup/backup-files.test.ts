@@ -32,9 +32,9 @@ import {
 } from '../../../src/host/backup/layout.js';
 import { readBackups } from '../../../src/host/backup/read-backups.js';
 import { UncachedFile } from '../../../src/host/backup/uncached-file.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import { DiskBackupFiles } from '../../../src/node/backup/io/disk-backup-files.js';
 import { verifySegment } from '../../../src/restore/io/verify-segment.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { PinnedFiles } from '../../../src/store/io/files/pinned-files.js';

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import { COMMAND_AGENT } from '../../../src/core/command-agent.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import {
   openClientPort,
   realEnv,

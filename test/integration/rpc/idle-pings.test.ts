@@ -3,7 +3,7 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import { openClientPort, openPeer, READ, realEnv } from '../../support/rpc/grpc-fixtures.js';
 
 const host = '127.0.0.1';

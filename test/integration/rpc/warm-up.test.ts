@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import { openClientPort } from '../../support/rpc/grpc-fixtures.js';
 
 it('a client learns how much of its warm-up a node has behind it', async () => {

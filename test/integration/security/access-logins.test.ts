@@ -11,7 +11,7 @@ import { AdminService } from '../../../src/generated/kv/v1/admin.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
 import { UsersService } from '../../../src/generated/kv/v1/users.js';
 import { hashPassword } from '../../../src/host/security/scrypt.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 import { EXPIRED, NOT_YET_VALID, testAuthority } from '../../support/security/certificates.js';

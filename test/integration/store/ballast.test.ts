@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Clock } from '../../../src/env/clock.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
 import { Ballast } from '../../../src/store/io/files/ballast.js';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { deadRack, StatusCluster, type ClusterShape } from '../../../bench/size/status-cluster.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import { HealthMetrics } from '../../../src/node/admin/health-metrics.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
 import { MetricsRecorder } from '../../../src/sim/recorders.js';
 
 function scraped(shape: ClusterShape) {

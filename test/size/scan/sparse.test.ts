@@ -6,10 +6,10 @@ import { RING_SIZE, slotOf, tokenOf } from '../../../src/core/ring/token.js';
 import { SCAN_LIMITS } from '../../../src/core/scan/scan-limits.js';
 import type { PageReply } from '../../../src/core/scan/scan-messages.js';
 import { encodeDataKey, tokenOfData } from '../../../src/core/version/data-key.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import { ReplicaPlanCache } from '../../../src/node/coordinator/replica-plan-cache.js';
 import { isBelow } from '../../../src/node/scan/scan-range.js';
 import { WideRead } from '../../../src/node/scan/wide-read.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
 import { compareBytes, utf8Encode } from '../../../src/stdx/bytes.js';
 import { dataBound } from '../../../src/store/data-range.js';
 

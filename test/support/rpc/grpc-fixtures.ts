@@ -6,6 +6,7 @@ import type { DataReply, Hello, ReadRequest } from '../../../src/core/messages.j
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import type { PeerAddress } from '../../../src/env/transport.js';
 import { PeerService } from '../../../src/generated/kv/peer/v1/peer.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import {
   GrpcClientServer,
   type ClientServerEnv,
@@ -15,7 +16,6 @@ import type { CallContext, ClientFacade } from '../../../src/server/grpc/client-
 import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
 import { rawMethod } from '../../../src/server/grpc/raw-method.js';
 import type { FrameServerCall } from '../../../src/server/grpc/serving-stream.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
 import { SystemRandom } from '../../../src/server/process/system-random.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';

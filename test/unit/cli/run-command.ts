@@ -3,8 +3,8 @@ import { vi } from 'vitest';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import type { ClientConnection } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import { nodeAdminCalls } from '../../../src/node/admin/node-admin-calls.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 

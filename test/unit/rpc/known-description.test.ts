@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { StatusCluster } from '../../../bench/size/status-cluster.js';
 import type { DescribedNode, DescribeView } from '../../../src/core/views/describe-views.js';
 import { DescribeRequest, DescribeResponse } from '../../../src/generated/kv/v1/admin.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import { KnownDescription, withoutKnownParts } from '../../../src/rpc/known-description.js';
-import { SystemClock } from '../../../src/server/process/system-clock.js';
 import { allSteps } from '../../../src/stdx/steps.js';
 
 let isSecondDown = false;

@@ -3,9 +3,9 @@ import { crc32 } from 'node:zlib';
 import { KvError } from '../../../core/errors.js';
 import { PACE } from '../../../core/pace-limits.js';
 import type { Transfer } from '../../../env/backup-files.js';
-import { unlessMissing } from '../../../host/backup/file-errors.js';
 import { COPY_SUFFIX, PRIVATE_FILE } from '../../../host/backup/layout.js';
 import { UncachedFile } from '../../../host/backup/uncached-file.js';
+import { unlessMissing } from '../../../host/file-errors.js';
 
 const CHUNK_BYTES = 512 * 1024;
 /** Syncing a whole segment at once would stall the store's syncs on a shared disk. */

@@ -13,7 +13,6 @@ import type {
 import type { NodeEnv } from '../../../env/env.js';
 import { pause } from '../../../env/pause.js';
 import { deleteParts, unlistedFiles } from '../../../host/backup/delete-parts.js';
-import { fileFailure, systemCode, unlessMissing } from '../../../host/backup/file-errors.js';
 import { noteBackupDir } from '../../../host/backup/known-dirs.js';
 import {
   manifestPath,
@@ -32,6 +31,7 @@ import {
 } from '../../../host/backup/manifest-files.js';
 import { eachFileName, poolNames } from '../../../host/backup/segment-pool.js';
 import { makeDirectory, syncDirectory } from '../../../host/directories.js';
+import { fileFailure, systemCode, unlessMissing } from '../../../host/file-errors.js';
 import { nextTurn } from '../../../host/turn.js';
 import { volumeOf } from '../../../host/volume.js';
 import { toHex } from '../../../stdx/bytes.js';

@@ -3,7 +3,6 @@ import { coversNamespaces, type ManifestHead } from '../../../core/backup/manife
 import { KvError } from '../../../core/errors.js';
 import type { BackupPlace, Pruned, Retention, RetentionScope } from '../../../env/backup-files.js';
 import { deleteParts } from '../../../host/backup/delete-parts.js';
-import { fileFailure, isMissing, systemCode } from '../../../host/backup/file-errors.js';
 import {
   draftPath,
   expiredPath,
@@ -12,6 +11,7 @@ import {
   segmentsFolder,
 } from '../../../host/backup/layout.js';
 import { readManifests } from '../../../host/backup/manifest-files.js';
+import { fileFailure, isMissing, systemCode } from '../../../host/file-errors.js';
 
 /**
  * Deletes expired backups from a node's folder, and from the folders of departed nodes beside it. A

@@ -8,8 +8,8 @@ import type { Memtable, Visible } from './memtable.js';
 import { mergeCursors, type OnDeletions } from './merge-cursors.js';
 import { bloomHash, type BloomKey } from './tables/bloom-filter.js';
 import type { HeldTables, LiveTables } from './tables/live-tables.js';
-import { RunCursor } from './tables/run-cursor.js';
 import type { TableCache } from './tables/table-cache.js';
+import { RunCursor } from './tables/table-cursor.js';
 
 /** Disk reads that one call has in flight. They share the thread pool with syncs. */
 const READS_AT_ONCE = 8;

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { SystemClock } from '../../../../src/host/system-clock.js';
 import { admitMember } from '../../../../src/node/metadata/admit-member.js';
 import type { Decide } from '../../../../src/node/metadata/change-driver.js';
-import { SystemClock } from '../../../../src/server/process/system-clock.js';
 import { after, idOf, initOf, nodeOf } from '../../../support/metadata/states.js';
 import { ViewsUnderTest } from '../../store/clear/views-under-test.js';
 

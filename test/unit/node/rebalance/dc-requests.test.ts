@@ -21,6 +21,7 @@ import type {
   TopologyView,
 } from '../../../../src/core/rebalance/topology-views.js';
 import type { NodeReport } from '../../../../src/core/views/node-views.js';
+import { SystemClock } from '../../../../src/host/system-clock.js';
 import { checkReplicasExist } from '../../../../src/node/rebalance/check-replicas-remain.js';
 import { TopologyAdmin } from '../../../../src/node/rebalance/topology-admin.js';
 import {
@@ -29,7 +30,6 @@ import {
   topologyFromMessage,
   topologyToMessage,
 } from '../../../../src/rpc/wire/topology-message.js';
-import { SystemClock } from '../../../../src/server/process/system-clock.js';
 import { after, clusterOf, idOf, nextEntry, nodeOf } from '../../../support/metadata/states.js';
 import { ViewsUnderTest } from '../../store/clear/views-under-test.js';
 

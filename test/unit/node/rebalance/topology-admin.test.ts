@@ -5,9 +5,9 @@ import type {
   TopologyChange,
   TopologyChangeRequest,
 } from '../../../../src/core/rebalance/topology-views.js';
+import { SystemClock } from '../../../../src/host/system-clock.js';
 import { TopologyAdmin } from '../../../../src/node/rebalance/topology-admin.js';
 import type { MetadataService } from '../../../../src/node/services.js';
-import { SystemClock } from '../../../../src/server/process/system-clock.js';
 import { after, clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../../store/clear/views-under-test.js';
 

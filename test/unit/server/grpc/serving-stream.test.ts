@@ -1,13 +1,13 @@
 import { Duplex } from 'node:stream';
 import { Metadata } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
+import { SystemClock } from '../../../../src/host/system-clock.js';
 import { GrpcListener } from '../../../../src/server/grpc/grpc-listener.js';
 import {
   ServingStream,
   type FrameServerCall,
   type Served,
 } from '../../../../src/server/grpc/serving-stream.js';
-import { SystemClock } from '../../../../src/server/process/system-clock.js';
 import { LogRecorder, MetricsRecorder } from '../../../../src/sim/recorders.js';
 
 const WAITING = 50_000;

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { outlastLimit } from '../../../../src/cli/data/outlast-limit.js';
+import { outlastLimit } from '../../../../src/cli/data/retry-while-limited.js';
 import { KvError } from '../../../../src/core/errors.js';
 
 it('one waiting row tests the limit, and wakes the others once it is lifted', async () => {

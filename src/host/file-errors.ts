@@ -1,5 +1,5 @@
-import { KvError } from '../../core/errors.js';
-import { asError } from '../../stdx/as-error.js';
+import { KvError } from '../core/errors.js';
+import { asError } from '../stdx/as-error.js';
 
 const CAUSES: Readonly<Record<string, string>> = {
   ENOENT: 'it does not exist',

@@ -1,5 +1,5 @@
-import type { Version } from '../version/version.js';
-import type { KeyValue, Proposal, Receipt } from './serial-messages.js';
+import type { KeyValue, Proposal, Receipt } from './serial/serial-messages.js';
+import type { Version } from './version/version.js';
 
 const U32 = 0x1_0000_0000;
 /** Up to this size a copy costs no more than a view, and does not keep its source alive. */

@@ -1,6 +1,6 @@
 import { link, open, rename, rm, type FileHandle } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemCode } from '../../host/backup/file-errors.js';
+import { systemCode } from './file-errors.js';
 
 /** Errors of `sync` that mean the file system has no such operation. */
 const NO_SYNC = ['EINVAL', 'ENOTSUP', 'ENOSYS'];

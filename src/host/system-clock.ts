@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import type { Clock, Timer } from '../../env/clock.js';
+import type { Clock, Timer } from '../env/clock.js';
 
 /** The real system clock. */
 export class SystemClock implements Clock {
