@@ -47,7 +47,7 @@ export class FrameJoiner {
 
 /** Returns undefined for a malformed or oversized frame, which its decoder must see whole. */
 function cutAtFields(runs: readonly Buffer[]): Buffer[] | undefined {
-  const cursor = new RunCursor(runs);
+  const cursor = new BufferCursor(runs);
   if (cursor.leftBytes > LIMITS.streamMessageBytes) return undefined;
   const frames: Buffer[] = [];
   let frameAt = 0;
@@ -71,7 +71,7 @@ function cutAtFields(runs: readonly Buffer[]): Buffer[] | undefined {
 }
 
 /** A position in a list of buffers, none of which is empty. */
-class RunCursor {
+class BufferCursor {
   readonly #runs: readonly Buffer[];
   index = 0;
   at = 0;

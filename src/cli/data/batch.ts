@@ -26,7 +26,7 @@ import {
   requiredText,
   STORED_FIELDS,
 } from './records.js';
-import { outlastLimit } from './retry-while-limited.js';
+import { retryWhileLimited } from './retry-while-limited.js';
 import type { Fields, Row } from './rows.js';
 import { fingerprintOf } from './seen-keys.js';
 
@@ -130,7 +130,7 @@ export class Batch {
       lane: fingerprintOf(key),
       run: (signal) => {
         const options = { signal, ...this.#job.options };
-        return outlastLimit(halted, () =>
+        return retryWhileLimited(halted, () =>
           this.#job.kind === 'get' ? this.#get(key, options) : this.#change(key, fields, options),
         );
       },

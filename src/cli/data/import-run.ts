@@ -17,7 +17,7 @@ import type { ImportParts, PartRow } from './import-parts.js';
 import { Pipeline, type Settled, type Task } from './pipeline.js';
 import type { KeyRecord, RecordValue } from './records.js';
 import type { RejectedOptions } from './rejected-file.js';
-import { outlastLimit } from './retry-while-limited.js';
+import { retryWhileLimited } from './retry-while-limited.js';
 import { fingerprintOf, SeenKeys } from './seen-keys.js';
 
 /** As many as `putMany` keeps in flight. */
@@ -260,12 +260,12 @@ class ImportRun {
     const { halted } = this.#pipeline;
     const options = { namespace, level, signal };
     const read = hasSiblings
-      ? await outlastLimit(halted, () => client.exists(key, options))
+      ? await retryWhileLimited(halted, () => client.exists(key, options))
       : undefined;
     let stored = 0;
     try {
       for (const { value, expiresAtMs, ttlMs: ownMs = this.#options.ttlMs } of values) {
-        await outlastLimit(halted, async () => {
+        await retryWhileLimited(halted, async () => {
           const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - nowMs();
           if (ttlMs === undefined || ttlMs > 0)
             await client.put(key, value, { ttlMs, context: read?.context, ...options });

@@ -11,7 +11,7 @@ const probes = new WeakMap<AbortSignal, AbortController>();
  * not fail. A refused operation had no effect.
  * @throws KvError any other error, or the last refusal once the signal has aborted
  */
-export async function outlastLimit<T>(
+export async function retryWhileLimited<T>(
   signal: AbortSignal,
   operation: () => Promise<T>,
 ): Promise<T> {

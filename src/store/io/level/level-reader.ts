@@ -9,7 +9,7 @@ import { mergeCursors, type OnDeletions } from './merge-cursors.js';
 import { bloomHash, type BloomKey } from './tables/bloom-filter.js';
 import type { HeldTables, LiveTables } from './tables/live-tables.js';
 import type { TableCache } from './tables/table-cache.js';
-import { RunCursor } from './tables/table-cursor.js';
+import { TableCursor } from './tables/table-cursor.js';
 
 /** Disk reads that one call has in flight. They share the thread pool with syncs. */
 const READS_AT_ONCE = 8;
@@ -125,7 +125,7 @@ export class LevelReader {
       ...this.#views().map(({ memtable, visible }, age) =>
         memtable.cursor({ reverse, rank: Number.MAX_SAFE_INTEGER - age, ...visible }),
       ),
-      ...held.set.runs.map(({ tables }) => new RunCursor(tables, range)),
+      ...held.set.runs.map(({ tables }) => new TableCursor(tables, range)),
     ];
     const iteration = { held, reading: Promise.resolve() };
     this.#iterations.add(iteration);

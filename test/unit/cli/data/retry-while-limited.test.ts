@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { outlastLimit } from '../../../../src/cli/data/retry-while-limited.js';
+import { retryWhileLimited } from '../../../../src/cli/data/retry-while-limited.js';
 import { KvError } from '../../../../src/core/errors.js';
 
 it('one waiting row tests the limit, and wakes the others once it is lifted', async () => {
@@ -12,7 +12,7 @@ it('one waiting row tests the limit, and wakes the others once it is lifted', as
     counts[isLimited ? 'refused' : 'written'] += 1;
     if (isLimited) throw new KvError('KV_RATE_LIMITED', 'limited', { retryAfterMs: 3_600_000 });
   };
-  const rows = Array.from({ length: 100 }, () => outlastLimit(signal, write));
+  const rows = Array.from({ length: 100 }, () => retryWhileLimited(signal, write));
   await vi.advanceTimersByTimeAsync(3_500);
   isLimited = false;
   await vi.advanceTimersByTimeAsync(1_000);

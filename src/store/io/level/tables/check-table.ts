@@ -1,7 +1,6 @@
 import { concatBytes } from '../../../../stdx/bytes.js';
 import { crc32c } from '../../../../stdx/crc32c.js';
 import {
-  FieldReader,
   FileDamage,
   KEY_SUFFIX_BYTES,
   PART_BYTES,
@@ -9,6 +8,7 @@ import {
   readU32le,
   TRAILER_BYTES,
   unmasked,
+  VarintReader,
   type FileCheck,
   type FilePart,
 } from './file-check.js';
@@ -108,7 +108,7 @@ function* readFooter(bytes: number): FileCheck<readonly [FilePart, FilePart]> {
  * next.
  */
 function keyOf({ entryAt }: TableBlock, index: Uint8Array): Uint8Array {
-  const fields = new FieldReader(index, entryAt);
+  const fields = new VarintReader(index, entryAt);
   fields.varint();
   const keyBytes = fields.varint();
   fields.varint();
@@ -136,14 +136,14 @@ function refuse({ offset }: FilePart): never {
 function handlesOfFooter(footer: Uint8Array): readonly [FilePart, FilePart] {
   const isTable = MAGIC.every((word, i) => readU32le(footer, HANDLES_BYTES + 4 * i) === word);
   if (!isTable) throw new FileDamage('has no table footer');
-  const fields = new FieldReader(footer, 0, HANDLES_BYTES);
+  const fields = new VarintReader(footer, 0, HANDLES_BYTES);
   const handles = [handleOf(fields), handleOf(fields)] as const;
   if (footer.subarray(fields.position, HANDLES_BYTES).some((byte) => byte !== 0))
     throw new FileDamage('has a damaged footer');
   return handles;
 }
 
-function handleOf(fields: FieldReader): FilePart {
+function handleOf(fields: VarintReader): FilePart {
   return { offset: fields.varint(), length: fields.varint() };
 }
 
@@ -200,7 +200,7 @@ function* blocksIn(index: Uint8Array, blank: number): FileCheck<TableBlock[]> {
   if (index.length < 4) throw new FileDamage('has a truncated index');
   const restarts = readU32le(index, index.length - 4);
   const end = index.length - 4 - 4 * restarts;
-  const fields = new FieldReader(index, 0, end);
+  const fields = new VarintReader(index, 0, end);
   while (!fields.isAtEnd) {
     if (blocks.length % ENTRIES_AT_ONCE === ENTRIES_AT_ONCE - 1) yield PAUSE;
     const entryAt = fields.position;
@@ -288,7 +288,7 @@ function readKeys(content: Uint8Array, before?: Uint8Array, last?: Uint8Array): 
   const restarts = content.length < 4 ? 0 : readU32le(content, content.length - 4);
   const end = content.length - 4 - 4 * restarts;
   if (restarts === 0 || end <= 0) return false;
-  const fields = new FieldReader(content, 0, end);
+  const fields = new VarintReader(content, 0, end);
   let previous: Uint8Array = new Uint8Array(0);
   let restart = 0;
   while (!fields.isAtEnd) {

@@ -40,7 +40,7 @@ export class FileDamage extends Error {
  * Reads the fields of LevelDB's formats sequentially.
  * @throws FileDamage if a field runs past the end
  */
-export class FieldReader {
+export class VarintReader {
   readonly #bytes: Uint8Array;
   readonly #end: number;
   #at: number;

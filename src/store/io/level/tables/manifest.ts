@@ -1,12 +1,12 @@
 import { concatBytes } from '../../../../stdx/bytes.js';
 import { crc32c } from '../../../../stdx/crc32c.js';
 import {
-  FieldReader,
   FileDamage,
   KEY_SUFFIX_BYTES,
   PAUSE,
   readU32le,
   unmasked,
+  VarintReader,
   type FileCheck,
 } from './file-check.js';
 
@@ -93,7 +93,7 @@ export class Manifest {
   }
 
   #apply(record: Uint8Array): void {
-    const fields = new FieldReader(record);
+    const fields = new VarintReader(record);
     while (!fields.isAtEnd) {
       const tag = fields.varint();
       switch (tag) {
@@ -126,7 +126,7 @@ export class Manifest {
   }
 }
 
-function readTable(fields: FieldReader): ListedTable {
+function readTable(fields: VarintReader): ListedTable {
   const [level, number, bytes] = [fields.varint(), fields.varint(), fields.varint()];
   // Copy, so that a table does not keep the whole record alive.
   const start = fields.take(fields.varint()).slice();

@@ -1,4 +1,4 @@
-import { FieldReader, FileDamage, PAUSE, type FileCheck } from './file-check.js';
+import { FileDamage, PAUSE, VarintReader, type FileCheck } from './file-check.js';
 
 /** Maximum expansion ratio: a 3-byte Snappy element produces at most 64 bytes. */
 const MAX_EXPANSION = 22;
@@ -27,7 +27,7 @@ export function uncompress(input: Uint8Array): Uint8Array {
 
 /** Decompresses a block that may be large. @throws FileDamage */
 export function* uncompressed(input: Uint8Array): FileCheck<Uint8Array> {
-  const fields = new FieldReader(input);
+  const fields = new VarintReader(input);
   const length = fields.varint();
   if (length > input.length * MAX_EXPANSION) throw broken();
   if (native === undefined || length > NATIVE_BYTES)

@@ -13,7 +13,7 @@ const MAX_READ_AHEAD_BYTES = 128 * 1024;
  * Walks the entries of one run of tables, with all versions and deletions. It bypasses the block
  * cache, so that a long iteration evicts nothing.
  */
-export class RunCursor implements Cursor {
+export class TableCursor implements Cursor {
   key: Uint8Array = new Uint8Array(0);
   readonly keyAt = 0;
   keyEnd = 0;
