@@ -61,7 +61,7 @@ const allowed = {
   ],
   sim: ['procedures', 'client', 'router', 'redis', 'env', 'core', 'stdx'],
   generated: [],
-  tui: ['client', 'clientGrpc', 'host', 'core', 'stdx'],
+  tui: ['client', 'clientGrpc', 'host', 'env', 'core', 'stdx'],
   cli: [
     'client',
     'clientGrpc',

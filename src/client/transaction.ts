@@ -7,6 +7,7 @@ import {
   type TransactionWrite,
 } from '../core/transaction.js';
 import type { Clock } from '../env/clock.js';
+import { pause } from '../env/pause.js';
 import type { Random } from '../env/random.js';
 import { toHex, utf8Encode } from '../stdx/bytes.js';
 import { getResult, type GetResult } from './get-result.js';
@@ -74,10 +75,7 @@ export async function runTransaction<T>(
       if (retryMs >= deadlineMs || !(await ticket.wait(attempt.keysRead(), deadlineMs)))
         throw timedOut(end, attempts);
       const delayMs = retryMs - clock.monotonicMs();
-      if (delayMs > 0)
-        await new Promise<void>((resolve) => {
-          clock.after(delayMs, resolve);
-        });
+      if (delayMs > 0) await pause(clock, delayMs);
     }
   } finally {
     ticket.leave();

@@ -2,16 +2,22 @@ import { onAbort } from '../stdx/on-abort.js';
 import type { Clock } from './clock.js';
 
 /** Resolves after the delay, or as soon as the signal aborts. */
-export function pause(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return Promise.resolve();
+export function pause(
+  clock: Pick<Clock, 'after'>,
+  delayMs: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  if (signal?.aborted === true) return Promise.resolve();
   return new Promise((resolve) => {
     const timer = clock.after(Math.max(0, delayMs), () => {
-      forget();
+      forget?.();
       resolve();
     });
-    const forget = onAbort(signal, () => {
-      timer.cancel();
-      resolve();
-    });
+    const forget =
+      signal &&
+      onAbort(signal, () => {
+        timer.cancel();
+        resolve();
+      });
   });
 }

@@ -7,3 +7,18 @@ export function within<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T
     work.finally(() => timer.cancel()).then(resolve, reject);
   });
 }
+
+/** Like `within`, but rejects with the error of `late`. */
+export async function withinOrFail<T>(
+  clock: Clock,
+  { ms, late }: { readonly ms: number; readonly late: () => Error },
+  work: Promise<T>,
+): Promise<T> {
+  const ended = await within(
+    clock,
+    ms,
+    work.then((value) => ({ value })),
+  );
+  if (ended === undefined) throw late();
+  return ended.value;
+}

@@ -6,6 +6,7 @@ import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
 import type { Timer } from '../env/clock.js';
+import { pause } from '../env/pause.js';
 import { within } from '../env/within.js';
 import { namesText } from '../stdx/wording.js';
 import { DroppedCleaner } from '../store/clear/dropped-cleaner.js';
@@ -264,9 +265,7 @@ export class KvNode {
     const { clock } = this.#options.env;
     const deadlineMs = clock.monotonicMs() + LIMITS.drainMs;
     while (budget.usedBytes > 0 && clock.monotonicMs() < deadlineMs) {
-      await new Promise<void>((resolve) => {
-        clock.after(DRAIN_STEP_MS, resolve);
-      });
+      await pause(clock, DRAIN_STEP_MS);
     }
     await this.stop();
   }

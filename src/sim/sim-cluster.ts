@@ -4,6 +4,7 @@ import type { ClientRequest } from '../core/operations.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
 import type { Buggify } from '../env/buggify.js';
 import type { NodeEnv } from '../env/env.js';
+import { pause } from '../env/pause.js';
 import type { NodeOptions } from '../node/node-options.js';
 import { KvNode } from '../node/node.js';
 import type { NodeIntent } from '../node/wiring/open-directory.js';
@@ -366,7 +367,7 @@ export class SimCluster {
   #holdDisk(process: SimProcess, step: DiskStep): Promise<void> | undefined {
     const delayMs = this.diskDelayMs(process.name, step);
     if (delayMs <= 0) return undefined;
-    return new Promise((resolve) => process.after(delayMs, resolve));
+    return pause(process, delayMs);
   }
 
   #failed(run: NodeRun, error: Error): void {

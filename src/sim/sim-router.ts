@@ -107,7 +107,7 @@ export class SimRouters {
       areConnected: () => true,
       areWaiting: () => false,
     });
-    await pause(run.process, CLOSE_MS, new AbortController().signal);
+    await pause(run.process, CLOSE_MS);
     this.kill(name);
   }
 

@@ -22,6 +22,14 @@ export function onAbort(signal: AbortSignal, callback: () => void): () => void {
   };
 }
 
+/** Waits for `work`, or resolves to undefined once the signal has aborted. The work continues. */
+export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    if (signal.aborted) resolve(undefined);
+    work.finally(onAbort(signal, () => resolve(undefined))).then(resolve, reject);
+  });
+}
+
 function listenTo(signal: AbortSignal): Waiting {
   const callbacks = new Set<() => void>();
   const listener = (): void => {

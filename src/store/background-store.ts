@@ -2,6 +2,7 @@ import { KvError } from '../core/errors.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
 import { decodeDataKey, type DataKey } from '../core/version/data-key.js';
 import { type Clock } from '../env/clock.js';
+import { pause } from '../env/pause.js';
 import type { BatchOperation, HeadEntry, StorageEntry, KeyRange } from '../env/storage.js';
 import type {
   ApplyOutcome,
@@ -89,9 +90,7 @@ export async function writeWithRetry(
     if (outcome.kind !== 'overloaded') return;
     if (left === 0)
       throw new KvError('KV_OVERLOADED', 'the store queue is still full after retries');
-    await new Promise<void>((resolve) => {
-      clock.after(RETRY_MS, resolve);
-    });
+    await pause(clock, RETRY_MS);
   }
 }
 

@@ -1,7 +1,10 @@
 import type { WatchTick } from '../core/views/event-views.js';
 import type { NodeView } from '../core/views/node-views.js';
+import { pause } from '../env/pause.js';
+import { SystemClock } from '../host/system-clock.js';
+import { unlessAborted } from '../stdx/on-abort.js';
 import type { Action } from './actions.js';
-import { messageOf, unlessAborted, withDeadline } from './deadline.js';
+import { messageOf, withDeadline } from './deadline.js';
 import type { SourceNode, TickSource } from './source.js';
 import { silenceMs, type State } from './state.js';
 
@@ -207,15 +210,8 @@ export class Follower {
 
   /** Waits for `ms`, returning early on a stop or a switch. */
   async #pause(ms: number): Promise<void> {
-    const stream = new AbortController();
-    this.#stream = stream;
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, ms);
-      stream.signal.addEventListener('abort', () => {
-        clearTimeout(timer);
-        resolve();
-      });
-    });
+    this.#stream = new AbortController();
+    await pause(new SystemClock(), ms, this.#stream.signal);
     const pendingSwitch = this.#takePendingSwitch();
     if (pendingSwitch !== undefined) this.#target = pendingSwitch.to;
   }

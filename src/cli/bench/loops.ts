@@ -1,4 +1,5 @@
 import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
 import { Deferred } from '../../stdx/deferred.js';
 import type { Tally } from './tally.js';
 
@@ -87,7 +88,7 @@ export async function closedLoop(
     for (let dueMs; (dueMs = clock.monotonicMs()) < endMs && signal?.aborted !== true;) {
       if (await measure(loop, { n: next++, dueMs, argument: lane }, operate)) continue;
       // Instant failures must not block the event loop.
-      await new Promise<void>((resolve) => clock.after(TICK_MS, resolve));
+      await pause(clock, TICK_MS);
     }
   };
   await Promise.all(Array.from({ length: loop.inFlight }, run));

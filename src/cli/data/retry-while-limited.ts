@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMIT_PROBE_MS } from '../../core/rate-limit.js';
-import { onAbort } from '../../stdx/on-abort.js';
+import { pause } from '../../env/pause.js';
+import { SystemClock } from '../../host/system-clock.js';
 
 const WAIT_MAX_MS = 10_000;
 /** For each run, the one operation that probes the limit. It wakes the others when it ends. */
@@ -28,7 +29,8 @@ export async function retryWhileLimited<T>(
           error.retryAfterMs ?? 0,
           own === undefined ? WAIT_MAX_MS : LIMIT_PROBE_MS,
         );
-        if (!signal.aborted) await wait(delayMs, own === undefined ? probe.signal : signal);
+        if (!signal.aborted)
+          await pause(new SystemClock(), delayMs, own === undefined ? probe.signal : signal);
         if (signal.aborted) throw error;
       }
     }
@@ -36,16 +38,4 @@ export async function retryWhileLimited<T>(
     if (own !== undefined) probes.delete(signal);
     own?.abort();
   }
-}
-
-function wait(delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      stopListening();
-      resolve();
-    };
-    const timer = setTimeout(end, delayMs);
-    const stopListening = onAbort(signal, end);
-  });
 }

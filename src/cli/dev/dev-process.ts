@@ -2,6 +2,8 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, watch } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { KvError } from '../../core/errors.js';
+import { within } from '../../env/within.js';
+import { SystemClock } from '../../host/system-clock.js';
 import { nodePaths, type NodePaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
 import { signalGroup, type DevNodeState, type DevProcessView } from './dev-state.js';
@@ -184,16 +186,8 @@ export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
     const { readyFile } = this.#paths;
     const abort = new AbortController();
     const appeared = fileAppears(readyFile, abort.signal);
-    const timeout = new Promise<'timeout'>((resolve) => {
-      setTimeout(() => {
-        resolve('timeout');
-      }, READY_MS).unref();
-    });
-    const first = await Promise.race([
-      appeared,
-      this.#exited.then(() => 'exited' as const),
-      timeout,
-    ]);
+    const exited = this.#exited.then(() => 'exited' as const);
+    const first = await within(new SystemClock(), READY_MS, Promise.race([appeared, exited]));
     abort.abort();
     if (first === 'ready') return;
     const why = first === 'exited' ? 'exited' : `is not ready after ${READY_MS / 1000} s`;

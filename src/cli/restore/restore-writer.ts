@@ -2,6 +2,7 @@ import type { ClientOptions, KvClient } from '../../client/client.js';
 import type { LoadBatch, LoadedRecord, RestoreCalls } from '../../core/backup/restore-calls.js';
 import type { Share, SnapshotKey } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
+import { pause } from '../../env/pause.js';
 import { asError } from '../../stdx/as-error.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
@@ -118,7 +119,7 @@ export class RestoreWriter {
         deadlineMs ??= clock.monotonicMs() + this.#retryMs;
         if (!mayPass || clock.monotonicMs() >= deadlineMs) throw error;
       }
-      await new Promise<void>((resolve) => clock.after(backoff.nextMs(), resolve));
+      await pause(clock, backoff.nextMs());
     }
   }
 }

@@ -3,6 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { Clock } from '../../env/clock.js';
 import { inTurns } from '../../env/incremental.js';
+import { withinOrFail } from '../../env/within.js';
 import type { RetryLoop } from '../operations/retry-loop.js';
 import type { ClientConnection, Endpoint } from '../transport.js';
 import { TokenMap } from './token-map.js';
@@ -93,15 +94,8 @@ export class RingCopy {
   async #fetched(timeoutMs: number): Promise<void> {
     if (this.#map !== undefined) return;
     this.renew();
-    const fetching = this.#fetching;
-    await new Promise<void>((resolve, reject) => {
-      const timer = this.#parts.clock.after(timeoutMs, () => {
-        reject(new KvError('KV_UNREACHABLE', 'timed out fetching the ring'));
-      });
-      void fetching.then(resolve, reject).finally(() => {
-        timer.cancel();
-      });
-    });
+    const late = (): KvError => new KvError('KV_UNREACHABLE', 'timed out fetching the ring');
+    await withinOrFail(this.#parts.clock, { ms: timeoutMs, late }, this.#fetching);
   }
 
   #refresh(freshMs: number): void {

@@ -72,11 +72,7 @@ export async function fetchPage(
       while (page instanceof KvError && page.code === 'KV_RATE_LIMITED') {
         const waitMs = Math.max(1, page.retryAfterMs ?? 0);
         if (!source.waitsForLimits || leftMs() < waitMs + SHORTEST_ATTEMPT_MS) throw page;
-        await pause(
-          clock,
-          Math.min(waitMs, LIMIT_PROBE_MS),
-          signal ?? new AbortController().signal,
-        );
+        await pause(clock, Math.min(waitMs, LIMIT_PROBE_MS), signal);
         page = await send();
       }
       if (!(page instanceof KvError)) return page;
@@ -94,7 +90,7 @@ export async function fetchPage(
       );
     if (!isWorthWaiting || leftMs() < 2 * SHORTEST_ATTEMPT_MS) throw replied ?? mergeErrors(all);
     const restMs = Math.min(backoff.nextMs(), leftMs() / 2);
-    await pause(clock, restMs, signal ?? new AbortController().signal);
+    await pause(clock, restMs, signal);
   }
 }
 

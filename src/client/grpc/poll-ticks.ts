@@ -9,6 +9,7 @@ import { BadFrame } from '../../rpc/wire/bad-frame.js';
 import { tickFromMessage } from '../../rpc/wire/gossip-message.js';
 import { required } from '../../rpc/wire/required.js';
 import { formatAddress } from '../../stdx/address.js';
+import { unlessAborted } from '../../stdx/on-abort.js';
 
 /** Minimum interval between ticks, the same as for a streamed watch. */
 const MIN_INTERVAL_MS = 100;
@@ -56,22 +57,5 @@ function parsed({ tick }: TickResponse, { target }: AdminCaller): WatchTick {
   } catch (cause) {
     if (!(cause instanceof BadFrame)) throw cause;
     throw new KvError('KV_UNREACHABLE', `${formatAddress(target)}: ${cause.message}`);
-  }
-}
-
-/** Resolves to undefined as soon as the signal aborts, discarding the reply. */
-async function unlessAborted<T>(response: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
-  let abort: () => void = () => undefined;
-  const aborted = new Promise<undefined>((resolve) => {
-    abort = () => resolve(undefined);
-  });
-  signal.addEventListener('abort', abort);
-  try {
-    return await Promise.race([response, aborted]);
-  } catch (error) {
-    if (signal.aborted) return undefined;
-    throw error;
-  } finally {
-    signal.removeEventListener('abort', abort);
   }
 }

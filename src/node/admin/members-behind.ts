@@ -1,4 +1,5 @@
 import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
 import type { ClusterView } from '../services.js';
 import type { ClusterReports } from './cluster-reports.js';
 
@@ -23,8 +24,6 @@ export async function membersBehind(
     );
     const isSilent = behind.every(({ nodeId }) => results.get(nodeId)?.error !== undefined);
     if (isSilent || clock.monotonicMs() + POLL_MS > endMs) return behind.map(({ name }) => name);
-    await new Promise<void>((resolve) => {
-      clock.after(POLL_MS, resolve);
-    });
+    await pause(clock, POLL_MS);
   }
 }

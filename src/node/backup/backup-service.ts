@@ -7,6 +7,7 @@ import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Disk } from '../../env/storage.js';
+import { withinOrFail } from '../../env/within.js';
 import { assert } from '../../stdx/assert.js';
 import type { AdminForwarder } from '../admin/admin-forwarder.js';
 import { joinedView } from '../joined-view.js';
@@ -199,12 +200,9 @@ export class BackupService {
   }
 
   #within<T>(ms: number, work: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      const timer = this.#env.clock.after(ms, () => {
-        reject(new KvError('KV_IO_FAILED', 'the disk or the backup directory does not respond'));
-      });
-      work.finally(() => timer.cancel()).then(resolve, reject);
-    });
+    const late = (): KvError =>
+      new KvError('KV_IO_FAILED', 'the disk or the backup directory does not respond');
+    return withinOrFail(this.#env.clock, { ms, late }, work);
   }
 
   #view(): ClusterView {

@@ -5,6 +5,7 @@ import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import { flag, JsonReader, orUndefined, text } from '../../core/metadata/json-reader.js';
 import type { Disk } from '../../env/storage.js';
 import { utf8Encode } from '../../stdx/bytes.js';
+import { TaskQueue } from '../../stdx/task-queue.js';
 import { readDriverTerm, readPartReply, type DriverTerm, type PartReply } from './part-messages.js';
 
 /** In the data directory. It is empty if the latest backup was given up. */
@@ -26,7 +27,7 @@ export interface PartRecord {
 /** Stores the record of a node's latest part. Writes apply in call order. */
 export class PartRecordFile {
   readonly #disk: Pick<Disk, 'readFile' | 'replaceFile'>;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #writes = new TaskQueue();
 
   constructor(disk: Pick<Disk, 'readFile' | 'replaceFile'>) {
     this.#disk = disk;
@@ -53,8 +54,6 @@ export class PartRecordFile {
 
   write(record: PartRecord | undefined): Promise<void> {
     const bytes = utf8Encode(record === undefined ? '' : canonicalJson(record));
-    const written = this.#last.then(() => this.#disk.replaceFile(FILE, bytes));
-    this.#last = Promise.allSettled([written]);
-    return written;
+    return this.#writes.run(() => this.#disk.replaceFile(FILE, bytes));
   }
 }

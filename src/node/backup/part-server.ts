@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { pause } from '../../env/pause.js';
 import type { SegmentHold } from '../../env/storage.js';
+import { within } from '../../env/within.js';
 import { BackupPart, type PartEnv } from './backup-part.js';
 import { standingOf, type StandingEnv } from './backup-standing.js';
 import {
@@ -171,11 +172,7 @@ export class PartServer {
 
   /** A driver of release 0.2.0 takes any reply as the end of the step. */
   async #wait(part: BackupPart, step: Promise<void>): Promise<void> {
-    const ended = new AbortController();
-    const limit =
-      part.driverTerm === undefined ? [] : [pause(this.#env.clock, REPLY_MS, ended.signal)];
-    await Promise.race([step, ...limit]);
-    ended.abort();
+    await (part.driverTerm === undefined ? step : within(this.#env.clock, REPLY_MS, step));
   }
 
   /** Gives up a part that has no driver, or takes its backup over. */

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { pause } from '../../env/pause.js';
 import type { HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Backoff } from '../../stdx/backoff.js';
@@ -117,8 +118,6 @@ export async function beginOrJoin(
         'KV_UNREACHABLE',
         `no cluster was created or found in 10 minutes: still ${step.why}. A cluster is created once all nodes in --join are running; to create it with one node, start that node with --init and no --join`,
       );
-    await new Promise<void>((resolve) => {
-      clock.after(delayMs, resolve);
-    });
+    await pause(clock, delayMs);
   }
 }

@@ -4,6 +4,7 @@ import { HandshakeError } from '../../core/security/handshake-error.js';
 import { isTlsRequired } from '../../core/security/tls-required.js';
 import { clustersText, type DescribeView } from '../../core/views/describe-views.js';
 import type { NodeEnv } from '../../env/env.js';
+import { pause } from '../../env/pause.js';
 import type { PeerAddress } from '../../env/transport.js';
 import type { HostPort } from '../../host/host-port.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
@@ -74,9 +75,7 @@ export async function findCluster(join: readonly HostPort[], env: SeedEnv): Prom
       failures.every((error) => !error.row.retryable || error instanceof HandshakeError);
     if (isPermanent || clock.monotonicMs() + delayMs > deadlineMs) throw noSeed(join, failures);
     log.info('no --join address has responded yet', { addresses: join.map(formatAddress) });
-    await new Promise<void>((resolve) => {
-      clock.after(delayMs, resolve);
-    });
+    await pause(clock, delayMs);
   }
 }
 

@@ -11,6 +11,7 @@ import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
+import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
@@ -270,9 +271,7 @@ export class ChangeDriver {
 
   #pause(attempt: Attempt): Promise<void> {
     const delayMs = Math.min(attempt.backoff.nextMs(), this.#leftMs(attempt));
-    return new Promise((resolve) => {
-      this.#options.clock.after(delayMs, resolve);
-    });
+    return pause(this.#options.clock, delayMs);
   }
 
   #leftMs(attempt: Attempt): number {

@@ -3,6 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import type { PeerLink } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
@@ -47,9 +48,7 @@ export async function joinCluster(
       request.onRetry?.(error);
       const delayMs = backoff.nextMs();
       if (clock.monotonicMs() + delayMs >= deadlineMs) throw error;
-      await new Promise<void>((resolve) => {
-        clock.after(delayMs, resolve);
-      });
+      await pause(clock, delayMs);
     }
   }
 }

@@ -8,6 +8,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
@@ -117,9 +118,7 @@ export async function decideUnanimously(
     }
     const delayMs = Math.min(backoff.nextMs(), leftMs());
     if (delayMs <= 0) throw notAll(end, parts.directory);
-    await new Promise<void>((resolve) => {
-      clock.after(delayMs, resolve);
-    });
+    await pause(clock, delayMs);
   }
 }
 

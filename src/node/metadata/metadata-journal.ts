@@ -3,8 +3,9 @@ import { LIMITS } from '../../core/limits.js';
 import type { VoterState } from '../../core/metadata/voter.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
 import type { Storage } from '../../env/storage.js';
-import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
+import { Semaphore } from '../../stdx/semaphore.js';
 import { midSentence } from '../../stdx/wording.js';
 import { changesBetween } from './metadata-store.js';
 
@@ -59,16 +60,13 @@ export class MetadataJournal {
   async update<T>(
     change: (state: VoterState) => JournalStep<T> | Promise<JournalStep<T>>,
   ): Promise<T> {
-    await this.#takeTurn();
-    try {
+    return await this.#turn.run(async () => {
       if (this.#failed !== undefined) throw this.#failed;
       const { state, result } = await change(this.#state);
       await this.#persist(state);
       this.#state = state;
       return result;
-    } finally {
-      this.#turn.release();
-    }
+    }, overloaded);
   }
 
   async #persist(state: VoterState): Promise<void> {
@@ -76,10 +74,7 @@ export class MetadataJournal {
     if (batch.length === 0) return;
     const { storage, clock, buggify } = this.#options;
     try {
-      if (buggify('metadata.slow-persist'))
-        await new Promise<void>((resolve) => {
-          clock.after(SLOW_PERSIST_MS, resolve);
-        });
+      if (buggify('metadata.slow-persist')) await pause(clock, SLOW_PERSIST_MS);
       await storage.write(batch, { sync: true });
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
@@ -92,15 +87,8 @@ export class MetadataJournal {
       throw this.#failed;
     }
   }
+}
 
-  async #takeTurn(): Promise<void> {
-    try {
-      await this.#turn.acquire();
-    } catch (error) {
-      if (!(error instanceof SemaphoreFull)) throw error;
-      throw new KvError('KV_OVERLOADED', 'too many metadata requests are waiting for the disk', {
-        cause: error,
-      });
-    }
-  }
+function overloaded(): KvError {
+  return new KvError('KV_OVERLOADED', 'too many metadata requests are waiting for the disk');
 }

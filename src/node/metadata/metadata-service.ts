@@ -16,6 +16,7 @@ import type { NodeEnv } from '../../env/env.js';
 import { inTurns } from '../../env/incremental.js';
 import type { Storage } from '../../env/storage.js';
 import type { PeerLink } from '../../env/transport.js';
+import { withinOrFail } from '../../env/within.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type {
   ClusterView,
@@ -158,7 +159,8 @@ export class LogService implements MetadataService {
     if (view?.metadata.opened === true) return view;
     // Concurrent first writes share one proposal, but each keeps its own timeout.
     this.#opening ??= this.#openOnce();
-    return await this.#within(remainingMs, this.#opening);
+    const late = (): Error => this.#driver.lastFailure();
+    return await withinOrFail(this.#options.env.clock, { ms: remainingMs, late }, this.#opening);
   }
 
   /**
@@ -267,17 +269,6 @@ export class LogService implements MetadataService {
     } finally {
       this.#opening = undefined;
     }
-  }
-
-  async #within(remainingMs: number, opening: Promise<ClusterView>): Promise<ClusterView> {
-    return await new Promise((resolve, reject) => {
-      const timer = this.#options.env.clock.after(remainingMs, () => {
-        reject(this.#driver.lastFailure());
-      });
-      opening.then(resolve, reject).finally(() => {
-        timer.cancel();
-      });
-    });
   }
 
   #end(error: KvError): void {

@@ -163,11 +163,10 @@ export class ScanCoordinator {
   async #read(scan: Admitted, deadlineMs: number): Promise<Filled> {
     const { namespace, level, range } = scan;
     if (!isBelow(range.gte, range.lt)) return { entries: [], until: range.lt };
-    if (this.#turns.waiting >= SCAN_LIMITS.coordinated.maxWaiting)
-      throw new KvError('KV_OVERLOADED', 'too many scans are waiting on this node; retry later');
+    const overloaded = (): KvError =>
+      new KvError('KV_OVERLOADED', 'too many scans are waiting on this node; retry later');
     // Each holder of a turn ends by its own deadline, which bounds this wait.
-    await this.#turns.acquire();
-    try {
+    return await this.#turns.run(async () => {
       const body = pageBodyOf(scan);
       const gather = new PageGather(this.#parts, {
         namespace,
@@ -188,9 +187,7 @@ export class ScanCoordinator {
       });
       if (!scan.isFirst) this.#rest(gathered.restMs);
       return filled;
-    } finally {
-      this.#turns.release();
-    }
+    }, overloaded);
   }
 
   /** @throws KvError KV_NOT_READY */

@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
 import type { NodeEnv } from '../../env/env.js';
+import { pause } from '../../env/pause.js';
 import type { PeerAddress } from '../../env/transport.js';
 import { writeIdentity } from '../identity/identity-file.js';
 import { initCluster } from '../metadata/init-cluster.js';
@@ -106,9 +107,7 @@ async function join(entering: Entering): Promise<string> {
         logged = error.message;
         entering.onWaiting?.(new KvError('KV_NOT_READY', `waiting to join: ${logged}`));
       } else if (!error.row.retryable || !round.lacksVoters) throw error;
-      await new Promise<void>((resolve) => {
-        clock.after(JOIN_RETRY_MS, resolve);
-      });
+      await pause(clock, JOIN_RETRY_MS);
     }
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
 import { DATA_LIMITS } from './data-limits.js';
 
 /** The time for which a transaction may hold the event loop. */
@@ -17,7 +18,7 @@ export class Turn {
 
   /** Lets other connections run, and starts the next turn. */
   async next(): Promise<void> {
-    await new Promise<void>((resolve) => this.#clock.after(0, resolve));
+    await pause(this.#clock, 0);
     this.#endMs = this.#clock.monotonicMs() + DATA_LIMITS.turnMs;
   }
 }

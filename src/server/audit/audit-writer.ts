@@ -2,6 +2,7 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
+import { within } from '../../env/within.js';
 import { fullDiskAdvice } from '../../host/full-disk.js';
 import { asError } from '../../stdx/as-error.js';
 import { countOf } from '../../stdx/wording.js';
@@ -81,12 +82,7 @@ export class AuditWriter {
 
   /** Resolves once the queue is written, or the disk has failed or stalled. */
   async flush(): Promise<void> {
-    let deadline: Timer | undefined;
-    const stalled = new Promise<void>((resolve) => {
-      deadline = this.#parts.clock.after(FLUSH_MS, resolve);
-    });
-    await Promise.race([this.#write(), stalled]);
-    deadline?.cancel();
+    await within(this.#parts.clock, FLUSH_MS, this.#write());
   }
 
   /** Says what is wrong, worded to follow the node's name. */

@@ -4,6 +4,7 @@ import { RetrySchedule } from '../../core/retry/retry-schedule.js';
 import { RetryState, type RestampRules } from '../../core/retry/retry-state.js';
 import type { Stamp, Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
 
 type Done = (result: ClientResult | KvError) => void;
 
@@ -88,7 +89,7 @@ export async function retryRead<T>(
       for (let mayRetry = false; !mayRetry;) {
         const delay = isClosed() ? undefined : schedule.after(error, clock.monotonicMs());
         if (delay === undefined) throw error;
-        await new Promise<void>((resolve) => clock.after(delay.delayMs, resolve));
+        await pause(clock, delay.delayMs);
         mayRetry = delay.kind === 'retry';
       }
     }

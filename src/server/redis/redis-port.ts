@@ -4,6 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { RedisReport } from '../../core/views/node-views.js';
 import type { LogIn } from '../../env/caller-access.js';
 import type { Timer } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
 import { isWildcard, type HostPort } from '../../host/host-port.js';
 import type { ListenerGossip } from '../../node/io/redis/listener-gossip.js';
 import type { Connection } from '../../redis/connection.js';
@@ -122,7 +123,7 @@ export class RedisPort {
     for (let ms = 0, commands = 0; ms < LIMITS.balancerNoticeMs; ms += QUIET_MS) {
       if (this.#acceptor.connections().length === 0 || commands === this.#server.commands) return;
       ({ commands } = this.#server);
-      await new Promise<void>((resolve) => clock.after(QUIET_MS, resolve));
+      await pause(clock, QUIET_MS);
     }
   }
 

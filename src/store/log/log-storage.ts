@@ -23,6 +23,7 @@ import { Deferred } from '../../stdx/deferred.js';
 import { eachOfPages } from '../../stdx/each-of-pages.js';
 import { whenReady, type Eventually } from '../../stdx/eventually.js';
 import { mapped } from '../../stdx/filled.js';
+import { TaskQueue } from '../../stdx/task-queue.js';
 import { sizeOf } from '../store-writer.js';
 import { seal, sealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
@@ -117,8 +118,7 @@ export class LogStorage implements Storage, LogUpkeep {
   #failed: Error | undefined;
   /** The byte count and time at the last checkpoint, and the operations since. */
   #since = { writtenBytes: 0, operations: 0, ms: 0 };
-  /** Settles with the most recently requested checkpoint. */
-  #checkpointing: Promise<void> = Promise.resolve();
+  readonly #checkpoints = new TaskQueue();
   #queuedCheckpoints = 0;
   /** The segments of the last two checkpoints. The last is only in LevelDB's log, where damage can silently undo it. */
   #checkpointed = { last: 0, previous: 0 };
@@ -406,10 +406,7 @@ export class LogStorage implements Storage, LogUpkeep {
    */
   async checkpoint(): Promise<void> {
     this.#queuedCheckpoints += 1;
-    const taken = this.#checkpointing.then(() => this.#takeCheckpoint());
-    // The caller gets any error through `taken`. The next checkpoint runs regardless.
-    this.#checkpointing = taken.catch(() => undefined);
-    await taken;
+    await this.#checkpoints.run(() => this.#takeCheckpoint());
   }
 
   async #takeCheckpoint(): Promise<void> {

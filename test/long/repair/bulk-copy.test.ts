@@ -135,7 +135,7 @@ describe('a replica that gains a range', () => {
     for (const replica of OLD) replicas.corrupt(`{t}${replica}`, replica);
     const { clock } = replicas.stores[0]!;
     replicas.heal = async (replica, dataKey) => {
-      await pause(clock, REPAIR_LIMITS.healMs / 2, new AbortController().signal);
+      await pause(clock, REPAIR_LIMITS.healMs / 2);
       await replicas.healFrom(1 - replica, replica, dataKey);
     };
     await replicas.repair(MOVE);

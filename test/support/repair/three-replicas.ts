@@ -159,7 +159,7 @@ export class ThreeReplicas {
     const repair = new RangeRepair(
       { runs: WHOLE_RING, partners, isWhole: true, watermarkMs: 0, ...plan },
       {
-        pause: (delayMs) => pause(clock, delayMs, new AbortController().signal),
+        pause: (delayMs) => pause(clock, delayMs),
         pace: async (bytes) => {
           this.paced += bytes;
           await this.onPace();

@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { withDeadline, unlessAborted } from '../../../src/tui/deadline.js';
+import { unlessAborted } from '../../../src/stdx/on-abort.js';
+import { withDeadline } from '../../../src/tui/deadline.js';
 import { Follower, nextCandidate } from '../../../src/tui/follower.js';
 import { initialState } from '../../../src/tui/state.js';
 import { Store } from '../../../src/tui/store.js';

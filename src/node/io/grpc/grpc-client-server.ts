@@ -3,6 +3,7 @@ import { LIMITS } from '../../../core/limits.js';
 import type { MetadataSource } from '../../../core/security/caller.js';
 import type { ClientReport } from '../../../core/views/node-views.js';
 import type { Clock } from '../../../env/clock.js';
+import { pause } from '../../../env/pause.js';
 import { AccessGate } from '../../../server/grpc/access-gate.js';
 import type { CallObserver } from '../../../server/grpc/call-observer.js';
 import type { ClientServiceEnv } from '../../../server/grpc/client-env.js';
@@ -139,9 +140,7 @@ export class GrpcClientServer {
     while (this.#sessions.size > 0) {
       const tookMs = this.#clock.monotonicMs() - startMs;
       if (tookMs >= graceMs || (tookMs >= LEAVE_GRACE_MS && !this.#sessions.isBusy())) break;
-      await new Promise<void>((resolve) => {
-        this.#clock.after(DRAIN_STEP_MS, resolve);
-      });
+      await pause(this.#clock, DRAIN_STEP_MS);
     }
     this.#sessions.end();
   }

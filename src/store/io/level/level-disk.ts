@@ -18,6 +18,7 @@ import { makeDirectory, syncDirectory, SyncUnsupported } from '../../../host/dir
 import { fullDiskAdvice } from '../../../host/full-disk.js';
 import { lacksInodes, volumeOf } from '../../../host/volume.js';
 import { errorCode, errorMessage } from '../../../stdx/as-error.js';
+import { TaskQueue } from '../../../stdx/task-queue.js';
 import { FileLogFolder } from '../files/file-log-folder.js';
 import { earlierIo, trackIo } from '../files/pending-io.js';
 import { planCut } from './cut-damage.js';
@@ -54,7 +55,8 @@ export class LevelDisk implements Disk {
   #lacksInodes = false;
   /** Open log folders. */
   readonly #logs = new Set<string>();
-  #replaced: Promise<void> = Promise.resolve();
+  /** Two replacements of one file would share a temporary file. */
+  readonly #replacements = new TaskQueue();
 
   /** `openSegments` is the most files of a log folder that stay open for reading. */
   constructor(path: string, openSegments = OPEN_SEGMENTS) {
@@ -100,14 +102,8 @@ export class LevelDisk implements Disk {
 
   async replaceFile(name: string, content: Uint8Array): Promise<void> {
     const path = join(this.#path, name);
-    // Serialise replacements, because two for the same file would share a temporary file.
-    const replaced = this.#replaced.then(() =>
-      withDescriptor('change', () => replace(path, content)),
-    );
-    // The caller gets the error below. The next replacement still runs.
-    this.#replaced = replaced.catch(() => undefined);
     try {
-      await replaced;
+      await this.#replacements.run(() => withDescriptor('change', () => replace(path, content)));
     } catch (cause) {
       const advice = fullDiskAdvice(cause);
       const message = `${path} cannot be replaced: ${errorMessage(cause)}`;

@@ -16,6 +16,7 @@ import { wholeHead, wholeHeads } from '../../../env/whole-head.js';
 import { syncDirectory } from '../../../host/directories.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import { whenReady, type Eventually } from '../../../stdx/eventually.js';
+import { TaskQueue } from '../../../stdx/task-queue.js';
 import { isIoLate } from '../files/pending-io.js';
 import { noteDamage, refuseNotedDamage } from './damage-note.js';
 import { flushLog } from './flush-log.js';
@@ -69,8 +70,7 @@ export class LevelStorage implements Storage {
   readonly #timer: NodeJS.Timeout;
   /** The first takes the writes. The others are being flushed. */
   #memtables: readonly Memtable[] = [new Memtable()];
-  /** Resolves when the last flush has finished or failed. */
-  #flushed: Promise<void> = Promise.resolve();
+  readonly #flushes = new TaskQueue();
   readonly #options: StorageOptions;
   readonly #closing = new AbortController();
   /** Set from when LevelDB is closed for a reopening until it has all writes again. */
@@ -154,7 +154,7 @@ export class LevelStorage implements Storage {
     // No read may see a synced write before it is durable.
     const batch = memtable.add(operations, { isHidden: options.sync });
     const written = options.sync ? this.#writes.submit(options) : this.#writes.changed();
-    const earlierFlush = memtable.sizeBytes < this.#flushBytes ? undefined : this.#flushed;
+    const earlierFlush = memtable.sizeBytes < this.#flushBytes ? undefined : this.#flushes.settled;
     if (earlierFlush !== undefined)
       this.flush().catch((error: unknown) => {
         this.#failure ??= error instanceof KvError ? error : failed('flush its memtable', error);
@@ -286,7 +286,8 @@ export class LevelStorage implements Storage {
     const frozen = this.#memtables;
     const submitted = this.#writes.submit();
     this.#memtables = [new Memtable(), ...frozen];
-    const flushed = this.#flushed.then(async () => {
+    // If it fails, the next flush covers these memtables too.
+    await this.#flushes.run(async () => {
       await submitted;
       for (let seen = -1; seen !== this.#reopenings;) {
         // A reopening also deletes logs, which proves nothing.
@@ -309,9 +310,6 @@ export class LevelStorage implements Storage {
       }
       this.#memtables = this.#memtables.filter((memtable) => !frozen.includes(memtable));
     });
-    // The caller gets the error below. The next flush covers these memtables too.
-    this.#flushed = flushed.catch(() => undefined);
-    await flushed;
   }
 
   async #follow(): Promise<void> {
@@ -342,7 +340,7 @@ export class LevelStorage implements Storage {
     this.#stopped ??= closedError();
     this.#closing.abort();
     clearInterval(this.#timer);
-    await Promise.all([this.#reader.stop(), this.#flushed, this.#purging]);
+    await Promise.all([this.#reader.stop(), this.#flushes.settled, this.#purging]);
     await this.#writes.drained();
     await this.#level.close();
     // A last compaction may have copied damage. If so, the note fails the next open.

@@ -1,5 +1,6 @@
 import type { ClassicLevel } from 'classic-level';
 import type { KvError } from '../../../core/errors.js';
+import { TaskQueue } from '../../../stdx/task-queue.js';
 import { trackIo } from '../files/pending-io.js';
 import type { Memtable } from './memtable.js';
 
@@ -29,8 +30,7 @@ export class WriteBuffer {
   /** Counts the times that all memtables were written again. That covers every earlier batch. */
   #rewrites = 0;
   #timer: NodeJS.Timeout | undefined;
-  /** Resolves when the last queued step has finished or failed. */
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #steps = new TaskQueue();
   #lastBatch: Promise<void> = Promise.resolve();
   /** Batches that are submitted but not yet applied by LevelDB. */
   #unapplied = 0;
@@ -109,16 +109,13 @@ export class WriteBuffer {
 
   /** Runs a step between batches. Concurrent writes use separate threads and could be reordered. */
   inTurn<T>(step: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(step);
-    // The caller gets the error from `done`. The next step still runs.
-    this.#turn = done.catch(() => undefined);
-    return done;
+    return this.#steps.run(step);
   }
 
   /** Resolves when every write has been applied or has failed. */
   async drained(): Promise<void> {
     void this.submit();
-    await this.#turn;
+    await this.#steps.settled;
   }
 
   /** Returns undefined after it has set `#failed`. */

@@ -70,7 +70,7 @@ describe('a repair of replicas that differ', () => {
       if (replica !== 0 || kind !== 'list') return;
       listing += 1;
       max = Math.max(max, listing);
-      await pause(clock, 1, new AbortController().signal);
+      await pause(clock, 1);
       listing -= 1;
     };
     await replicas.repair();
@@ -89,7 +89,7 @@ describe('a repair of replicas that differ', () => {
       max = Math.max(max, unpaid);
     };
     replicas.onPace = async () => {
-      await pause(clock, 5, new AbortController().signal);
+      await pause(clock, 5);
       unpaid -= 1;
     };
     await replicas.repair();
@@ -116,7 +116,7 @@ describe('a repair of replicas that differ', () => {
     replicas.before = async (_, { kind }) => {
       if (kind !== 'fetch') return;
       const place = ++fetches;
-      await pause(clock, 5, new AbortController().signal);
+      await pause(clock, 5);
       if (place === 3) throw new KvError('KV_UNREACHABLE', 'n1 is away');
     };
     await expect(replicas.repair()).rejects.toThrow('n1 is away');

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { KvError } from '../../../../core/errors.js';
 import { StoreDamage } from '../../../../env/store-damage.js';
 import { Deferred } from '../../../../stdx/deferred.js';
+import { TaskQueue } from '../../../../stdx/task-queue.js';
 import { FileDamage, PART_BYTES } from './file-check.js';
 import { Manifest, tableName, type ListedTable } from './manifest.js';
 import { runCheck } from './run-check.js';
@@ -56,7 +57,7 @@ export class LiveTables {
   readonly #earlier = new Set<Generation>();
   #dropped: readonly Dropped[] = [];
   #appliedRecords = 0;
-  #refreshed: Promise<unknown> = Promise.resolve();
+  readonly #refreshes = new TaskQueue();
   #loading: Promise<void> | undefined;
   #closing: Promise<unknown> = Promise.resolve();
   #unread: Deferred<void> | undefined;
@@ -102,12 +103,12 @@ export class LiveTables {
    * @throws StoreDamage, KvError KV_STORE_FAILED
    */
   refresh(): Promise<void> {
-    return this.#inTurn(() => this.#refresh());
+    return this.#refreshes.run(() => this.#refresh());
   }
 
   /** Follows the new MANIFEST that LevelDB starts in `reopen`. Readers keep their tables meanwhile. */
   followReopen(reopen: () => Promise<void>): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#refreshes.run(async () => {
       this.#isStale = true;
       await reopen();
       const old = this.#file;
@@ -119,13 +120,6 @@ export class LiveTables {
     });
   }
 
-  #inTurn(step: () => Promise<void>): Promise<void> {
-    const refreshed = this.#refreshed.then(step);
-    // The caller gets the error. The next refresh still runs.
-    this.#refreshed = refreshed.catch(() => undefined);
-    return refreshed;
-  }
-
   /** Resolves when the background loading of indexes and filters has ended. */
   async loaded(): Promise<void> {
     await this.#loading;
@@ -134,7 +128,7 @@ export class LiveTables {
   /** Closes all files, once their readers have released them. */
   async close(): Promise<void> {
     this.#isStopped = true;
-    await Promise.all([this.#refreshed, this.#loading]);
+    await Promise.all([this.#refreshes.settled, this.#loading]);
     this.#unread = new Deferred();
     this.#install(new TableSet([]), [...this.#tables.values()]);
     await this.#unread.promise;
