@@ -1,4 +1,5 @@
 import type { Share, Wait } from '../core/backup/snapshot.js';
+import { backoffMs } from '../stdx/backoff.js';
 import { readU32be, utf8Decode, utf8Encode, writeU32be } from '../stdx/bytes.js';
 import { crc32c } from '../stdx/crc32c.js';
 import { damagedWork, type WorkFolder } from './work-folder.js';
@@ -11,7 +12,7 @@ export interface Stage<T> {
 }
 
 const CHECKSUM = 4;
-const POLL_MS = { first: 10, max: 2_000 };
+const POLLING = { baseMs: 10, maxMs: 2_000 };
 /** The missing workers are named after about 3 s, and then every 5 minutes. */
 const NAMED_ROUNDS = { first: 8, every: 150 };
 
@@ -107,7 +108,7 @@ export class TaskRunner {
       if (namesWorkers && round % NAMED_ROUNDS.every === NAMED_ROUNDS.first)
         for (let at = results.length; at < names.length; at++)
           if ((await this.load(names[at]!)) === undefined) missing.push(at + 1);
-      await this.#wait(Math.min(POLL_MS.max, POLL_MS.first * 2 ** round++), missing);
+      await this.#wait(backoffMs(POLLING, round++), missing);
     }
     return results;
   }

@@ -67,11 +67,7 @@ export class StreamLink {
     this.#owner = owner;
     this.#clock = env.clock;
     this.#redials = env.redials ?? env.clock;
-    this.#backoff = new Backoff({
-      baseMs: 50,
-      maxMs: 1_000,
-      random: () => env.random.nextFloat(),
-    });
+    this.#backoff = new Backoff(env.random);
     this.#lastError = this.#unreachable('not connected');
   }
 

@@ -79,11 +79,7 @@ export class SimLink implements PeerLink, Connection {
     this.address = address;
     this.#exchanges = new PeerExchanges(own.process);
     this.#lastError = this.#unreachable('not connected');
-    this.#backoff = new Backoff({
-      baseMs: 50,
-      maxMs: 1000,
-      random: () => network.random.nextFloat(),
-    });
+    this.#backoff = new Backoff(network.random);
   }
 
   connect(): void {

@@ -1,39 +1,44 @@
 import { assert } from './assert.js';
 
-/** The initial delay bound, the maximum delay, and a source of random numbers in [0, 1). */
-export interface BackoffOptions {
+/** The first and the longest delay. */
+interface BackoffLimits {
   readonly baseMs: number;
   readonly maxMs: number;
-  readonly random: () => number;
+}
+
+const DEFAULT_LIMITS: BackoffLimits = { baseMs: 50, maxMs: 1_000 };
+
+/** The delay after `earlier` others, without jitter: it doubles from `baseMs` to `maxMs`. */
+export function backoffMs({ baseMs, maxMs }: BackoffLimits, earlier: number): number {
+  return Math.min(maxMs, baseMs * 2 ** earlier);
 }
 
 /**
- * Exponential backoff with jitter. Each delay lies in the upper half of a bound that doubles from
- * `baseMs` to `maxMs`. The random half spreads out clients' retries; the fixed half guarantees a
- * minimum wait.
+ * Exponential backoff with jitter. Each delay lies in the upper half of `backoffMs`. The random half
+ * spreads out clients' retries; the fixed half guarantees a minimum wait.
  */
 export class Backoff {
-  readonly #options: BackoffOptions;
-  #boundMs: number;
+  readonly #random: { nextFloat(): number };
+  readonly #limits: BackoffLimits;
+  #delays = 0;
 
-  constructor(options: BackoffOptions) {
+  constructor(random: { nextFloat(): number }, limits = DEFAULT_LIMITS) {
     assert(
-      options.baseMs > 0 && options.maxMs >= options.baseMs,
+      limits.baseMs > 0 && limits.maxMs >= limits.baseMs,
       'a backoff needs 0 < baseMs <= maxMs',
     );
-    this.#options = options;
-    this.#boundMs = options.baseMs;
+    this.#random = random;
+    this.#limits = limits;
   }
 
   /** The delay before the next attempt, in ms. */
   nextMs(): number {
-    const bound = this.#boundMs;
-    this.#boundMs = Math.min(bound * 2, this.#options.maxMs);
-    return bound / 2 + (bound / 2) * this.#options.random();
+    const halfMs = backoffMs(this.#limits, this.#delays++) / 2;
+    return halfMs + halfMs * this.#random.nextFloat();
   }
 
   /** Restarts at `baseMs`. Call it after a success. */
   reset(): void {
-    this.#boundMs = this.#options.baseMs;
+    this.#delays = 0;
   }
 }

@@ -10,6 +10,7 @@ import {
 import { isErrorCode, KvError } from '../../core/errors.js';
 import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { backoffMs } from '../../stdx/backoff.js';
 import { queryEach, type QueriedNode } from '../each-node.js';
 import type { MissingPart } from '../output/envelope.js';
 
@@ -138,11 +139,12 @@ export async function followBackup(
   // A new driver does not know how far the old one had come.
   const shown = new Map<string, BackupPartView>();
   const maxMs = Math.max(POLL_MS.max, job.parts.length * POLL_MS_PER_NODE);
-  for (let waitMs = POLL_MS.first; job.state === 'running'; waitMs = Math.min(2 * waitMs, maxMs)) {
+  const polling = { baseMs: POLL_MS.first, maxMs };
+  for (let polls = 0; job.state === 'running'; polls++) {
     const parts = job.parts.map((part) => furtherPart(shown.get(part.node), part));
     for (const part of parts) shown.set(part.node, part);
     await seen?.({ ...job, parts });
-    if (call.action === 'status') await sleep(waitMs, undefined, { signal });
+    if (call.action === 'status') await sleep(backoffMs(polling, polls), undefined, { signal });
     const polled: BackupJobView | undefined = (await send(call).catch(ignoreTransient))?.job;
     call = { action: polled === undefined ? action : 'status', id: job.id };
     ({ call: send, job } =

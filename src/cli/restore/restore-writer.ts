@@ -108,7 +108,7 @@ export class RestoreWriter {
   async retrying<T>(attempt: (client: KvClient, signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clients, clock, random, signal } = this.#env;
     let deadlineMs: number | undefined;
-    const backoff = new Backoff({ baseMs: 100, maxMs: 1_000, random: () => random.nextFloat() });
+    const backoff = new Backoff(random, { baseMs: 100, maxMs: 1_000 });
     for (;;) {
       signal.throwIfAborted();
       try {

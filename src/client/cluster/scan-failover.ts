@@ -57,7 +57,7 @@ export async function fetchPage(
   const totalMs = timeoutMs ?? source.options.timeoutMs ?? LIMITS.clientTotalMs;
   const deadlineMs = clock.monotonicMs() + totalMs;
   const leftMs = (): number => deadlineMs - clock.monotonicMs();
-  const backoff = new Backoff({ baseMs: 50, maxMs: 1_000, random: () => random.nextFloat() });
+  const backoff = new Backoff(random);
   const errors = new Map<ClientConnection, KvError>();
   for (;;) {
     const routes = await cancellable(() => routesFor(source, request, leftMs()), signal);

@@ -44,7 +44,7 @@ export class RetryLoop {
   ): Promise<T> {
     const { clock, random } = this.#options;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
-    const backoff = new Backoff({ baseMs: 50, maxMs: 400, random: () => random.nextFloat() });
+    const backoff = new Backoff(random, { baseMs: 50, maxMs: 400 });
     const { signal } = this.#closing;
     let last: KvError | undefined;
     for (let number = 0, leftMs = timeoutMs; ; number++) {

@@ -1,8 +1,9 @@
+import { backoffMs } from '../../stdx/backoff.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { KvError } from '../errors.js';
 import { BACKUP_LIMITS, checkBackupSpec, type BackupSpec } from './backup-spec.js';
 
-const RETRY_MS = { first: 60_000, max: 3_600_000 };
+const RETRY = { baseMs: 60_000, maxMs: 3_600_000 };
 const MIN_GRACE_MS = 120_000;
 
 export interface BackupSchedule {
@@ -103,8 +104,7 @@ export function dueAfter({ everyMs, offsetMs }: BackupSchedule, nowMs: number): 
 /** Returns when the next attempt starts. The wait doubles with each failure. */
 export function nextAttemptMs({ schedule, dueMs, failure }: ScheduleState): number {
   if (failure === undefined) return dueMs;
-  const waitMs = RETRY_MS.first * 2 ** (failure.count - 1);
-  return failure.atMs + Math.min(waitMs, RETRY_MS.max, schedule.everyMs);
+  return failure.atMs + Math.min(backoffMs(RETRY, failure.count - 1), schedule.everyMs);
 }
 
 /** Whether the due backup is still missing after half an interval. */

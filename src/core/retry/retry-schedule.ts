@@ -1,3 +1,4 @@
+import { backoffMs } from '../../stdx/backoff.js';
 import { parseDuration } from '../../stdx/duration.js';
 import type { ErrorCode, KvError, ReplicaReport } from '../errors.js';
 import { LIMIT_PROBE_MS } from '../rate-limit.js';
@@ -119,11 +120,11 @@ export class RetrySchedule {
     const kind = isCostly && !budget.take(nowMs) ? 'ask-again' : 'retry';
     if (kind === 'retry' && (failures <= atOnce || (isCostly && patience === 'quick')))
       return { kind, delayMs: 0 };
-    const backoffMs = Math.min(maxMs, FIRST_DELAY_MS * 2 ** (failures - atOnce - 1));
+    const doubledMs = backoffMs({ baseMs: FIRST_DELAY_MS, maxMs }, failures - atOnce - 1);
     const spareMs = cause === 'not started' ? 0 : Math.min(timeoutMs / 10, LAST_ATTEMPT_MS);
     const leftMs = deadlineMs - nowMs - spareMs;
     const boundMs = Math.max(
-      kind === 'retry' ? backoffMs : BUDGET_DELAY_MS,
+      kind === 'retry' ? doubledMs : BUDGET_DELAY_MS,
       // However many wait, each gets a turn in the last quarter of its time.
       cause === 'replicas' ? Math.min(spacingMs, leftMs > timeoutMs / 4 ? leftMs : Infinity) : 0,
     );

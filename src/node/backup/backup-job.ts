@@ -12,6 +12,7 @@ import { pause } from '../../env/pause.js';
 import { asError } from '../../stdx/as-error.js';
 import { assert } from '../../stdx/assert.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
+import { backoffMs } from '../../stdx/backoff.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import { compareNames } from '../../stdx/compare-names.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -295,11 +296,8 @@ export class BackupJob {
 
   async #storeAndCommit(): Promise<void> {
     const { signal } = this.#stopped;
-    for (
-      let waitMs = this.#pollMs() * POLL_MS.firstShare;
-      ;
-      waitMs = Math.min(2 * waitMs, this.#pollMs())
-    ) {
+    const baseMs = this.#pollMs() * POLL_MS.firstShare;
+    for (let polls = 0; ; polls++) {
       const before = this.#absent.length;
       this.#leaveOutRemoved();
       const own = this.#participants.get(this.#env.ownId);
@@ -316,7 +314,8 @@ export class BackupJob {
       if (all.every((one) => one.isCommitted(this.#absent))) return;
       if (!this.#isCommitting && all.every(({ reply }) => reply.isStored))
         this.#isCommitting = true;
-      else await pause(this.#env.clock, waitMs, signal);
+      else
+        await pause(this.#env.clock, backoffMs({ baseMs, maxMs: this.#pollMs() }, polls), signal);
       signal.throwIfAborted();
     }
   }

@@ -6,6 +6,7 @@ import { encodeDataKey } from '../../core/version/data-key.js';
 import { compareHeads } from '../../core/version/reconcile.js';
 import type { Logger } from '../../env/log.js';
 import { assert } from '../../stdx/assert.js';
+import { backoffMs } from '../../stdx/backoff.js';
 import { toHex } from '../../stdx/bytes.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import type { CorruptCopy, OperationContext } from './operation-context.js';
@@ -172,7 +173,7 @@ export class CorruptHealer {
 }
 
 interface Failed {
-  readonly waitMs: number;
+  readonly failures: number;
   /** Monotonic time. */
   readonly notBeforeMs: number;
 }
@@ -209,10 +210,9 @@ export class HealAttempts {
 
   failed(copy: CorruptCopy, nowMs: number): void {
     const id = this.#end(copy);
-    const last = this.#failed.get(id);
-    const waitMs =
-      last === undefined ? LIMITS.healAgainMs : Math.min(2 * last.waitMs, LIMITS.healAgainMaxMs);
-    this.#failed.set(id, { waitMs, notBeforeMs: nowMs + waitMs });
+    const earlier = this.#failed.get(id)?.failures ?? 0;
+    const waitMs = backoffMs({ baseMs: LIMITS.healAgainMs, maxMs: LIMITS.healAgainMaxMs }, earlier);
+    this.#failed.set(id, { failures: earlier + 1, notBeforeMs: nowMs + waitMs });
   }
 
   #end(copy: CorruptCopy): string {

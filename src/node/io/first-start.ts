@@ -104,7 +104,7 @@ export async function beginOrJoin(
 ): Promise<FoundCluster | undefined> {
   const { clock, random, log } = env;
   const deadlineMs = clock.monotonicMs() + WAIT_MS;
-  const backoff = new Backoff({ baseMs: 100, maxMs: 1_000, random: () => random.nextFloat() });
+  const backoff = new Backoff(random, { baseMs: 100, maxMs: 1_000 });
   let shown = '';
   for (;;) {
     const step = firstStep(start, await querySeeds(others, env));

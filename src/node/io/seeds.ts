@@ -63,7 +63,7 @@ export async function querySeeds(
 export async function findCluster(join: readonly HostPort[], env: SeedEnv): Promise<FoundCluster> {
   const { clock, random, log } = env;
   const deadlineMs = clock.monotonicMs() + FIND_MS;
-  const backoff = new Backoff({ baseMs: 100, maxMs: 1_000, random: () => random.nextFloat() });
+  const backoff = new Backoff(random, { baseMs: 100, maxMs: 1_000 });
   for (;;) {
     const responses = await querySeeds(join, env);
     const found = clusterIn(responses);

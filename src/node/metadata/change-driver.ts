@@ -98,7 +98,7 @@ export class ChangeDriver {
       decide,
       by,
       deadlineMs: clock.monotonicMs() + remainingMs,
-      backoff: new Backoff({ ...BACKOFF_MS, random: () => random.nextFloat() }),
+      backoff: new Backoff(random, BACKOFF_MS),
       ids: new Set(),
       entry: undefined,
       round: 0,

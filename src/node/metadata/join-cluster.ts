@@ -37,7 +37,7 @@ export async function joinCluster(
   { clock, random }: { readonly clock: Clock; readonly random: Random },
 ): Promise<ClusterView> {
   const deadlineMs = clock.monotonicMs() + request.remainingMs;
-  const backoff = new Backoff({ baseMs: 50, maxMs: 1_000, random: () => random.nextFloat() });
+  const backoff = new Backoff(random);
   for (;;) {
     const leftMs = deadlineMs - clock.monotonicMs();
     try {

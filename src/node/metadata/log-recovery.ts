@@ -79,7 +79,7 @@ export async function decideUnanimously(
   const { clock, random, logReplica, broadcaster, puller } = parts;
   const deadlineMs = clock.monotonicMs() + remainingMs;
   const leftMs = (): number => deadlineMs - clock.monotonicMs();
-  const backoff = new Backoff({ ...BACKOFF_MS, random: () => random.nextFloat() });
+  const backoff = new Backoff(random, BACKOFF_MS);
   const ids = new Set<string>();
   let round = 0;
   for (;;) {

@@ -1,6 +1,7 @@
+import { backoffMs } from '../../stdx/backoff.js';
+
 const FREE_FAILURES = 5;
-const FIRST_WAIT_MS = 1_000;
-const LONGEST_WAIT_MS = 60_000;
+const WAIT = { baseMs: 1_000, maxMs: 60_000 };
 const FORGET_MS = 15 * 60_000;
 
 /** More different passwords than this are a search, and not mistakes or outdated clients. */
@@ -40,7 +41,7 @@ export class LoginAttempts {
   /** Returns the time until the next password may be checked. */
   waitMs(nowMs: number): number {
     if (this.#checks < FREE_FAILURES) return 0;
-    const delayMs = Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** (this.#checks - FREE_FAILURES));
+    const delayMs = backoffMs(WAIT, this.#checks - FREE_FAILURES);
     return Math.max(0, this.#lastCheckMs + delayMs - nowMs);
   }
 

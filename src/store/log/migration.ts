@@ -5,6 +5,7 @@ import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { KeyRange, Storage } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
+import { backoffMs } from '../../stdx/backoff.js';
 import { formatSize } from '../../stdx/size.js';
 import { keyAfter } from '../background-store.js';
 import { damageText } from '../loss/check-tables.js';
@@ -40,7 +41,7 @@ const ROOM_PARTS = 4;
 const SMALL_REMAINDER = 16;
 const AGAIN_MS = 10_000;
 /** The doubling retry interval for unreadable records. The scrub heals them within a week. */
-const HEALED_MS = { first: 60_000, max: 86_400_000 };
+const HEAL_WAIT = { baseMs: 60_000, maxMs: 86_400_000 };
 /** Maximum age of the progress estimate. */
 const MEASURED_MS = 1_000;
 /** Bytes moved between compactions: a share of the store, within limits. */
@@ -103,14 +104,14 @@ export class Migration {
     const shareBytes = (this.#figures?.leftBytes ?? 0) * PART.share;
     this.#partBytes = Math.min(PART.maxBytes, Math.max(PART.minBytes, shareBytes));
     await this.#checkTables();
-    for (let waitMs = HEALED_MS.first; ; waitMs = Math.min(2 * waitMs, HEALED_MS.max)) {
+    for (let passes = 0; ; passes++) {
       this.#unreadable = 0;
       for (const [at, range] of RECORD_RANGES.entries())
         await this.#moveRange(range, RECORD_RANGES.slice(at + 1));
       if (signal.aborted) return;
       if (this.#unreadable === 0) break;
       this.#waitFor('corrupt records to be healed');
-      await pause(env.clock, waitMs, signal);
+      await pause(env.clock, backoffMs(HEAL_WAIT, passes), signal);
     }
     const operations = [{ kind: 'put-raw', key: WHOLE_KEY, value: new Uint8Array(0) }] as const;
     await write({ moves: [], operations });

@@ -82,7 +82,10 @@ describe('a rate', () => {
 describe('a backoff', () => {
   it('draws from the upper half of a bound that doubles up to a maximum, until it is reset', () => {
     const draws = [0, 0.999, 0.5, 0, 0, 0];
-    const backoff = new Backoff({ baseMs: 100, maxMs: 500, random: () => draws.shift() ?? 0 });
+    const backoff = new Backoff(
+      { nextFloat: () => draws.shift() ?? 0 },
+      { baseMs: 100, maxMs: 500 },
+    );
     const delays = [backoff.nextMs(), backoff.nextMs(), backoff.nextMs(), backoff.nextMs()];
     expect(delays).toEqual([50, expect.closeTo(199.9, 5), 300, 250]);
     backoff.reset();
@@ -90,8 +93,8 @@ describe('a backoff', () => {
   });
 
   it('rejects invalid bounds', () => {
-    const random = (): number => 0;
-    expect(() => new Backoff({ baseMs: 0, maxMs: 10, random })).toThrow(AssertionFailure);
-    expect(() => new Backoff({ baseMs: 20, maxMs: 10, random })).toThrow(AssertionFailure);
+    const random = { nextFloat: () => 0 };
+    expect(() => new Backoff(random, { baseMs: 0, maxMs: 10 })).toThrow(AssertionFailure);
+    expect(() => new Backoff(random, { baseMs: 20, maxMs: 10 })).toThrow(AssertionFailure);
   });
 });
