@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { link, open, rename, rm, type FileHandle } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemCode } from './file-errors.js';
@@ -10,19 +11,55 @@ const NO_LINKS = ['EPERM', 'EACCES', 'ENOTSUP', 'ENOSYS', 'EINVAL', 'EISDIR', 'E
 const IN_USE = ['EPERM', 'EACCES', 'EBUSY'];
 const RENAME_WAITS_MS = [10, 20, 50, 100, 200, 400, 800];
 
+interface DraftOptions {
+  /**
+   * A temporary name that must be free, and is removed after a failure. The default, `PATH.new`, is
+   * overwritten instead, and so suits only a file with one writer.
+   */
+  readonly draft?: string;
+  readonly mode?: number;
+  /** Whether to sync the content. The name is durable only once the caller syncs the directory. */
+  readonly sync: 'always' | 'if-supported' | 'never';
+  /** Fail with EEXIST instead of replacing a file. It needs a `draft`. */
+  readonly mustBeNew?: boolean;
+}
+
 /**
- * Syncs and closes a file that was written under a temporary name. Shared folders cannot rename an
- * open file, and network file systems may report a lost write only when it is closed.
+ * Writes a file under a temporary name and then renames it, so the path never holds a part.
+ * @throws a system error, or what `fill` throws
  */
-export async function closeDraft(file: FileHandle): Promise<void> {
-  await file.sync().catch((error: unknown) => {
-    if (!NO_SYNC.includes(systemCode(error))) throw error;
-  });
-  await file.close();
+export async function writeViaDraft<T>(
+  path: string,
+  options: DraftOptions,
+  fill: (file: FileHandle) => Promise<T>,
+): Promise<T> {
+  const { draft = `${path}.new`, mode, sync, mustBeNew = false } = options;
+  const isReused = options.draft === undefined;
+  const file = await open(draft, isReused ? 'w' : 'wx', mode);
+  try {
+    const result = await fill(file);
+    if (sync !== 'never')
+      await file.sync().catch((error: unknown) => {
+        if (sync === 'always' || !NO_SYNC.includes(systemCode(error))) throw error;
+      });
+    // Shared folders cannot rename an open file, and NFS may report a lost write only now.
+    await file.close();
+    await (mustBeNew ? createFrom : replaceWith)(draft, path);
+    if (mustBeNew) await rm(draft, { force: true });
+    return result;
+  } catch (error) {
+    await file.close().finally(() => (isReused ? undefined : rm(draft, { force: true })));
+    throw error;
+  }
+}
+
+/** A temporary name beside `path` that no other writer uses. */
+export function uniqueDraft(path: string, suffix: string): string {
+  return `${path}.${randomBytes(4).toString('hex')}.${suffix}`;
 }
 
 /** Moves a closed file to its place, replacing any file there. */
-export async function replaceWith(draft: string, path: string): Promise<void> {
+async function replaceWith(draft: string, path: string): Promise<void> {
   for (const waitMs of process.platform === 'win32' ? RENAME_WAITS_MS : []) {
     try {
       await rename(draft, path);
@@ -36,7 +73,7 @@ export async function replaceWith(draft: string, path: string): Promise<void> {
 }
 
 /** Puts a closed file in its place, or fails with EEXIST. The caller then removes `draft`. */
-export async function createFrom(draft: string, path: string): Promise<void> {
+async function createFrom(draft: string, path: string): Promise<void> {
   try {
     await link(draft, path);
     return;

@@ -41,7 +41,7 @@ export async function volumeFor(path: string): Promise<Volume | undefined> {
   const absolute = resolve(path);
   const parent = dirname(absolute);
   return await volumeOf(absolute).catch((error: unknown) => {
-    const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT';
+    const isMissing = errorCode(error) === 'ENOENT';
     return isMissing && parent !== absolute ? volumeFor(parent) : undefined;
   });
 }

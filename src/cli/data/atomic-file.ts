@@ -1,6 +1,5 @@
-import { randomBytes } from 'node:crypto';
-import { open, realpath, rm, stat } from 'node:fs/promises';
-import { closeDraft, replaceWith } from '../../host/draft-file.js';
+import { open, realpath, stat, type FileHandle } from 'node:fs/promises';
+import { uniqueDraft, writeViaDraft } from '../../host/draft-file.js';
 import { ReaderGone } from '../output/output.js';
 import { fileError, unlessMissing } from './file-errors.js';
 
@@ -17,22 +16,24 @@ export async function writeAtomically<T>(
     if ((cause as NodeJS.ErrnoException).code === 'EPIPE') throw new ReaderGone();
     throw fileError(`write ${path}`, cause);
   };
-  const old = await unlessMissing(stat(path)).catch(fail);
-  const isDirect = old?.isFile() === false;
-  // Replace the target of a symbolic link, not the link.
-  const target = old?.isFile() === true ? await realpath(path).catch(fail) : path;
-  const draft = isDirect ? path : `${target}.${randomBytes(4).toString('hex')}.partial`;
-  const file = await open(draft, isDirect ? 'w' : 'wx', (old?.mode ?? 0o666) & 0o777).catch(fail);
+  let fillError: unknown;
+  const fillFile = (file: FileHandle): Promise<T> =>
+    fill((text) => file.appendFile(text).catch(fail)).catch((error: unknown) => {
+      fillError = error;
+      throw error;
+    });
   try {
-    const result = await fill((text) => file.appendFile(text).catch(fail));
-    if (isDirect) return result;
-    await closeDraft(file).catch(fail);
-    await replaceWith(draft, target).catch(fail);
-    return result;
-  } finally {
-    await file
-      .close()
-      .finally(() => (isDirect ? undefined : rm(draft, { force: true })))
-      .catch(fail);
+    const old = await unlessMissing(stat(path));
+    if (old?.isFile() === false) {
+      const device = await open(path, 'w');
+      return await fillFile(device).finally(() => device.close());
+    }
+    // Replace the target of a symbolic link, not the link.
+    const target = old === undefined ? path : await realpath(path);
+    const [draft, mode] = [uniqueDraft(target, 'partial'), (old?.mode ?? 0o666) & 0o777];
+    return await writeViaDraft(target, { draft, mode, sync: 'if-supported' }, fillFile);
+  } catch (error) {
+    if (error === fillError) throw error;
+    return fail(error);
   }
 }

@@ -1,5 +1,5 @@
-import { randomBytes } from 'node:crypto';
-import { lstat, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { lstat, readFile, rm } from 'node:fs/promises';
+import { uniqueDraft, writeViaDraft } from '../../host/draft-file.js';
 import { fileError, unlessMissing } from './file-errors.js';
 import { candidatePaths } from './numbered-paths.js';
 import { RejectedFile, type RejectedOptions, type RejectedState } from './rejected-file.js';
@@ -120,10 +120,9 @@ export class ImportJournal {
     };
     try {
       const { path } = await placeOf(progressPath);
-      const draft = `${path}.${randomBytes(4).toString('hex')}.partial`;
-      await writeFile(draft, `${JSON.stringify(checkpoint)}\n`, { flag: 'wx' })
-        .then(() => rename(draft, path))
-        .finally(() => rm(draft, { force: true }));
+      await writeViaDraft(path, { draft: uniqueDraft(path, 'partial'), sync: 'never' }, (file) =>
+        file.writeFile(`${JSON.stringify(checkpoint)}\n`),
+      );
     } catch (cause) {
       this.#canResume = false;
       const advice = 'this import cannot resume if it stops';

@@ -1,4 +1,5 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { errorCode } from '../../stdx/as-error.js';
 
 export type DevNodeState = 'starting' | 'running' | 'paused' | 'stopped' | 'killed' | 'exited';
 
@@ -60,7 +61,7 @@ export function isAlive(pid: number): boolean {
     process.kill(pid, 0);
     return true;
   } catch (error) {
-    return error instanceof Error && 'code' in error && error.code === 'EPERM';
+    return errorCode(error) === 'EPERM';
   }
 }
 

@@ -1,10 +1,9 @@
-import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
-import { open, rm, type FileHandle } from 'node:fs/promises';
+import type { FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { KvError } from '../../core/errors.js';
 import { makeDirectory, trySyncDirectory } from '../../host/directories.js';
-import { closeDraft, createFrom, replaceWith } from '../../host/draft-file.js';
+import { uniqueDraft, writeViaDraft } from '../../host/draft-file.js';
 import { isExposed, isPrivate } from '../../host/secret-file.js';
 import { asError } from '../../stdx/as-error.js';
 
@@ -19,23 +18,19 @@ export async function saveFile(
   text: string,
   how: 'create' | 'replace' = 'replace',
 ): Promise<void> {
-  const draft = `${path}.${randomBytes(4).toString('hex')}.new`;
+  const [draft, mustBeNew] = [uniqueDraft(path, 'new'), how === 'create'];
   const isPublic = path.endsWith('.crt');
   try {
     await makeDirectory(dirname(path), trySyncDirectory);
-    const file = await open(draft, 'wx', isPublic ? 0o644 : 0o600);
-    try {
-      if (how === 'create' && !isPublic && isExposed(await file.stat()))
+    const mode = isPublic ? 0o644 : 0o600;
+    await writeViaDraft(path, { draft, mode, mustBeNew, sync: 'if-supported' }, async (file) => {
+      if (mustBeNew && !isPublic && isExposed(await file.stat()))
         throw new Error(
           'this file system lets other users read it: mount it with umask=077, or choose another directory',
         );
       await file.writeFile(text);
       await keepOwner(file, path);
-      await closeDraft(file);
-      await (how === 'create' ? createFrom : replaceWith)(draft, path);
-    } finally {
-      await file.close().finally(() => rm(draft, { force: true }));
-    }
+    });
     await trySyncDirectory(dirname(path));
   } catch (cause) {
     throw new KvError('KV_IO_FAILED', `cannot write ${path}: ${asError(cause).message}`, { cause });

@@ -1,5 +1,6 @@
-import { readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { writeViaDraft } from '../draft-file.js';
 import { unlessMissing } from '../file-errors.js';
 
 /** Lists the backup directories on the data disk, one on each line. Only figures depend on it. */
@@ -19,7 +20,6 @@ export async function noteBackupDir(dataDir: string, dir: string): Promise<void>
   const dirs: string[] = [];
   for (const one of [...known, dir].slice(-MAX_DIRS))
     if (await stat(one).then(Boolean, () => false)) dirs.push(one);
-  const path = join(dataDir, FILE);
-  await writeFile(`${path}.new`, `${dirs.join('\n')}\n`);
-  await rename(`${path}.new`, path);
+  const text = `${dirs.join('\n')}\n`;
+  await writeViaDraft(join(dataDir, FILE), { sync: 'never' }, (file) => file.writeFile(text));
 }

@@ -1,4 +1,4 @@
-import { open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import {
   checkManifest,
   decodeManifestHead,
@@ -13,6 +13,7 @@ import { bytesAdded } from '../../core/backup/segment-list.js';
 import { KvError } from '../../core/errors.js';
 import { eachStep } from '../../stdx/steps.js';
 import { syncDirectory } from '../directories.js';
+import { writeViaDraft } from '../draft-file.js';
 import { fileFailure, unlessMissing } from '../file-errors.js';
 import { nextTurn } from '../turn.js';
 import {
@@ -95,14 +96,10 @@ export async function writeManifest(
   const bytes = await eachStep(encodeManifestInSteps(manifest, added), nextTurn);
   const draft = draftPath(folder);
   await rm(draft, { force: true });
-  const file = await open(draft, 'wx', PRIVATE_FILE);
-  try {
-    await file.writeFile(bytes);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(draft, manifestPath(folder, manifest.summary.id, stage));
+  const path = manifestPath(folder, manifest.summary.id, stage);
+  await writeViaDraft(path, { draft, mode: PRIVATE_FILE, sync: 'always' }, (file) =>
+    file.writeFile(bytes),
+  );
   await syncDirectory(folder);
 }
 

@@ -1,6 +1,7 @@
 import { open, readdir, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { makeDirectory, syncDirectory } from '../../host/directories.js';
+import { unlessMissing } from '../../host/file-errors.js';
 import { volumeOf } from '../../host/volume.js';
 
 /** A position is `file number * FILE_SPAN + offset`. Files are never renamed, so it stays valid. */
@@ -170,13 +171,4 @@ function linesIn(bytes: Buffer): readonly string[] {
     .toString()
     .split('\n')
     .filter((line) => line !== '');
-}
-
-async function unlessMissing<T>(attempt: Promise<T>): Promise<T | undefined> {
-  try {
-    return await attempt;
-  } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
-    throw error;
-  }
 }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { open, readFile, rename, rm, stat, unlink } from 'node:fs/promises';
+import { readFile, rm, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asKvError, isErrorCode, KvError } from '../../../core/errors.js';
@@ -9,6 +9,8 @@ import { count, JsonReader, text } from '../../../core/metadata/json-reader.js';
 import { readPasswordHash } from '../../../core/security/security-json.js';
 import type { PasswordHash } from '../../../core/security/security-state.js';
 import type { Logger } from '../../../env/log.js';
+import { writeViaDraft } from '../../../host/draft-file.js';
+import { isMissing, unlessMissing } from '../../../host/file-errors.js';
 import { asError } from '../../../stdx/as-error.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
 import type { UserAdmin } from '../user-admin.js';
@@ -56,7 +58,7 @@ export function serveRecoveries(parts: RecoveryParts, signal: AbortSignal): void
 
 async function serveRequest({ dataDir, users, log }: RecoveryParts): Promise<void> {
   const path = join(dataDir, REQUEST_FILE);
-  const bytes = await readIfPresent(path);
+  const bytes = await unlessMissing(readFile(path));
   if (bytes === undefined) return;
   // This fails if the command has withdrawn the request, so only one of the two takes it.
   await unlink(path);
@@ -105,7 +107,7 @@ export async function requestRecovery(
     await publish(dataDir, REQUEST_FILE, { id, untilMs, ...recovery });
     while (Date.now() < untilMs && !signal.aborted) {
       await sleep(RESPONSE_POLL_MS);
-      const bytes = await readIfPresent(join(dataDir, RESPONSE_FILE));
+      const bytes = await unlessMissing(readFile(join(dataDir, RESPONSE_FILE)));
       const reply = bytes && JsonReader.parse(bytes, RESPONSE_FILE);
       if (reply?.field('id').text() !== id) continue;
       await rm(join(dataDir, RESPONSE_FILE), { force: true });
@@ -147,27 +149,9 @@ async function withdraw(dataDir: string): Promise<KvError> {
 /** Makes a private file appear at once. If root writes it, the node's account still gets to read it. */
 async function publish(dataDir: string, name: string, contents: object): Promise<void> {
   const { uid, gid } = await stat(join(dataDir, IDENTITY_FILE));
-  const temporary = join(dataDir, `${name}.${randomUUID()}`);
-  const file = await open(temporary, 'wx', 0o600);
-  try {
+  const draft = join(dataDir, `${name}.${randomUUID()}`);
+  await writeViaDraft(join(dataDir, name), { draft, mode: 0o600, sync: 'never' }, async (file) => {
     if (process.getuid?.() === 0) await file.chown(uid, gid);
     await file.writeFile(JSON.stringify(contents));
-    await rename(temporary, join(dataDir, name));
-  } finally {
-    await file.close();
-    await rm(temporary, { force: true });
-  }
-}
-
-async function readIfPresent(path: string): Promise<Uint8Array | undefined> {
-  try {
-    return await readFile(path);
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
-}
-
-function isMissing(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && error.code === 'ENOENT';
+  });
 }

@@ -1,22 +1,17 @@
-import { open, readFile, rename } from 'node:fs/promises';
+import { open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KvError } from '../../../core/errors.js';
 import type { DamageCut, KeyBounds } from '../../../env/storage.js';
 import { syncDirectory } from '../../../host/directories.js';
 import { errorCode, errorMessage } from '../../../stdx/as-error.js';
 import { compareBytes, concatBytes } from '../../../stdx/bytes.js';
-import { crc32c } from '../../../stdx/crc32c.js';
+import { blankBlocks, blankTable } from './tables/blank-table.js';
 import { BlockReader } from './tables/block-reader.js';
 import { findDamage, readIndex, type TableBlock } from './tables/check-table.js';
 import { checkTables } from './tables/check-tables.js';
-import { FileDamage, masked, TRAILER_BYTES, type FileCheck } from './tables/file-check.js';
+import { FileDamage, type FileCheck } from './tables/file-check.js';
 import { Manifest, tableName, type ListedTable } from './tables/manifest.js';
 import { runCheck } from './tables/run-check.js';
-
-/** A block with one restart point and no entries. */
-const EMPTY_BLOCK = Uint8Array.of(0, 0, 0, 0, 1, 0, 0, 0);
-const FOOTER_BYTES = 48;
-const TABLE_MAGIC = Uint8Array.of(0x57, 0xfb, 0x80, 0x8b, 0x24, 0x75, 0x47, 0xdb);
 
 interface Cut {
   readonly table: ListedTable;
@@ -99,53 +94,9 @@ function keysIn(
 async function applyCuts(path: string, cuts: readonly Cut[]): Promise<void> {
   for (const { table, blocks } of cuts) {
     const file = join(path, tableName(table.number));
-    if (blocks === undefined) {
-      await writeParts(`${file}.new`, 'w', [emptyTableEnd(table.bytes)]);
-      await rename(`${file}.new`, file);
-    } else await writeParts(file, 'r+', blocks.map(blanked));
+    await (blocks === undefined ? blankTable(file, table.bytes) : blankBlocks(file, blocks));
   }
   await syncDirectory(path);
-}
-
-type Part = readonly [offset: number, content: Uint8Array];
-
-function blanked({ offset, length, blank }: TableBlock): Part {
-  return [offset, withTrailer(new Uint8Array(length).fill(blank))];
-}
-
-/** Returns an empty metaindex, an empty index and a footer. Nothing reads the bytes before them. */
-function emptyTableEnd(tableBytes: number): Part {
-  const block = withTrailer(EMPTY_BLOCK);
-  const offset = tableBytes - FOOTER_BYTES - 2 * block.length;
-  const footer = new Uint8Array(FOOTER_BYTES);
-  const handles = [offset, EMPTY_BLOCK.length, offset + block.length, EMPTY_BLOCK.length];
-  footer.set(handles.flatMap(varint));
-  footer.set(TABLE_MAGIC, FOOTER_BYTES - TABLE_MAGIC.length);
-  return [offset, concatBytes(block, block, footer)];
-}
-
-function withTrailer(content: Uint8Array): Uint8Array {
-  const stored = concatBytes(content, new Uint8Array(TRAILER_BYTES));
-  const sum = masked(crc32c(stored, 0, content.length + 1));
-  new DataView(stored.buffer, stored.byteOffset).setUint32(content.length + 1, sum, true);
-  return stored;
-}
-
-function varint(value: number): number[] {
-  return value < 128 ? [value] : [128 + (value % 128), ...varint(Math.floor(value / 128))];
-}
-
-async function writeParts(path: string, flags: string, parts: readonly Part[]): Promise<void> {
-  const file = await open(path, flags);
-  try {
-    for (const [offset, content] of parts) {
-      const { bytesWritten } = await file.write(content, 0, content.length, offset);
-      if (bytesWritten < content.length) throw new Error(`${path} cannot be written`);
-    }
-    await file.sync();
-  } finally {
-    await file.close();
-  }
 }
 
 async function onFile<T>(path: string, check: (bytes: number) => FileCheck<T>): Promise<T> {

@@ -1,4 +1,4 @@
-import { open, readFile, rm } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { syncDirectory } from '../../../host/directories.js';
@@ -14,13 +14,7 @@ const NOTE = 'DAMAGED';
  */
 export async function noteDamage(path: string, detail: string): Promise<void> {
   try {
-    const file = await open(join(path, NOTE), 'w');
-    try {
-      await file.writeFile(`${detail}\n`);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    await writeFile(join(path, NOTE), `${detail}\n`, { flush: true });
     await syncDirectory(path);
   } catch (error) {
     throw failed('record its damage', error);

@@ -1,4 +1,5 @@
 import { readdir } from 'node:fs/promises';
+import { errorCode } from '../../../stdx/as-error.js';
 
 const FIRST_MANIFEST = 'MANIFEST-000001';
 const STORE_FILE = /^(?:\d+\.(?:log|ldb|sst)|MANIFEST-\d+)$/;
@@ -9,7 +10,7 @@ const STORE_FILE = /^(?:\d+\.(?:log|ldb|sst)|MANIFEST-\d+)$/;
  */
 export async function isHeadless(path: string, mustExist = false): Promise<boolean> {
   const names = await readdir(path).catch((error: unknown): string[] => {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return [];
+    if (errorCode(error) === 'ENOENT') return [];
     throw error;
   });
   if (names.includes('CURRENT')) return false;

@@ -1,4 +1,4 @@
-import { open, readFile, rename, rm, type FileHandle } from 'node:fs/promises';
+import { open, readFile, rm, type FileHandle } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { KvError } from '../../../core/errors.js';
@@ -15,6 +15,7 @@ import {
 import { StoreDamage } from '../../../env/store-damage.js';
 import { awaitedShortage, requireDescriptors, withDescriptor } from '../../../host/descriptors.js';
 import { makeDirectory, syncDirectory, SyncUnsupported } from '../../../host/directories.js';
+import { writeViaDraft } from '../../../host/draft-file.js';
 import { fullDiskAdvice } from '../../../host/full-disk.js';
 import { lacksInodes, volumeOf } from '../../../host/volume.js';
 import { errorCode, errorMessage } from '../../../stdx/as-error.js';
@@ -205,14 +206,7 @@ export class LevelDisk implements Disk {
 }
 
 async function replace(path: string, content: Uint8Array): Promise<void> {
-  const file = await open(`${path}.new`, 'w');
-  try {
-    await file.writeFile(content);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(`${path}.new`, path);
+  await writeViaDraft(path, { sync: 'always' }, (file) => file.writeFile(content));
   // The rename survives a power failure only once the directory is synced.
   await syncDirectory(dirname(path));
 }

@@ -5,11 +5,11 @@ import type { TableCheck } from '../../../../env/storage.js';
 import { WriteLogDamage } from '../../../../env/store-damage.js';
 import { makeDirectory, syncDirectory } from '../../../../host/directories.js';
 import { errorCode, errorMessage } from '../../../../stdx/as-error.js';
-import { crc32c } from '../../../../stdx/crc32c.js';
 import { isHeadless } from '../headless.js';
+import { blankBlocks } from './blank-table.js';
 import { checkTable, findDamage, type TableBlock } from './check-table.js';
 import { checkWriteLog } from './check-write-log.js';
-import { FileDamage, masked, PART_BYTES, TRAILER_BYTES, type FileCheck } from './file-check.js';
+import { FileDamage, PART_BYTES, type FileCheck } from './file-check.js';
 import { Manifest, tableName } from './manifest.js';
 import { runCheck } from './run-check.js';
 
@@ -119,25 +119,9 @@ export async function repairTables(path: string): Promise<void> {
     if (table?.damage !== undefined) {
       await makeDirectory(join(path, LOST));
       await rename(join(path, name), join(path, LOST, name));
-    } else if (blocks.length > 0) await blankOut(join(path, name), blocks);
+    } else if (blocks.length > 0) await blankBlocks(join(path, name), blocks);
   }
   await syncDirectory(path);
-}
-
-async function blankOut(path: string, blocks: readonly TableBlock[]): Promise<void> {
-  const file = await open(path, 'r+');
-  try {
-    for (const { offset, length, blank } of blocks) {
-      const stored = new Uint8Array(length + TRAILER_BYTES).fill(blank, 0, length);
-      const sum = masked(crc32c(stored.subarray(0, length + 1)));
-      new DataView(stored.buffer).setUint32(length + 1, sum, true);
-      const { bytesWritten } = await file.write(stored, 0, stored.length, offset);
-      if (bytesWritten < stored.length) throw new Error(`${path} cannot be written`);
-    }
-    await file.sync();
-  } finally {
-    await file.close();
-  }
 }
 
 /**

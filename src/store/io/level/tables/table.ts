@@ -2,6 +2,7 @@ import { close, open, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { withDescriptor } from '../../../../host/descriptors.js';
+import { errorCode } from '../../../../stdx/as-error.js';
 import { crc32c } from '../../../../stdx/crc32c.js';
 import { transientBytes } from '../../../../stdx/transient-bytes.js';
 import type { Found } from '../cursor.js';
@@ -68,7 +69,7 @@ export class Table {
     try {
       return new Table(parts, listed, await withDescriptor('change', () => openFile(path, 'r')));
     } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
+      if (errorCode(error) === 'ENOENT') return undefined;
       throw tableFailure(path, error);
     }
   }
