@@ -1,4 +1,3 @@
-import type { KeyValue, Proposal, Receipt } from './serial/serial-messages.js';
 import type { Version } from './version/version.js';
 
 const U32 = 0x1_0000_0000;
@@ -10,7 +9,7 @@ const SCRATCH = new Uint8Array(64 * 1024);
 export class MalformedFields extends Error {}
 
 /**
- * Writes the big-endian fields of serial state and messages. All writers share one buffer, so use
+ * Writes the big-endian fields of stored state and messages. All writers share one buffer, so use
  * or copy the result before creating the next writer.
  */
 export class FieldWriter {
@@ -66,6 +65,10 @@ export class FieldWriter {
     return this.u48(ms).u16(logical).u32(writerHi).u32(writerLo);
   }
 
+  versions(versions: readonly Version[]): this {
+    return this.list(versions, (one) => this.version(one));
+  }
+
   /** Writes bytes without their length. */
   raw(value: Uint8Array): this {
     const at = this.#take(value.length);
@@ -89,29 +92,6 @@ export class FieldWriter {
     this.u16(items.length);
     for (const item of items) write(item);
     return this;
-  }
-
-  entries(entries: readonly KeyValue[]): this {
-    this.u16(entries.length);
-    for (const { key, value } of entries) this.bytes(key).bytes(value);
-    return this;
-  }
-
-  /** Writes a receipt without its id. */
-  receipt({ version, hash, untilMs, result }: Receipt): this {
-    return this.version(version).u32(hash.hi).u32(hash.lo).u48(untilMs).bytes(result);
-  }
-
-  receipts(receipts: readonly Receipt[]): this {
-    this.u16(receipts.length);
-    for (const receipt of receipts) this.bytes(receipt.id).receipt(receipt);
-    return this;
-  }
-
-  proposal({ version, after, receipts, records }: Proposal): this {
-    this.version(version).u8(after === undefined ? 0 : 1);
-    if (after !== undefined) this.version(after);
-    return this.receipts(receipts).entries(records);
   }
 
   #take(length: number): number {
@@ -164,6 +144,10 @@ export class FieldReader {
     return { ms: this.u48(), logical: this.u16(), writerHi: this.u32(), writerLo: this.u32() };
   }
 
+  versions(): Version[] {
+    return this.list(() => this.version());
+  }
+
   raw(length = this.#bytes.length - this.#position): Uint8Array {
     const at = this.#take(length);
     const bytes = this.#bytes;
@@ -190,37 +174,20 @@ export class FieldReader {
     return items;
   }
 
-  entries(): KeyValue[] {
-    return this.list(() => ({ key: this.bytes(), value: this.bytes() }));
-  }
-
-  receipt(id: Uint8Array): Receipt {
-    return {
-      id,
-      version: this.version(),
-      hash: { hi: this.u32(), lo: this.u32() },
-      untilMs: this.u48(),
-      result: this.bytes(),
-    };
-  }
-
-  receipts(): Receipt[] {
-    return this.list(() => this.receipt(this.bytes()));
-  }
-
-  proposal(): Proposal {
-    return {
-      version: this.version(),
-      after: this.optional(() => this.version()),
-      receipts: this.receipts(),
-      records: this.entries(),
-    };
-  }
-
   #take(length: number): number {
     const at = this.#position;
     if (length > this.#bytes.length - at) throw new MalformedFields('a truncated field');
     this.#position += length;
     return at;
+  }
+}
+
+/** Returns what `read` makes of the bytes, or undefined if they are malformed. */
+export function readFields<T>(bytes: Uint8Array, read: (fields: FieldReader) => T): T | undefined {
+  try {
+    return read(new FieldReader(bytes));
+  } catch (error) {
+    if (error instanceof MalformedFields) return undefined;
+    throw error;
   }
 }

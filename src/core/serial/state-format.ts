@@ -1,10 +1,18 @@
 import { readU32be, writeU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
-import { FieldReader, FieldWriter, MalformedFields } from '../fields.js';
+import { FieldWriter, readFields, type FieldReader } from '../fields.js';
 import type { SlotRun } from '../repair/slot-map.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../ring/token.js';
 import type { Version } from '../version/version.js';
+import {
+  readProposal,
+  readReceipt,
+  readReceipts,
+  writeProposal,
+  writeReceipt,
+  writeReceipts,
+} from './proposal-fields.js';
 import type { OpenProposal, Receipt, Vote } from './serial-messages.js';
 
 /** First byte of every key that holds Paxos state: `p`. */
@@ -101,7 +109,8 @@ export function encodeHead(
   key: Uint8Array,
   { ballot, version, receipts, written }: Head,
 ): Uint8Array {
-  const fields = new FieldWriter().u8(FORMAT).version(ballot).version(version).receipts(receipts);
+  const fields = new FieldWriter().u8(FORMAT).version(ballot).version(version);
+  writeReceipts(fields, receipts);
   return sealed(
     key,
     fields.list(written, (one) => fields.bytes(one.key).version(one.version)),
@@ -113,29 +122,29 @@ export function decodeHead(key: Uint8Array, value: Uint8Array): Head | undefined
   return unsealed(key, value, (fields) => ({
     ballot: fields.version(),
     version: fields.version(),
-    receipts: fields.receipts(),
+    receipts: readReceipts(fields),
     written: fields.list(() => ({ key: fields.bytes(), version: fields.version() })),
   }));
 }
 
 export function encodeOpen(key: Uint8Array, { ballot, proposal }: OpenProposal): Uint8Array {
-  return sealed(key, new FieldWriter().u8(FORMAT).version(ballot).proposal(proposal));
+  return sealed(key, writeProposal(new FieldWriter().u8(FORMAT).version(ballot), proposal));
 }
 
 export function decodeOpen(key: Uint8Array, value: Uint8Array): OpenProposal | undefined {
   return unsealed(key, value, (fields) => ({
     ballot: fields.version(),
-    proposal: fields.proposal(),
+    proposal: readProposal(fields),
   }));
 }
 
 export function encodeReceipt(key: Uint8Array, receipt: Receipt): Uint8Array {
-  return sealed(key, new FieldWriter().u8(FORMAT).receipt(receipt));
+  return sealed(key, writeReceipt(new FieldWriter().u8(FORMAT), receipt));
 }
 
 export function decodeReceipt(key: Uint8Array, value: Uint8Array): Receipt | undefined {
   const id = decodeStateKey(key)?.id;
-  return id && unsealed(key, value, (fields) => fields.receipt(id));
+  return id && unsealed(key, value, (fields) => readReceipt(fields, id));
 }
 
 /** Appends a checksum over key and value, as the record log requires. */
@@ -161,11 +170,5 @@ function parse<T>(
   first: number,
   read: (fields: FieldReader) => T,
 ): T | undefined {
-  const fields = new FieldReader(bytes);
-  try {
-    return fields.u8() === first ? read(fields) : undefined;
-  } catch (error) {
-    if (error instanceof MalformedFields) return undefined;
-    throw error;
-  }
+  return readFields(bytes, (fields) => (fields.u8() === first ? read(fields) : undefined));
 }

@@ -1,10 +1,11 @@
 import { crc32c } from '../../stdx/crc32c.js';
 import { hash64, type Hash64 } from '../../stdx/hash64.js';
 import { KvError } from '../errors.js';
-import { clockBytes, FIELD_BYTES, FieldReader, FieldWriter } from './fields.js';
+import { FieldWriter, readFields } from '../fields.js';
 import type { VersionVector } from './sibling-set.js';
 
 const FORMAT = 1;
+const CHECKSUM_BYTES = 4;
 /** Not a secret: the hash detects mistakes, not forgery. */
 const HASH_KEY: Hash64 = { hi: 0x6b762d63, lo: 0x74787431 };
 
@@ -17,22 +18,20 @@ const HASH_KEY: Hash64 = { hi: 0x6b762d63, lo: 0x74787431 };
  * never saw. The hash prevents that.
  */
 export function encodeContext(dataKey: Uint8Array, clock: VersionVector): Uint8Array {
-  const writer = new FieldWriter(FIELD_BYTES.count + 3 * FIELD_BYTES.u32 + clockBytes(clock));
   const { hi, lo } = hash64(dataKey, HASH_KEY);
-  writer.u16(FORMAT);
-  writer.u32(hi);
-  writer.u32(lo);
-  writer.clock(clock);
-  writer.u32(checksumOf(writer.bytes));
-  return writer.bytes;
+  const fields = new FieldWriter().u16(FORMAT).u32(hi).u32(lo).versions(clock);
+  return fields.u32(crc32c(fields.view())).copy();
 }
 
 /** Returns a context's clock, or the error for a context that is damaged or of another key. */
 export function decodeContext(dataKey: Uint8Array, bytes: Uint8Array): VersionVector | KvError {
-  const reader = new FieldReader(bytes);
-  const [format, hi, lo, clock] = [reader.u16(), reader.u32(), reader.u32(), reader.clock()];
-  if (reader.u32() !== checksumOf(bytes) || !reader.isExact() || format !== FORMAT)
-    return invalidContext('is damaged or incomplete');
+  const context = readFields(bytes, (fields) => {
+    const [format, hi, lo, clock] = [fields.u16(), fields.u32(), fields.u32(), fields.versions()];
+    const isIntact = fields.u32() === crc32c(bytes.subarray(0, -CHECKSUM_BYTES)) && fields.isDone;
+    return isIntact && format === FORMAT ? { hi, lo, clock } : undefined;
+  });
+  if (context === undefined) return invalidContext('is damaged or incomplete');
+  const { hi, lo, clock } = context;
   const own = hash64(dataKey, HASH_KEY);
   if (hi !== own.hi || lo !== own.lo) return invalidContext('belongs to another key or namespace');
   return clock;
@@ -44,8 +43,4 @@ export function invalidContext(problem: string): KvError {
     'KV_CONTEXT_INVALID',
     `the context ${problem}; read this key again and use the context that it returns`,
   );
-}
-
-function checksumOf(bytes: Uint8Array): number {
-  return crc32c(bytes.subarray(0, -FIELD_BYTES.u32));
 }

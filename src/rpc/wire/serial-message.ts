@@ -2,6 +2,14 @@ import { FieldReader, FieldWriter, MalformedFields } from '../../core/fields.js'
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import {
+  readEntries,
+  readProposal,
+  readReceipts,
+  writeEntries,
+  writeProposal,
+  writeReceipts,
+} from '../../core/serial/proposal-fields.js';
+import {
   replyBodyBytes,
   requestBodyBytes,
   type PartitionPage,
@@ -77,10 +85,10 @@ function writeRequestBody(fields: FieldWriter, body: SerialRequestBody): FieldWr
       return writeRange(fields, body.range);
     }
     case 'accept':
-      return fields.version(body.ballot).proposal(body.proposal);
+      return writeProposal(fields.version(body.ballot), body.proposal);
     case 'commit':
       fields.version(body.ballot).version(body.version).u8(Number(body.isNeeded));
-      return fields.optional(body.proposal, (proposal) => fields.proposal(proposal));
+      return fields.optional(body.proposal, (proposal) => writeProposal(fields, proposal));
     case 'fetch':
       return fields.version(body.version);
     case 'list-open':
@@ -90,7 +98,7 @@ function writeRequestBody(fields: FieldWriter, body: SerialRequestBody): FieldWr
     case 'list-receipts':
       return fields.u32(body.run.from).u32(body.run.to).optional(body.after, bytes);
     case 'adopt':
-      return fields.entries(body.entries);
+      return writeEntries(fields, body.entries);
     case 'forward': {
       const frame = new ProtoWriter(clientOpBytes(body.request));
       writeClientOp(frame, { id: 1, remainingMs: 0, request: body.request });
@@ -124,14 +132,14 @@ function readRequestBody(fields: FieldReader): SerialRequestBody {
       return { kind, ballot, keys, ids: ids.slice(0, -1), onlyDeletes: true, range };
     }
     case 'accept':
-      return { kind, ballot: fields.version(), proposal: fields.proposal() };
+      return { kind, ballot: fields.version(), proposal: readProposal(fields) };
     case 'commit':
       return {
         kind,
         ballot: fields.version(),
         version: fields.version(),
         isNeeded: fields.u8() !== 0,
-        proposal: fields.optional(() => fields.proposal()),
+        proposal: fields.optional(() => readProposal(fields)),
       };
     case 'fetch':
       return { kind, version: fields.version() };
@@ -146,7 +154,7 @@ function readRequestBody(fields: FieldReader): SerialRequestBody {
     case 'list-receipts':
       return { kind, run: readRun(fields), after: fields.optional(bytes) };
     case 'adopt':
-      return { kind, entries: fields.entries() };
+      return { kind, entries: readEntries(fields) };
     case 'forward':
       return { kind, request: only(decodeClientFrame(fields.raw()).ops).request };
   }
@@ -188,11 +196,11 @@ function writeReplyBody(fields: FieldWriter, body: SerialReplyBody): FieldWriter
     case 'done':
       return fields;
     case 'decision':
-      return fields.proposal(body.proposal);
+      return writeProposal(fields, body.proposal);
     case 'open':
       return fields.list(body.partitions, (one) => fields.bytes(one)).u48(body.lostBelowMs);
     case 'entries':
-      return fields.entries(body.entries).optional(body.until, (key) => fields.bytes(key));
+      return writeEntries(fields, body.entries).optional(body.until, (key) => fields.bytes(key));
     case 'result': {
       const frame = new ProtoWriter(opResultBytes(body.result));
       writeOpResult(frame, { id: 1, result: body.result });
@@ -203,13 +211,15 @@ function writeReplyBody(fields: FieldWriter, body: SerialReplyBody): FieldWriter
 
 function writeState(fields: FieldWriter, state: PartitionState): FieldWriter {
   fields.optional(state.head, ({ ballot, version }) => fields.version(ballot).version(version));
-  fields.optional(state.open, ({ ballot, proposal }) => fields.version(ballot).proposal(proposal));
+  fields.optional(state.open, ({ ballot, proposal }) =>
+    writeProposal(fields.version(ballot), proposal),
+  );
   fields.u48(state.watermarkMs).list(state.copies, (copy) => {
     if (copy === undefined) fields.u8(COPY.none);
     else if (copy instanceof Uint8Array) fields.u8(COPY.record).bytes(copy);
     else fields.u8(COPY.version).version(copy);
   });
-  fields.receipts(state.receipts);
+  writeReceipts(fields, state.receipts);
   if (state.page === undefined) return fields;
   return fields
     .list(state.page.copies, ({ dataKey, bytes, length }) =>
@@ -237,11 +247,11 @@ function readReplyBody(fields: FieldReader): SerialReplyBody {
     case 'done':
       return { kind };
     case 'decision':
-      return { kind, proposal: fields.proposal() };
+      return { kind, proposal: readProposal(fields) };
     case 'open':
       return { kind, partitions: fields.list(() => fields.bytes()), lostBelowMs: fields.u48() };
     case 'entries':
-      return { kind, entries: fields.entries(), until: fields.optional(() => fields.bytes()) };
+      return { kind, entries: readEntries(fields), until: fields.optional(() => fields.bytes()) };
     case 'result':
       return { kind, result: only(decodeServerFrame(fields.raw()).results).result };
   }
@@ -251,14 +261,14 @@ function readState(fields: FieldReader): PartitionState {
   return {
     kind: 'state',
     head: fields.optional(() => ({ ballot: fields.version(), version: fields.version() })),
-    open: fields.optional(() => ({ ballot: fields.version(), proposal: fields.proposal() })),
+    open: fields.optional(() => ({ ballot: fields.version(), proposal: readProposal(fields) })),
     watermarkMs: fields.u48(),
     copies: fields.list(() => {
       const tag = fields.u8();
       if (tag === COPY.none) return undefined;
       return tag === COPY.record ? fields.bytes() : fields.version();
     }),
-    receipts: fields.receipts(),
+    receipts: readReceipts(fields),
     page: fields.isDone ? undefined : readPage(fields),
   };
 }

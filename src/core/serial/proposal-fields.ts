@@ -1,0 +1,55 @@
+import type { FieldReader, FieldWriter } from '../fields.js';
+import type { KeyValue, Proposal, Receipt } from './serial-messages.js';
+
+export function writeEntries(fields: FieldWriter, entries: readonly KeyValue[]): FieldWriter {
+  fields.u16(entries.length);
+  for (const { key, value } of entries) fields.bytes(key).bytes(value);
+  return fields;
+}
+
+export function readEntries(fields: FieldReader): KeyValue[] {
+  return fields.list(() => ({ key: fields.bytes(), value: fields.bytes() }));
+}
+
+/** Writes a receipt without its id. */
+export function writeReceipt(fields: FieldWriter, receipt: Receipt): FieldWriter {
+  const { version, hash, untilMs, result } = receipt;
+  return fields.version(version).u32(hash.hi).u32(hash.lo).u48(untilMs).bytes(result);
+}
+
+export function readReceipt(fields: FieldReader, id: Uint8Array): Receipt {
+  return {
+    id,
+    version: fields.version(),
+    hash: { hi: fields.u32(), lo: fields.u32() },
+    untilMs: fields.u48(),
+    result: fields.bytes(),
+  };
+}
+
+export function writeReceipts(fields: FieldWriter, receipts: readonly Receipt[]): FieldWriter {
+  fields.u16(receipts.length);
+  for (const receipt of receipts) writeReceipt(fields.bytes(receipt.id), receipt);
+  return fields;
+}
+
+export function readReceipts(fields: FieldReader): Receipt[] {
+  return fields.list(() => readReceipt(fields, fields.bytes()));
+}
+
+export function writeProposal(fields: FieldWriter, proposal: Proposal): FieldWriter {
+  const { version, after, receipts, records } = proposal;
+  fields.version(version).u8(after === undefined ? 0 : 1);
+  if (after !== undefined) fields.version(after);
+  writeReceipts(fields, receipts);
+  return writeEntries(fields, records);
+}
+
+export function readProposal(fields: FieldReader): Proposal {
+  return {
+    version: fields.version(),
+    after: fields.optional(() => fields.version()),
+    receipts: readReceipts(fields),
+    records: readEntries(fields),
+  };
+}
