@@ -34,7 +34,7 @@ import {
 } from './log-events.js';
 import { PartitionCut } from './partition-cut.js';
 import { eventsFile, sortLogs, type ReadParts, type SortedLogs } from './sort-logs.js';
-import { openSection, SectionWriter } from './spool.js';
+import { openSection, pagesOf, SectionWriter } from './spool.js';
 import { damagedWork } from './work-folder.js';
 
 interface MergeOptions extends ReadParts {
@@ -282,20 +282,16 @@ async function* keysOf(
 ): AsyncGenerator<SnapshotKey, void, undefined> {
   const run = await openSection(folder, keysFile(piece), { section, sections: namespaces.length });
   if (run === undefined) return;
-  try {
-    for await (const block of run.blocks())
-      for (const { key: dataKey, value } of block) {
-        const { token, key } = decodeDataKey(dataKey);
-        const event = decodeKeyEvent(value);
-        const values = async (): Promise<readonly SnapshotValue[]> => {
-          const record = await load(backup, dataKey, event);
-          return isSetRecord(record) ? setOf(record).values : [record];
-        };
-        yield { token, key, sizeBytes: dataKey.length + event.length, values };
-      }
-  } finally {
-    await run.close();
-  }
+  for await (const page of pagesOf([run]))
+    for (const { key: dataKey, value } of page) {
+      const { token, key } = decodeDataKey(dataKey);
+      const event = decodeKeyEvent(value);
+      const values = async (): Promise<readonly SnapshotValue[]> => {
+        const record = await load(backup, dataKey, event);
+        return isSetRecord(record) ? setOf(record).values : [record];
+      };
+      yield { token, key, sizeBytes: dataKey.length + event.length, values };
+    }
 }
 
 async function load(

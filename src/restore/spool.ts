@@ -1,12 +1,9 @@
-import {
-  readU16be,
-  readU32be,
-  readU48be,
-  writeU16be,
-  writeU32be,
-  writeU48be,
-} from '../stdx/bytes.js';
+import { concatBytes, readU32be, readU48be, writeU32be, writeU48be } from '../stdx/bytes.js';
 import { crc32c } from '../stdx/crc32c.js';
+import { ItemBuffer } from '../stdx/sort/item-buffer.js';
+import { ItemFormat, type Item } from '../stdx/sort/item-format.js';
+import { blockHeader, RunReader, type NextBlock } from '../stdx/sort/run-file.js';
+import { RunMerge } from '../stdx/sort/run-merge.js';
 import {
   damagedWork,
   type KeptFile,
@@ -15,72 +12,22 @@ import {
   type WorkFolder,
 } from './work-folder.js';
 
-export interface Item {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-}
-
-/** `key length u16be | value length u32be`, followed by the key and the value. */
-export const ITEM_HEADER = 6;
-/** `length u32be | crc32c u32be`, followed by the items. */
-const BLOCK_HEADER = 8;
+export const SPOOL_FORMAT = new ItemFormat({ hasKind: false, sortsValues: true });
 /** `from u48be | to u48be | crc32c u32be`. */
 const SECTION_ENTRY = 16;
-const BLOCK_BYTES = 128 * 1024;
+const PAGE_ITEMS = 1024;
+export const BLOCK_BYTES = 128 * 1024;
 
-/** Items packed into one buffer, so that millions of them cost the garbage collector nothing. */
-export class ItemBuffer {
-  #bytes = new Uint8Array(1024);
-  #length = 0;
-
-  get length(): number {
-    return this.#length;
-  }
-
-  /** The packed items, valid until the next change. */
-  view(): Uint8Array {
-    return this.#bytes.subarray(0, this.#length);
-  }
-
-  add({ key, value }: Item): void {
-    const at = this.#length;
-    const end = at + ITEM_HEADER + key.length + value.length;
-    if (end > this.#bytes.length) {
-      const larger = new Uint8Array(Math.ceil(1.5 * end));
-      larger.set(this.view());
-      this.#bytes = larger;
-    }
-    writeU16be(this.#bytes, at, key.length);
-    writeU32be(this.#bytes, at + 2, value.length);
-    this.#bytes.set(key, at + ITEM_HEADER);
-    this.#bytes.set(value, end - value.length);
-    this.#length = end;
-  }
-
-  clear(): void {
-    this.#length = 0;
-  }
-}
-
-/** Returns views of the packed item at an offset. */
-export function itemAt(bytes: Uint8Array, at: number): Item {
-  const valueAt = at + ITEM_HEADER + readU16be(bytes, at);
-  return {
-    key: bytes.subarray(at + ITEM_HEADER, valueAt),
-    value: bytes.subarray(valueAt, valueAt + readU32be(bytes, at + 2)),
-  };
-}
-
-/** Items that are read in order, in blocks that are not empty. */
+/** Sorted items in a file. */
 export interface Run {
-  blocks(): AsyncGenerator<Iterable<Item>, void, undefined>;
+  readonly next: NextBlock;
   close(): Promise<void>;
 }
 
 /** Writes items in blocks. */
-class BlockWriter {
+export class BlockWriter {
   readonly #file: Pick<ScratchFile, 'append'>;
-  readonly #pending = new ItemBuffer();
+  readonly #pending = new ItemBuffer(SPOOL_FORMAT);
   #sizeBytes = 0;
 
   constructor(file: Pick<ScratchFile, 'append'>) {
@@ -94,42 +41,22 @@ class BlockWriter {
 
   /** Whether the caller should `flush` before it adds more. */
   get isFull(): boolean {
-    return this.#pending.length >= BLOCK_BYTES;
+    return this.#pending.sizeBytes >= BLOCK_BYTES;
   }
 
-  add(item: Item): void {
-    this.#pending.add(item);
+  add({ key, value }: Item): void {
+    this.#pending.add(key, value);
   }
 
   /** Writes the added items as one block. */
   async flush(): Promise<void> {
-    const { length } = this.#pending;
-    if (length === 0) return;
-    const block = new Uint8Array(BLOCK_HEADER + length);
-    writeU32be(block, 0, length);
-    writeU32be(block, 4, crc32c(this.#pending.view()));
-    block.set(this.#pending.view(), BLOCK_HEADER);
-    this.#pending.clear();
-    this.#sizeBytes += block.length;
-    await this.#file.append(block);
-  }
-}
-
-/** A sequence of items in a temporary file, written once and then read. */
-export class Spool extends BlockWriter implements Run {
-  readonly #file: ScratchFile;
-
-  constructor(file: ScratchFile) {
-    super(file);
-    this.#file = file;
+    if (this.#pending.sizeBytes > 0) await this.write(this.#pending.take());
   }
 
-  blocks(): AsyncGenerator<Iterable<Item>, void, undefined> {
-    return blocksOf(this.#file, 0, this.sizeBytes);
-  }
-
-  close(): Promise<void> {
-    return this.#file.close();
+  async write(block: Uint8Array): Promise<void> {
+    const stored = concatBytes(blockHeader(block), block);
+    this.#sizeBytes += stored.length;
+    await this.#file.append(stored);
   }
 }
 
@@ -190,31 +117,31 @@ export async function openSection(
   const last = await file.read(file.sizeBytes - SECTION_ENTRY, SECTION_ENTRY);
   if (readU32be(entry, 12) !== crc32c(entry, 0, 12) || readU48be(last, 6) !== tableAt)
     throw damagedWork();
-  if (from < to) return { blocks: () => blocksOf(file, from, to), close: () => file.close() };
+  if (from < to) return runIn(file, from, to);
   await file.close();
   return undefined;
 }
 
-async function* blocksOf(
-  file: Pick<KeptFile, 'read'>,
-  from: number,
-  to: number,
-): AsyncGenerator<Iterable<Item>, void, undefined> {
-  for (let position = from; position < to;) {
-    const header = await file.read(position, BLOCK_HEADER);
-    const length = readU32be(header, 0);
-    position += BLOCK_HEADER + length;
-    if (length === 0 || position > to) throw damagedWork();
-    const block = await file.read(position - length, length);
-    if (crc32c(block) !== readU32be(header, 4)) throw damagedWork();
-    yield itemsOf(block);
-  }
+/** The run in a part of a file. Closing it closes the file. */
+export function runIn(file: Omit<KeptFile, 'sizeBytes'>, from: number, to: number): Run {
+  const { next } = new RunReader({ from, to, read: file.read.bind(file), damaged: damagedWork });
+  return { next, close: () => file.close() };
 }
 
-function* itemsOf(block: Uint8Array): Generator<Item, void, undefined> {
-  for (let at = 0; at < block.length;) {
-    const item = itemAt(block, at);
-    at += ITEM_HEADER + item.key.length + item.value.length;
-    yield item;
+/** Merges runs into pages of items, then closes them. */
+export async function* pagesOf(runs: readonly Run[]): AsyncGenerator<readonly Item[], void> {
+  try {
+    const merge = await RunMerge.open(
+      SPOOL_FORMAT,
+      runs.map(({ next }) => next),
+    );
+    const page: Item[] = [];
+    for (let item = merge.first; item !== undefined; item = merge.first) {
+      if (page.push({ key: item.key(), value: item.value() }) === PAGE_ITEMS) yield page.splice(0);
+      if (!merge.advance()) await merge.load();
+    }
+    yield page;
+  } finally {
+    for (const run of runs) await run.close();
   }
 }

@@ -28,7 +28,7 @@ export class Heap<T> {
     const last = this.#items.pop();
     if (last !== undefined && this.#items.length > 0) {
       this.#items[0] = last;
-      this.#sink(0);
+      this.sinkFirst();
     }
     return min;
   }
@@ -51,24 +51,17 @@ export class Heap<T> {
     items[place] = item;
   }
 
-  /** Sifts the item at `from` down. */
-  #sink(from: number): void {
+  /** Restores the order after the smallest item has grown. The heap must not be empty. */
+  sinkFirst(): void {
     const items = this.#items;
-    const item = items[from]!;
-    let place = from;
-    for (;;) {
-      const child = this.#lesserChild(place);
-      if (child === undefined || this.#compare(items[child]!, item) >= 0) break;
+    const item = items[0]!;
+    let place = 0;
+    for (let child = 1; child < items.length; child = 2 * place + 1) {
+      if (child + 1 < items.length && this.#compare(items[child + 1]!, items[child]!) < 0) child++;
+      if (this.#compare(items[child]!, item) >= 0) break;
       items[place] = items[child]!;
       place = child;
     }
     items[place] = item;
-  }
-
-  #lesserChild(place: number): number | undefined {
-    const items = this.#items;
-    const [left, right] = [2 * place + 1, 2 * place + 2];
-    if (left >= items.length) return undefined;
-    return right < items.length && this.#compare(items[right]!, items[left]!) < 0 ? right : left;
   }
 }

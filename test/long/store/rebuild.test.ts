@@ -5,9 +5,10 @@ import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { drawnSurvivors } from '../../../src/sim/survivors.js';
 import { compareBytes, toHex } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
-import { ChangeBuffer } from '../../../src/store/log/rebuild/change-buffer.js';
+import { ItemBuffer } from '../../../src/stdx/sort/item-buffer.js';
+import { RunMerge } from '../../../src/stdx/sort/run-merge.js';
 import { KeyRanges } from '../../../src/store/log/rebuild/key-ranges.js';
-import { RunMerge } from '../../../src/store/log/rebuild/sorted-runs.js';
+import { CHANGE_FORMAT } from '../../../src/store/log/rebuild/sorted-runs.js';
 import {
   contentOf,
   countsOf,
@@ -163,16 +164,16 @@ it('runs sort by key, and keep the log order of equal keys', async () => {
   const random = Prng.named('runs');
   const added: (readonly [Uint8Array, number])[] = [];
   const runs = Array.from({ length: 7 }, (_, run) => {
-    const buffer = new ChangeBuffer();
+    const buffer = new ItemBuffer(CHANGE_FORMAT);
     for (let i = 0; i < 300 * run; i++) {
       const key = Uint8Array.from({ length: random.int(6) }, () => [0, 1, 255][random.int(3)]!);
       added.push([key, i % 256]);
-      buffer.add(0, key, Uint8Array.of(i % 256));
+      buffer.add(key, Uint8Array.of(i % 256));
     }
     const blocks = buffer.drain(100);
     return async () => blocks.next().value ?? undefined;
   });
-  const merge = await RunMerge.open(runs);
+  const merge = await RunMerge.open(CHANGE_FORMAT, runs);
   const merged: string[] = [];
   for (let change = merge.first; change !== undefined; change = merge.first) {
     merged.push(`${toHex(change.key())} ${change.value()[0]}`);

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { ExternalSort } from '../../../src/restore/external-sort.js';
-import type { Item } from '../../../src/restore/spool.js';
 import type { Scratch } from '../../../src/restore/work-folder.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { concatBytes, toHex } from '../../../src/stdx/bytes.js';
+import type { Item } from '../../../src/stdx/sort/item-format.js';
 
 it.each([0, 1, 4_000])('sorts %i items through a few files, and deletes them', async (count) => {
   const files = { open: 0, max: 0, created: 0 };

@@ -1,6 +1,8 @@
 import type { Disk, KeyBounds, Storage } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { compareBytes, concatBytes, fromHex, toHex } from '../../../stdx/bytes.js';
+import { ItemBuffer } from '../../../stdx/sort/item-buffer.js';
+import { RunMerge, type RunCursor } from '../../../stdx/sort/run-merge.js';
 import { applyOperation } from '../apply-operation.js';
 import { DirectoryCursor, type Frame, type FrameEntry, type Origin } from '../frame.js';
 import type { SegmentFiles } from '../log-walk.js';
@@ -9,12 +11,11 @@ import { isRecordKey, isSystemKey, RECORD_RANGES } from '../record-keys.js';
 import { SegmentReader } from '../segment-reader.js';
 import { SegmentTable, type Segment } from '../segment-table.js';
 import { SEGMENT_HEADER } from '../segment.js';
-import { CHANGE, ChangeBuffer } from './change-buffer.js';
 import { decodeOrigin, encodeOrigin, IndexWriter, isBefore, isOlder } from './index-writer.js';
 import { KeyRanges } from './key-ranges.js';
 import { Progress, type ProgressEnv } from './progress.js';
 import { decodeRebuild, type RebuildState } from './rebuild-state.js';
-import { RunDamage, RunMerge, RunReader, writeRun, type RunCursor } from './sorted-runs.js';
+import { CHANGE, CHANGE_FORMAT, readRunFile, RunDamage, writeRunFile } from './sorted-runs.js';
 
 const RUN_BYTES_MAX = 64 * 1024 * 1024;
 const BLOCK_BYTES_MAX = 256 * 1024;
@@ -73,7 +74,7 @@ class Rebuild {
   readonly #plan: RebuildPlan;
   readonly #runBytes: number;
   readonly #blockBytes: number;
-  readonly #buffer = new ChangeBuffer();
+  readonly #buffer = new ItemBuffer(CHANGE_FORMAT);
   readonly #writer: IndexWriter;
   #table = new SegmentTable();
   #state: RebuildState;
@@ -203,12 +204,12 @@ class Rebuild {
     const { operation } = entry;
     const change = applyOperation(this.#table, segment, entry);
     if (operation.kind === 'carried')
-      this.#buffer.add(CHANGE.carried, operation.key, encodeOrigin(operation.origin));
+      this.#buffer.add(operation.key, encodeOrigin(operation.origin), CHANGE.carried);
     if (change === undefined) return;
     const { key } = change;
     if (!isRecordKey(key) && !isSystemKey(key) && !isOwnKey(key)) return;
-    if (change.type === 'put') this.#buffer.add(CHANGE.put, key, change.value);
-    else this.#buffer.add(CHANGE.remove, key, NO_VALUE);
+    if (change.type === 'put') this.#buffer.add(key, change.value, CHANGE.put);
+    else this.#buffer.add(key, NO_VALUE, CHANGE.remove);
   }
 
   /** Empties the buffer, which has all changes before `next`, into a run or into the index. */
@@ -218,7 +219,7 @@ class Rebuild {
     // Each run leaves room for one more, so a merge never needs both files and the buffer.
     if (runs.length > 0 || (next !== undefined && (await this.#hasRoom()))) {
       const blocks = this.#buffer.drain(this.#blockBytes);
-      runs = [...runs, await writeRun(segments.files, runs.length, blocks)];
+      runs = [...runs, await writeRunFile(segments.files, runs.length, blocks)];
       segments.runs.add(runs.length - 1);
     }
     this.#state = { ...this.#state, next, runs };
@@ -252,9 +253,9 @@ class Rebuild {
   async #merge(): Promise<void> {
     const { env, segments } = this.#parts;
     const { runs, next, isOnlyMerge } = this.#state;
-    const readers = runs.map((run, number) => new RunReader(segments.files, number, run));
+    const readers = runs.map((run, number) => readRunFile(segments.files, number, run));
     const blocks = this.#buffer.drain(this.#blockBytes);
-    const merge = await RunMerge.open([
+    const merge = await RunMerge.open(CHANGE_FORMAT, [
       ...readers.map((reader) => reader.next),
       async () => blocks.next().value ?? undefined,
     ]);
@@ -263,7 +264,7 @@ class Rebuild {
     await this.#writeMerged(merge, async (key) => {
       await this.#writer.write();
       if (runs.length === 0 || !this.#writer.isSaveDue) return;
-      const files = readers.map(({ file }) => file);
+      const files = runs.map(({ bytes }, at) => ({ bytes, position: readers[at]!.position }));
       await this.#save({ runs: files, after: toHex(key) });
       const doneBytes = files.reduce((sum, { position }) => sum + position, 0);
       if (next === undefined) progress.reach(doneBytes, totalBytes);

@@ -1,10 +1,5 @@
-import { readU16be, readU32be, writeU16be, writeU32be } from '../../../stdx/bytes.js';
-
-/** `kind u8 | key length u16be | value length u32be`, followed by the key and the value. */
-export const CHANGE_HEADER = 7;
-
-/** A put holds an index entry or a raw value, and a carried removal holds its origin. */
-export const CHANGE = { put: 0, remove: 1, carried: 2 } as const;
+import { compareBytes, writeU16be, writeU32be } from '../bytes.js';
+import type { ItemFormat } from './item-format.js';
 
 const FIRST_BYTES = 16 * 1024;
 /** Fewer keys than this are sorted by insertion. */
@@ -12,48 +7,58 @@ const FEW = 24;
 /** One bucket for each byte, after one for keys that have ended. */
 const BUCKETS = 257;
 
-/** Collects changes to the index in log order, outside the JavaScript heap, and sorts them by key. */
-export class ChangeBuffer {
+/** Packs and sorts items in one buffer, so that millions of them cost the garbage collector nothing. */
+export class ItemBuffer {
+  readonly #format: ItemFormat;
   #bytes = new Uint8Array(FIRST_BYTES);
   #usedBytes = 0;
   #count = 0;
+
+  constructor(format: ItemFormat) {
+    this.#format = format;
+  }
 
   get sizeBytes(): number {
     return this.#usedBytes;
   }
 
-  add(kind: number, key: Uint8Array, value: Uint8Array): void {
+  add(key: Uint8Array, value: Uint8Array, kind = 0): void {
+    const { kindBytes, headerBytes } = this.#format;
     const at = this.#usedBytes;
-    const end = at + CHANGE_HEADER + key.length + value.length;
+    const end = at + headerBytes + key.length + value.length;
     if (end > this.#bytes.length) {
       const grown = new Uint8Array(Math.ceil(1.5 * end));
       grown.set(this.#bytes);
       this.#bytes = grown;
     }
     const bytes = this.#bytes;
-    bytes[at] = kind;
-    writeU16be(bytes, at + 1, key.length);
-    writeU32be(bytes, at + 3, value.length);
-    bytes.set(key, at + CHANGE_HEADER);
-    bytes.set(value, at + CHANGE_HEADER + key.length);
+    if (kindBytes > 0) bytes[at] = kind;
+    writeU16be(bytes, at + kindBytes, key.length);
+    writeU32be(bytes, at + kindBytes + 2, value.length);
+    bytes.set(key, at + headerBytes);
+    bytes.set(value, at + headerBytes + key.length);
     this.#usedBytes = end;
     this.#count += 1;
   }
 
-  /**
-   * Empties the buffer into blocks of whole changes, sorted by key and then in log order. Take all
-   * blocks before the next `add`.
-   */
-  *drain(blockBytes: number): Generator<Uint8Array, void, undefined> {
-    const bytes = this.#bytes;
-    const offsets = new Uint32Array(this.#count);
-    for (let i = 1; i < offsets.length; i++) offsets[i] = endOfChange(bytes, offsets[i - 1]!);
+  /** Empties the buffer. Returns its items unsorted, valid until the next `add`. */
+  take(): Uint8Array {
+    const items = this.#bytes.subarray(0, this.#usedBytes);
     this.#usedBytes = this.#count = 0;
-    new KeySort(bytes, offsets).run();
+    return items;
+  }
+
+  /** Empties the buffer into sorted blocks of whole items. Take them all before the next `add`. */
+  *drain(blockBytes: number): Generator<Uint8Array, void, undefined> {
+    const format = this.#format;
+    const offsets = new Uint32Array(this.#count);
+    const bytes = this.take();
+    for (let i = 1; i < offsets.length; i++) offsets[i] = format.endOfItem(bytes, offsets[i - 1]!);
+    new KeySort(format, bytes, offsets).run();
     let block = new Uint8Array(0);
     let filled = 0;
     for (const at of offsets) {
-      const length = endOfChange(bytes, at) - at;
+      const length = format.endOfItem(bytes, at) - at;
       if (filled + length > block.length) {
         if (filled > 0) yield block.subarray(0, filled);
         block = new Uint8Array(Math.max(length, Math.min(blockBytes, bytes.length)));
@@ -66,14 +71,6 @@ export class ChangeBuffer {
   }
 }
 
-export function endOfKey(bytes: Uint8Array, at: number): number {
-  return at + CHANGE_HEADER + readU16be(bytes, at + 1);
-}
-
-export function endOfChange(bytes: Uint8Array, at: number): number {
-  return endOfKey(bytes, at) + readU32be(bytes, at + 3);
-}
-
 /** Offsets whose keys agree in their first `depth` bytes. */
 interface Group {
   readonly start: number;
@@ -83,6 +80,7 @@ interface Group {
 
 /** A stable radix sort, most significant byte first. Its time is linear in the keys' bytes. */
 class KeySort {
+  readonly #format: ItemFormat;
   readonly #bytes: Uint8Array;
   readonly #offsets: Uint32Array;
   readonly #moved: Uint32Array;
@@ -90,7 +88,8 @@ class KeySort {
   readonly #places = new Uint32Array(BUCKETS);
   readonly #groups: Group[] = [];
 
-  constructor(bytes: Uint8Array, offsets: Uint32Array) {
+  constructor(format: ItemFormat, bytes: Uint8Array, offsets: Uint32Array) {
+    this.#format = format;
     this.#bytes = bytes;
     this.#offsets = offsets;
     this.#moved = new Uint32Array(offsets.length);
@@ -119,6 +118,9 @@ class KeySort {
     }
     for (let i = start; i < end; i++) this.#moved[places[buckets[i]!]!++] = offsets[i]!;
     offsets.set(this.#moved.subarray(start, end), start);
+    // The keys in the first bucket have ended, so they are equal.
+    if (this.#format.sortsValues)
+      offsets.subarray(start, places[0]).sort((a, b) => this.#compareValues(a, b));
   }
 
   #insert({ start, end, depth }: Group): void {
@@ -136,12 +138,17 @@ class KeySort {
     for (let depth = from; ; depth++) {
       const bucket = this.#bucketOf(a, depth);
       const difference = bucket - this.#bucketOf(b, depth);
-      if (difference !== 0 || bucket === 0) return difference > 0;
+      if (difference !== 0) return difference > 0;
+      if (bucket === 0) return this.#format.sortsValues && this.#compareValues(a, b) > 0;
     }
   }
 
+  #compareValues(a: number, b: number): number {
+    return compareBytes(this.#format.value(this.#bytes, a), this.#format.value(this.#bytes, b));
+  }
+
   #bucketOf(offset: number, depth: number): number {
-    const at = offset + CHANGE_HEADER + depth;
-    return at < endOfKey(this.#bytes, offset) ? this.#bytes[at]! + 1 : 0;
+    const at = offset + this.#format.headerBytes + depth;
+    return at < this.#format.endOfKey(this.#bytes, offset) ? this.#bytes[at]! + 1 : 0;
   }
 }
