@@ -1,5 +1,5 @@
 import type { KvClient } from '../client/client.js';
-import { mergeErrors } from '../client/cluster/merge-errors.js';
+import { failOver } from '../client/cluster/fail-over.js';
 import type { NodeEndpoint } from '../client/cluster/node-calls.js';
 import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
@@ -34,19 +34,11 @@ export class MemberCaller {
 
   /** @throws KvError if no member responds or one rejects the request */
   async query<T>(query: (node: AdminCalls, timeoutMs: number) => Promise<T>): Promise<T> {
-    const errors: KvError[] = [];
-    for (const endpoint of this.#endpoints) {
-      try {
-        const response = await this.#client.askNode(endpoint, query);
-        const others = this.#endpoints.filter((one) => one !== endpoint);
-        this.#endpoints = [endpoint, ...others];
-        return response;
-      } catch (error) {
-        if (!(error instanceof KvError) || !error.row.retryable) throw error;
-        errors.push(error);
-      }
-    }
-    throw mergeErrors(errors);
+    return await failOver(this.#endpoints, async (endpoint) => {
+      const response = await this.#client.askNode(endpoint, query);
+      this.#endpoints = [endpoint, ...this.#endpoints.filter((one) => one !== endpoint)];
+      return response;
+    });
   }
 }
 

@@ -8,6 +8,7 @@ import type { RetryLoop } from '../operations/retry-loop.js';
 import { NotForwarded, type ClientConnection, type Endpoint } from '../transport.js';
 import type { ClusterPin } from './cluster-pin.js';
 import type { Connections } from './connections.js';
+import { failOver } from './fail-over.js';
 import { isRefusal, mergeErrors } from './merge-errors.js';
 import type { NodeRanking } from './node-ranking.js';
 
@@ -112,25 +113,15 @@ export class NodeCalls {
     const { clock, ranking, pin, isClosed } = this.#parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     if (!pin.isCurrent) await pin.choose(timeoutMs);
-    const errors: KvError[] = [];
+    const leftMs = (): number => deadlineMs - clock.monotonicMs();
     const nodes = ranking.of(this.#parts.routes());
-    for (const node of nodes) {
-      const leftMs = deadlineMs - clock.monotonicMs();
-      if (leftMs <= 0 || isClosed()) break;
-      ranking.recordSent(node);
-      try {
-        const ms = nodes.length > 1 ? Math.min(leftMs, attemptMs) : leftMs;
+    const attempt = (node: ClientConnection): Promise<T> =>
+      ranking.track(node, async () => {
+        const ms = nodes.length > 1 ? Math.min(leftMs(), attemptMs) : leftMs();
         if (pin.isForeign(node.endpoint)) await pin.verify(node, ms);
-        const response = await query(node, ms);
-        ranking.recordReply(node);
-        return response;
-      } catch (error) {
-        if (error instanceof KvError) ranking.failed(node, error);
-        if (!(error instanceof KvError) || !error.row.retryable) throw error;
-        errors.push(error);
-      }
-    }
-    throw mergeErrors(errors);
+        return await query(node, ms);
+      });
+    return await failOver(nodes, attempt, { isOver: () => leftMs() <= 0 || isClosed() });
   }
 
   /** Sends a request to one node. @throws KvError */
@@ -156,21 +147,17 @@ export class NodeCalls {
     const { clock, ranking, pin } = this.#parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     if ('node' in target && !pin.isSettled) await pin.choose(timeoutMs);
-    for (const route of this.#routesTo(target, tried)) {
+    const attempt = async ({ connection, calls }: NodeRoute): Promise<T> => {
       const leftMs = deadlineMs - clock.monotonicMs();
-      if (leftMs <= 0) break;
-      ranking.recordSent(route.connection);
-      try {
-        const isDirect = route.calls === route.connection;
-        if (isDirect && 'node' in target) await pin.verify(route.connection, leftMs);
-        const response = await query(route.calls, isDirect ? leftMs : leftMs * FORWARD_SHARE);
-        ranking.recordReply(route.connection);
-        return response;
-      } catch (error) {
-        tried.failed(route, error);
-      }
-    }
-    throw tried.error;
+      const isDirect = calls === connection;
+      ranking.recordSent(connection);
+      if (isDirect && 'node' in target) await pin.verify(connection, leftMs);
+      const response = await query(calls, isDirect ? leftMs : leftMs * FORWARD_SHARE);
+      ranking.recordReply(connection);
+      return response;
+    };
+    const isOver = (): boolean => clock.monotonicMs() >= deadlineMs;
+    return await tried.each(this.#routesTo(target, tried), attempt, isOver);
   }
 
   /**
@@ -211,7 +198,7 @@ export class NodeCalls {
     tried: TriedRoutes,
   ): Promise<OpenWatch> {
     const { ranking, pin } = this.#parts;
-    for (const route of this.#routesTo(target, tried)) {
+    return await tried.each(this.#routesTo(target, tried), async (route): Promise<OpenWatch> => {
       ranking.recordSent(route.connection);
       const ticks = open(route.calls)[Symbol.asyncIterator]();
       try {
@@ -222,10 +209,9 @@ export class NodeCalls {
         return { first, ticks };
       } catch (error) {
         await ticks.return?.();
-        tried.failed(route, error);
+        throw error;
       }
-    }
-    throw tried.error;
+    });
   }
 
   /**
@@ -267,7 +253,6 @@ export class NodeCalls {
 
 /** Tracks the failed routes to a node. */
 class TriedRoutes {
-  readonly #errors: KvError[] = [];
   /**
    * A forwarding node's failure to reach the target. Preferred because it names the node, not just
    * an address.
@@ -286,17 +271,23 @@ class TriedRoutes {
     return this.#unreached !== undefined;
   }
 
-  /** The error to throw once every route has failed. */
-  get error(): KvError {
-    return this.#unreached ?? mergeErrors(this.#errors);
+  /** Tries the routes in order. @throws KvError */
+  each<T>(
+    routes: Iterable<NodeRoute>,
+    attempt: (route: NodeRoute) => Promise<T>,
+    isOver = (): boolean => false,
+  ): Promise<T> {
+    return failOver(routes, attempt, {
+      isOver,
+      movesOn: (error, route) => this.#failed(route, error),
+      exhausted: (errors) => {
+        throw this.#unreached ?? mergeErrors(errors);
+      },
+    });
   }
 
-  /**
-   * Records a failed route.
-   * @throws the error if it came from the target, or if the target may have executed the call
-   */
-  failed({ connection, calls }: NodeRoute, error: unknown): void {
-    if (!(error instanceof KvError)) throw error;
+  /** Records a failure. Returns false if it came from the target, or the call may have run there. */
+  #failed({ connection, calls }: NodeRoute, error: KvError): boolean {
     const hasReplied = error instanceof NotForwarded ? error.isHealthy : calls !== connection;
     if (hasReplied) {
       this.#ranking.recordReply(connection);
@@ -304,10 +295,9 @@ class TriedRoutes {
       this.#ranking.failed(connection, error);
       this.lost.add(connection);
     }
-    if (!(error instanceof NotForwarded)) {
-      if (error.code !== 'KV_UNREACHABLE') throw error;
-      if (hasReplied) this.#unreached ??= error;
-    }
-    this.#errors.push(error);
+    if (error instanceof NotForwarded) return true;
+    if (error.code !== 'KV_UNREACHABLE') return false;
+    if (hasReplied) this.#unreached ??= error;
+    return true;
   }
 }

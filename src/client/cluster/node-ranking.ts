@@ -1,4 +1,4 @@
-import type { KvError } from '../../core/errors.js';
+import { KvError } from '../../core/errors.js';
 import type { Clock } from '../../env/clock.js';
 import type { ClientConnection, Endpoint } from '../transport.js';
 import type { Connections } from './connections.js';
@@ -19,6 +19,19 @@ export class NodeRanking {
   constructor(clock: Clock, connections: Connections) {
     this.#clock = clock;
     this.#connections = connections;
+  }
+
+  /** Sends a request, and records how it ends. */
+  async track<T>(connection: ClientConnection, send: () => Promise<T>): Promise<T> {
+    this.recordSent(connection);
+    try {
+      const response = await send();
+      this.recordReply(connection);
+      return response;
+    } catch (error) {
+      if (error instanceof KvError) this.failed(connection, error);
+      throw error;
+    }
   }
 
   /** Records that a request was sent on this connection. */

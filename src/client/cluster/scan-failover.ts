@@ -13,6 +13,7 @@ import type { ClientOptions, ReadOptions } from '../options.js';
 import { allRoutes, isLocal, type RouteSources } from '../policies/route-policy.js';
 import type { ClientConnection } from '../transport.js';
 import type { ClusterPin } from './cluster-pin.js';
+import { failOver } from './fail-over.js';
 import { mergeErrors } from './merge-errors.js';
 import type { NodeRanking } from './node-ranking.js';
 import type { RingCopy } from './ring-copy.js';
@@ -59,27 +60,32 @@ export async function fetchPage(
   const leftMs = (): number => deadlineMs - clock.monotonicMs();
   const backoff = new Backoff(random);
   const errors = new Map<ClientConnection, KvError>();
+  const movesOn = (error: KvError, node: ClientConnection): boolean => {
+    // Another node would admit a limited scan, and so multiply the limit.
+    if (error.code === 'KV_RATE_LIMITED') return false;
+    throwIfCancelled(signal);
+    // An attempt that the deadline cut short says less than the one before it.
+    if (error.code !== 'KV_READ_TIMEOUT' || !errors.has(node)) errors.set(node, error);
+    return mayPass(error) || OF_ONE_NODE.includes(error.code);
+  };
+  const policy = { movesOn, isOver: () => leftMs() <= 0, exhausted: () => undefined };
   for (;;) {
     const routes = await cancellable(() => routesFor(source, request, leftMs()), signal);
-    for (const node of routes) {
-      if (leftMs() <= 0) break;
-      // Leave time for another node, if there is one.
-      const ms = Math.min(leftMs(), routes.length > 1 ? totalMs / 2 : totalMs, LONGEST_ATTEMPT_MS);
-      const send = () =>
-        cancellable(() => attempt(source, { node, request, ms: Math.min(ms, leftMs()) }), signal);
-      let page = await send();
-      // Another node would admit it, and so multiply the limit.
-      while (page instanceof KvError && page.code === 'KV_RATE_LIMITED') {
-        const waitMs = Math.max(1, page.retryAfterMs ?? 0);
-        if (!source.waitsForLimits || leftMs() < waitMs + SHORTEST_ATTEMPT_MS) throw page;
+    // Leave time for another node, if there is one.
+    const shareMs = Math.min(routes.length > 1 ? totalMs / 2 : totalMs, LONGEST_ATTEMPT_MS);
+    const fetchFrom = async (node: ClientConnection): Promise<ScanResult | undefined> => {
+      for (;;) {
+        const ms = Math.min(shareMs, leftMs());
+        const reply = await cancellable(() => attempt(source, { node, request, ms }), signal);
+        if (!(reply instanceof KvError)) return reply;
+        const waitMs = Math.max(1, reply.retryAfterMs ?? 0);
+        const mayWait = reply.code === 'KV_RATE_LIMITED' && source.waitsForLimits;
+        if (!mayWait || leftMs() < waitMs + SHORTEST_ATTEMPT_MS) throw reply;
         await pause(clock, Math.min(waitMs, LIMIT_PROBE_MS), signal);
-        page = await send();
       }
-      if (!(page instanceof KvError)) return page;
-      if (!mayPass(page) && !OF_ONE_NODE.includes(page.code)) throw page;
-      // An attempt that the deadline cut short says less than the one before it.
-      if (page.code !== 'KV_READ_TIMEOUT' || !errors.has(node)) errors.set(node, page);
-    }
+    };
+    const page = await failOver(routes, fetchFrom, policy);
+    if (page !== undefined) return page;
     const all = [...errors.values()];
     const replied = all.find((error) => mayPass(error) && error.code !== 'KV_UNREACHABLE');
     // Even with `failFast`, a scan that has begun waits for a node to restart.

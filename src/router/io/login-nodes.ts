@@ -1,8 +1,9 @@
+import { failOver } from '../../client/cluster/fail-over.js';
 import { mergeErrors } from '../../client/cluster/merge-errors.js';
 import type { Dispatcher } from '../../client/operations/dispatcher.js';
 import { allRoutes } from '../../client/policies/route-policy.js';
 import type { ClientConnection } from '../../client/transport.js';
-import { expected, type KvError } from '../../core/errors.js';
+import type { KvError } from '../../core/errors.js';
 import type { LoginCalls } from '../../core/security/login-calls.js';
 import { formatAddress } from '../../stdx/address.js';
 import { assert } from '../../stdx/assert.js';
@@ -28,25 +29,23 @@ export async function askNodes<T>(
   affinity: string,
   call: (logins: LoginCalls, node: ClientConnection) => Promise<T>,
 ): Promise<{ readonly reply: T } | NodesFailed> {
-  const { ranking } = dispatcher;
-  const errors: KvError[] = [];
   let refusal: KvError | undefined;
-  for (const node of nodesFor(dispatcher, affinity).slice(0, ATTEMPTS)) {
-    if (dispatcher.calls.isClosed) break;
-    assert(node.logins !== undefined, "a router's transport can check logins");
-    ranking.recordSent(node);
-    try {
-      const reply = await call(node.logins, node);
-      ranking.recordReply(node);
-      return { reply };
-    } catch (thrown) {
-      const error = expected(thrown);
-      ranking.failed(node, error);
-      errors.push(error);
+  const attempt = async (node: ClientConnection): Promise<{ readonly reply: T } | NodesFailed> => {
+    const { logins } = node;
+    assert(logins !== undefined, "a router's transport can check logins");
+    return { reply: await dispatcher.ranking.track(node, () => call(logins, node)) };
+  };
+  return await failOver(nodesFor(dispatcher, affinity).slice(0, ATTEMPTS), attempt, {
+    isOver: () => dispatcher.calls.isClosed,
+    movesOn: (error, node) => {
       refusal ??= routerRefusal(error, formatAddress(node.endpoint));
-    }
-  }
-  return { error: refusal ?? mergeErrors(errors), isRefusal: refusal !== undefined };
+      return true;
+    },
+    exhausted: (errors) => ({
+      error: refusal ?? mergeErrors(errors),
+      isRefusal: refusal !== undefined,
+    }),
+  });
 }
 
 /** Orders the nodes by rendezvous hashing: working ones first, and of those the near ones. */
