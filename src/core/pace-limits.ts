@@ -49,8 +49,6 @@ export const PACE = {
   recordBytes: { repair: 256, stream: KIB },
   /** A large store may read twice as fast as its cycle needs. */
   scrub: { bytesPerSecond: 8 * MIB, idleRatio: 9, lateIdleRatio: 1 / 4, smaller: 4 },
-  /** The rate aims at half the interval; an index too large for that is checked less often. */
-  tableCheck: { min: 16 * MIB, max: 64 * MIB, idleRatio: 9, lateIdleRatio: 2 },
   /** Millions of values may expire in one second, and their space is not urgent. */
   expiry: { bytesPerSecond: 16 * MIB, idleRatio: 12, lateIdleRatio: 1 },
   cleanup: { bytesPerSecond: 16 * MIB, idleRatio: 3, slower: { late: 8 } },

@@ -47,8 +47,6 @@ export const STORE_LIMITS = {
   scrubCycleMinMs: 60_000,
   scrubCycleMaxMs: 365 * 24 * 3_600_000,
   scrubPageBytes: 256 * 1024,
-  /** Interval for checking all tables. The first check is delayed like the first scrub. */
-  tableCheckEveryMs: 3_600_000,
   /** The table check at startup ends at the first of these. Reads verify their blocks anyway. */
   tableCheckAtStartBytes: 512 * 1024 * 1024,
   tableCheckAtStartMs: 10_000,

@@ -336,7 +336,6 @@ export class KvNode {
     this.#services.topology.start();
     this.#services.storage.clearing.start();
     this.#services.storage.scrubber.start();
-    this.#services.storage.tables.start();
     const { store } = this.#opened;
     if (this.#options.countsKeys === true)
       this.#counting = store.counts.count(store, env, this.#stopping.signal);
@@ -477,7 +476,6 @@ export class KvNode {
     await this.#dropped.stop();
     await storage.clearing.stop();
     await storage.scrubber.stop();
-    await storage.tables.stop();
     await storage.jobs.stop();
     await this.#counting;
     await this.#abstaining;

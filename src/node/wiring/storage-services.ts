@@ -8,9 +8,7 @@ import type { DiskReserve } from '../../store/disk-reserve.js';
 import type { HashTree } from '../../store/hash-tree/hash-tree.js';
 import { PinnedSpaceWatch, type PinnedSpaceParts } from '../../store/pinned-space.js';
 import { Scrubber, type ScrubberParts } from '../../store/scrub/scrubber.js';
-import { TableWatch } from '../../store/scrub/table-watch.js';
-import { SHARD_FOLDER, type Store } from '../../store/store.js';
-import { tableBytes } from '../../store/upkeep/compaction.js';
+import type { Store } from '../../store/store.js';
 import { StorageJobs } from '../../store/upkeep/storage-jobs.js';
 import { StorageAdmin } from '../admin/storage-admin.js';
 import { localUsage, usageMetrics } from '../admin/usage-view.js';
@@ -39,7 +37,6 @@ export interface StorageServiceParts {
 /** Automatic and operator-triggered maintenance of a node's store. */
 export interface StorageServices {
   readonly scrubber: Scrubber;
-  readonly tables: TableWatch;
   readonly jobs: StorageJobs;
   /** Deletes local data in unowned ranges. */
   readonly clearing: UnownedRangeCleaner;
@@ -55,30 +52,19 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
   const namespaces = (): readonly number[] =>
     metadata.current()?.metadata.namespaces.map(({ id }) => id) ?? [];
   usageMetrics(env.metrics, () => localUsage(metadata.current(), store.counts));
-  const cycleMs = parts.scrubCycleMs ?? STORE_LIMITS.scrubCycleMs;
   const scrubber = new Scrubber({
     ...parts,
     env: { ...env, log: env.log.child('scrub') },
     namespaces,
-    cycleMs,
+    cycleMs: parts.scrubCycleMs ?? STORE_LIMITS.scrubCycleMs,
+    disk: env.disk,
+    onTableDamage: (detail) => store.reportIndexDamage(detail),
     log: store.engine.logUpkeep(),
     sizeBytes: () => Math.max(store.diskBytes(), store.engine.logFigures()?.bytes ?? 0),
     keysOf: (namespace) => store.counts.of(namespace)?.keys,
   });
   store.engine.logUpkeep()?.onCorruptRecord((dataKey) => {
     scrubber.suspect(decodeDataKey(dataKey));
-  });
-  const tables = new TableWatch({
-    ...parts,
-    env: { ...env, log: env.log.child('tables') },
-    folder: SHARD_FOLDER,
-    tableBytes: async () => tableBytes(await store.engine.figures()),
-    // A longer scrub interval slows this check in proportion.
-    everyMs: STORE_LIMITS.tableCheckEveryMs * Math.max(1, cycleMs / STORE_LIMITS.scrubCycleMs),
-    isRestorable: () => store.engine.logUpkeep()?.isRebuildable() === true,
-    onDamage: (detail) => {
-      store.reportIndexDamage(detail);
-    },
   });
   const jobs = new StorageJobs({
     ...parts,
@@ -108,7 +94,7 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
     // Take the maximum, not the sum, because the scrub also counts a damaged table as unreadable.
     unreadable: Math.max(scrubber.view().unreadable, Number(store.isIndexDamaged)),
   });
-  return { scrubber, tables, jobs, clearing, pinned, admin, damage };
+  return { scrubber, jobs, clearing, pinned, admin, damage };
 }
 
 function watchPinned(parts: StorageServiceParts): PinnedSpaceWatch {

@@ -14,15 +14,17 @@ import type { NodeEnv } from '../../env/env.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
-import type { LogUpkeep } from '../../env/storage.js';
+import type { Disk, LogUpkeep } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import type { EventSink } from '../../node/services.js';
 import { toHex } from '../../stdx/bytes.js';
 import { midSentence } from '../../stdx/wording.js';
 import { BackgroundLoop } from '../background-loop.js';
 import { keyAfter, readCopy, writeSystemKeys, type BackgroundStore } from '../background-store.js';
+import { damageText } from '../loss/check-tables.js';
 import type { PurgeWatermarks } from '../purge-watermarks.js';
 import { decodeHead } from '../read-many.js';
+import { SHARD_FOLDER } from '../store.js';
 import { LogPass, type ScrubbedLog } from './log-pass.js';
 import { placeAtStart, placeOperations, readPlaces, type ScrubPlace } from './scrub-place.js';
 import { unreadablePart } from './unreadable-part.js';
@@ -32,6 +34,9 @@ export interface ScrubberParts {
   readonly store: BackgroundStore & { readonly watermarks: Pick<PurgeWatermarks, 'resetRun'> };
   /** The store's record log, if it has one. */
   readonly log?: (ScrubbedLog & Pick<LogUpkeep, 'isRebuildable' | 'reportIndexDamage'>) | undefined;
+  /** Holds the tables of the index. */
+  readonly disk?: Pick<Disk, 'checkTables'>;
+  readonly onTableDamage?: (detail: string) => void;
   /** Returns the approximate bytes that one pass reads. */
   readonly sizeBytes: () => number;
   /** Returns a namespace's keys on this node, if they are counted. */
@@ -67,6 +72,7 @@ export class Scrubber extends BackgroundLoop {
   readonly #metrics: ScrubMetrics;
   readonly #pace: Pacer;
   readonly #pending = new Map<string, DataKey>();
+  readonly #damagedTables = new Set<string>();
   readonly #found = { records: 0, rotten: 0, unreadable: 0 };
   #place: ScrubPlace;
   #logPass: LogPass;
@@ -83,6 +89,13 @@ export class Scrubber extends BackgroundLoop {
     this.#parts = parts;
     this.#place = placeAtStart(clock.wallMs());
     this.#metrics = scrubMetrics(metrics, () => this.#ageSeconds());
+    metrics.gaugeFrom(
+      {
+        name: 'kv_store_damaged_tables',
+        help: 'Storage engine files found damaged since startup.',
+      },
+      () => this.#damagedTables.size,
+    );
     this.#logPass = new LogPass(parts.log);
     this.#pace = new Pacer(parts.env, () => this.#bounds());
   }
@@ -120,11 +133,35 @@ export class Scrubber extends BackgroundLoop {
     // Load the positions at once too, so that the status shows them during the delay.
     await this.#resume().catch((error: unknown) => this.logFailure(error));
     await pause(env.clock, Math.min(STORE_LIMITS.scrubFirstMs, cycleMs / 100), this.stopping);
-    await this.repeat(
+    const records = this.repeat(
       () => this.#turn(),
       (restMs) => (restMs instanceof KvError ? STORE_LIMITS.scrubAgainMs : restMs),
     );
+    const tables = this.repeat(
+      () => this.#checkTables(),
+      (outcome) => (outcome instanceof KvError ? STORE_LIMITS.scrubAgainMs : cycleMs),
+    );
+    await Promise.all([records, tables]);
     if (this.#isPlaced) await this.#end();
+  }
+
+  /**
+   * Verifies the files of the index, because reading the records misses filters and the blocks of
+   * other keys. The first check also covers what the bounded check at startup left out.
+   */
+  async #checkTables(): Promise<void> {
+    const { env, log, disk, onTableDamage } = this.#parts;
+    let startMs = env.clock.monotonicMs();
+    for await (const table of disk?.checkTables(SHARD_FOLDER) ?? []) {
+      // If no rebuild is possible, the corrupt values of a readable table are healed instead.
+      if (!table.isReadable || (table.damage !== undefined && log?.isRebuildable() === true)) {
+        this.#damagedTables.add(table.name);
+        onTableDamage?.(damageText(SHARD_FOLDER, table));
+      }
+      await this.#pace.rest({ sizeBytes: table.bytes, startMs }, this.stopping);
+      if (this.stopping.aborted) return;
+      startMs = env.clock.monotonicMs();
+    }
   }
 
   /** Loads the positions of an earlier run. */

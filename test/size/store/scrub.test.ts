@@ -2,13 +2,13 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import type { CheckedPart, TableCheck } from '../../../src/env/storage.js';
 import { Scrubber } from '../../../src/store/scrub/scrubber.js';
-import { TableWatch } from '../../../src/store/scrub/table-watch.js';
 import { StoreUnderTest } from '../../support/store/store-harness.js';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const WEEK_MS = STORE_LIMITS.scrubCycleMs;
 const LOG_BYTES = 10e12;
+const INDEX = { tables: 80, tableBytes: 1e9 };
 /** Few and large, to keep the steps few. */
 const SEGMENTS = Array.from({ length: 1_000 }, (_, i) => ({
   number: i + 1,
@@ -29,10 +29,18 @@ function readFromDisk(bytes: number): Promise<void> {
 
 describe('the scrub of 10 TB', () => {
   let read: number[];
+  let checkedTables: number;
 
   function start(cycleMs: number = WEEK_MS): Scrubber {
     const { clock, metrics, store } = under;
-    read = [];
+    [read, checkedTables] = [[], 0];
+    async function* checkTables(): AsyncGenerator<TableCheck> {
+      for (let i = 0; i < INDEX.tables; i++) {
+        await readFromDisk(INDEX.tableBytes);
+        checkedTables += 1;
+        yield { name: `${i}.ldb`, bytes: INDEX.tableBytes, damage: undefined, isReadable: true };
+      }
+    }
     async function* checkSegment(number: number): AsyncGenerator<CheckedPart> {
       const { bytes } = SEGMENTS[number - 1]!;
       await readFromDisk(bytes);
@@ -46,6 +54,7 @@ describe('the scrub of 10 TB', () => {
         ...{ segments: () => SEGMENTS, checkSegment },
         ...{ isRebuildable: () => true, reportIndexDamage: () => undefined },
       },
+      disk: { checkTables },
       events: { emit: () => undefined },
       heal: () => undefined,
     });
@@ -66,6 +75,15 @@ describe('the scrub of 10 TB', () => {
     },
   );
 
+  it('checks an index of 80 GB within three hours, and again a cycle later', async () => {
+    diskBytesPerSecond = 2e9;
+    start();
+    await under.scheduler.advance(3 * HOUR_MS);
+    expect(checkedTables).toBe(INDEX.tables);
+    await under.scheduler.advance(WEEK_MS + 3 * HOUR_MS);
+    expect(checkedTables).toBe(2 * INDEX.tables);
+  });
+
   it('is late after days of downtime, and catches up from where it was', async () => {
     diskBytesPerSecond = 2e9;
     const first = start(DAY_MS);
@@ -83,28 +101,3 @@ describe('the scrub of 10 TB', () => {
     expect(second.report().scrubOverdueMs).toBeUndefined();
   });
 });
-
-it.each([500e6, 60e6])(
-  'an index of 80 GB is checked within its hour on a disk that reads %d bytes a second',
-  async (rate) => {
-    const [tables, bytes] = [800, 100e6];
-    diskBytesPerSecond = 2 * rate;
-    let checked = 0;
-    async function* checkTables(): AsyncGenerator<TableCheck> {
-      for (let i = 0; i < tables; i++) {
-        await readFromDisk(bytes);
-        checked += 1;
-        yield { name: `${i}.ldb`, bytes, damage: undefined, isReadable: true };
-      }
-    }
-    const { clock, metrics } = under;
-    const disk = { ...under.disk.session(() => undefined), checkTables };
-    new TableWatch({
-      env: { clock, disk, metrics, log: under.log.logger('tables') },
-      ...{ folder: 'shard-0', everyMs: HOUR_MS, tableBytes: async () => tables * bytes },
-      ...{ onDamage: () => undefined, isRestorable: () => true },
-    }).start();
-    await under.scheduler.advance(STORE_LIMITS.scrubFirstMs + 0.9 * HOUR_MS);
-    expect(checked).toBe(tables);
-  },
-);

@@ -7,7 +7,7 @@ import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { LogDisk } from '../../../../src/store/log/log-disk.js';
 import { checkBeforeOpen } from '../../../../src/store/loss/check-tables.js';
 import { noteRun, readRun } from '../../../../src/store/loss/run-note.js';
-import { TableWatch } from '../../../../src/store/scrub/table-watch.js';
+import { Scrubber } from '../../../../src/store/scrub/scrubber.js';
 import { SHARD_FOLDER } from '../../../../src/store/store.js';
 import { dataKeyOf, mutation, StoreUnderTest } from '../../../support/store/store-harness.js';
 
@@ -57,23 +57,21 @@ describe('a partly unreadable index', () => {
   });
 
   it('is found and counted while the node runs', async () => {
-    const { clock, metrics, scheduler } = under;
+    const { clock, metrics, scheduler, store } = await StoreUnderTest.open();
     const messages: string[] = [];
-    const watch = new TableWatch({
-      env: { clock, disk, metrics, log: under.log.logger('tables') },
-      folder: SHARD_FOLDER,
-      tableBytes: () => Promise.resolve(0),
-      everyMs: STORE_LIMITS.tableCheckEveryMs,
-      onDamage: (detail) => messages.push(detail),
-      isRestorable: () => true,
+    const scrubber = new Scrubber({
+      env: { clock, metrics, log: under.log.logger('scrub') },
+      ...{ store, disk, cycleMs: STORE_LIMITS.scrubCycleMs, sizeBytes: () => 0 },
+      ...{ namespaces: () => [1], events: { emit: () => undefined }, heal: () => undefined },
+      onTableDamage: (detail) => messages.push(detail),
     });
     const value = (): number => metrics.value('kv_store_damaged_tables');
-    watch.start();
+    scrubber.start();
     expect(value()).toBe(0);
     await scheduler.advance(STORE_LIMITS.scrubFirstMs + 1_000);
     expect(messages).toEqual([expect.stringMatching(REASON)]);
     expect(value()).toBe(1);
-    await scheduler.settle(watch.stop(), 1_000);
+    await scheduler.settle(scrubber.stop(), 1_000);
   });
 });
 
