@@ -2,7 +2,7 @@ import type { NodeEnv } from '../../env/env.js';
 import type { Disk, Storage, StorageOptions, TableCheck } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { hasRecordLog, noteRecordLog } from '../format.js';
-import { checkBeforeOpen, damagedTableIn, TableDamage } from '../loss/check-tables.js';
+import { checkBeforeOpen, TableDamage } from '../loss/check-tables.js';
 import { NOT_CHECKED, noteRun, readRun } from '../loss/run-note.js';
 import { SHARD_FOLDER } from '../store.js';
 import type { LogLimits } from './log-limits.js';
@@ -98,7 +98,8 @@ export class LogDisk implements Disk {
     } catch (error) {
       if (!(error instanceof TableDamage)) throw error;
       const isRestorable = hasLog && (await isRebuildable(this.#disk, LOG_FOLDER));
-      if (!error.isReadable || isRestorable) throw new IndexDamage(error.message, error);
+      if (!error.isReadable || isRestorable)
+        throw new IndexDamage(error.message, error, error.file);
       // Some values are not in the log yet. Damage to them shows up as corrupt records, which are
       // healed.
       await noteRun(this.#disk, NOT_CHECKED);
@@ -171,7 +172,7 @@ async function rebuildDamagedPart(
   const { env, folder } = parts;
   const { disk, log } = env;
   const { lost: earlier } = await readRun(disk);
-  const named = damagedTableIn(damage.message, folder);
+  const named = damage.tableIn(folder);
   if (named === undefined || disk.planCut === undefined) return undefined;
   log.info('checking all tables of the index');
   const cut = await disk.planCut(folder);

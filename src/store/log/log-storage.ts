@@ -345,7 +345,7 @@ export class LogStorage implements Storage, LogUpkeep {
       if (await this.#isEntryDamaged(key)) this.reportIndexDamage('An index entry is damaged');
     } catch (error) {
       if (!(error instanceof StoreDamage)) throw error;
-      this.reportIndexDamage(error.message);
+      this.#fail(error, []);
     }
   }
 

@@ -80,7 +80,9 @@ async function openIndex({ env, folder, options }: OpenLogParts): Promise<Storag
   try {
     return await env.disk.openStorage(folder, options);
   } catch (error) {
-    throw error instanceof StoreDamage ? new IndexDamage(error.message, error.cause) : error;
+    throw error instanceof StoreDamage
+      ? new IndexDamage(error.message, error.cause, error.file)
+      : error;
   }
 }
 

@@ -1,8 +1,8 @@
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { TableCheck } from '../../env/storage.js';
-import { StoreDamage } from '../../env/store-damage.js';
-import { noteFirstDamage, noteRun, readRun } from './run-note.js';
+import { StoreDamage, type DamagedFile } from '../../env/store-damage.js';
+import { notedFile, noteFirstDamage, noteRun, readRun } from './run-note.js';
 
 interface Checked {
   readonly env: Pick<NodeEnv, 'disk' | 'log' | 'clock'>;
@@ -16,8 +16,8 @@ export class TableDamage extends StoreDamage {
    */
   readonly isReadable: boolean;
 
-  constructor(message: string, isReadable: boolean) {
-    super(message);
+  constructor(message: string, isReadable: boolean, file: DamagedFile | undefined) {
+    super(message, undefined, file);
     this.isReadable = isReadable;
   }
 }
@@ -30,7 +30,7 @@ export class TableDamage extends StoreDamage {
 export async function checkBeforeOpen({ env, folder }: Checked): Promise<void> {
   const { disk, clock, log } = env;
   const { state, detail } = await readRun(disk);
-  if (state === 'damaged') throw new TableDamage(detail, false);
+  if (state === 'damaged') throw new TableDamage(detail, false, notedFile(detail));
   const untilMs = clock.monotonicMs() + STORE_LIMITS.tableCheckAtStartMs;
   const { damage, last } = await checkTables(
     { env, folder },
@@ -64,8 +64,9 @@ async function checkTables(
   let damage: TableDamage | undefined;
   let bytes = 0;
   for await (const table of env.disk.checkTables(folder, after)) {
+    const file = { folder, name: table.name };
     if (table.damage !== undefined)
-      damage = new TableDamage(damageText(folder, table), table.isReadable);
+      damage = new TableDamage(damageText(folder, table), table.isReadable, file);
     if (!table.isReadable) break;
     // The MANIFEST is always checked, so it must not use up the tables' share.
     if (!table.name.startsWith('MANIFEST')) bytes += table.bytes;
@@ -78,10 +79,4 @@ async function checkTables(
 /** Describes the damage to a store file. */
 export function damageText(folder: string, { name, damage = '' }: TableCheck): string {
   return `The file ${folder}/${name} ${damage}`;
-}
-
-/** Returns the table of a folder that a description of damage names. */
-export function damagedTableIn(text: string, folder: string): string | undefined {
-  const [, named, table] = /The file ([^/ ]+)\/(\d+\.ldb) /.exec(text) ?? [];
-  return named === folder ? table : undefined;
 }

@@ -3,7 +3,6 @@ import type { Disk } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { IndexDamage } from '../log/open-log-storage.js';
 import { SHARD_FOLDER } from '../store.js';
-import { damagedTableIn } from './check-tables.js';
 import { noteFirstDamage } from './run-note.js';
 
 /** A start met a damaged table that its check had not reached. The next start repairs the index. */
@@ -16,11 +15,7 @@ export class LateTableDamage extends KvError {
 /** Returns a `LateTableDamage` if the error is one, once it is noted, and otherwise the error. */
 export async function noteLateDamage(disk: Disk, error: unknown): Promise<unknown> {
   const damage = error instanceof KvError ? error.cause : undefined;
-  if (
-    !(damage instanceof StoreDamage) ||
-    damagedTableIn(damage.message, SHARD_FOLDER) === undefined
-  )
-    return error;
+  if (!(damage instanceof StoreDamage) || damage.tableIn(SHARD_FOLDER) === undefined) return error;
   // This start has already found that it cannot rebuild the index.
   if (damage instanceof IndexDamage) return error;
   await noteFirstDamage(disk, damage.message);

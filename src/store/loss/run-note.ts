@@ -1,4 +1,5 @@
 import type { Disk, KeyBounds } from '../../env/storage.js';
+import type { DamagedFile } from '../../env/store-damage.js';
 import { fromHex, toHex, utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 
 /** The state of the index table check, persisted across restarts. */
@@ -34,6 +35,12 @@ export async function readRun(disk: Pick<Disk, 'readFile'>): Promise<RunNote> {
     lost.push({ gte, lt });
   }
   return { state, detail: damage, lost };
+}
+
+/** The file that a stored note names. Every release writes this wording, so it is part of the format. */
+export function notedFile(detail: string): DamagedFile | undefined {
+  const [, folder, name] = /The file ([^/ ]+)\/(\S+) /.exec(detail) ?? [];
+  return folder === undefined || name === undefined ? undefined : { folder, name };
 }
 
 /** Resolves when the note is durable. */
