@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { clusterViewOf } from '../../src/core/metadata/cluster-view.js';
+import { REPAIR_LIMITS } from '../../src/core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../src/core/repair/repair-messages.js';
 import { SLOT_SIZE, slotOf, tokenOf } from '../../src/core/ring/token.js';
 import { encodeDataKey } from '../../src/core/version/data-key.js';
@@ -10,7 +11,6 @@ import { pause } from '../../src/env/pause.js';
 import { RepairRequest, RepairResponse } from '../../src/generated/kv/peer/v1/peer.js';
 import { purgeOf } from '../../src/node/repair/purge-run.js';
 import { RangeRepair } from '../../src/node/repair/range-repair.js';
-import { REPAIR_LIMITS } from '../../src/node/repair/repair-limits.js';
 import { RepairReplica } from '../../src/node/repair/repair-replica.js';
 import { RepairTimes } from '../../src/node/repair/repair-times.js';
 import {

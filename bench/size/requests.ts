@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { SLOT_COUNT } from '../../src/core/ring/token.js';
 import { DATA_KEYS, encodeDataKey } from '../../src/core/version/data-key.js';
 import type { LogFolder, Storage, StorageOptions } from '../../src/env/storage.js';
-import { PageRead } from '../../src/node/scan/page-read.js';
+import { PageRead } from '../../src/node/pages/page-read.js';
 import { assert } from '../../src/stdx/assert.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { medianOf } from '../../src/stdx/median.js';

@@ -9,7 +9,6 @@ import type { TopologyChange } from '../../src/core/rebalance/topology-views.js'
 import type { NodeReport } from '../../src/core/views/node-views.js';
 import type { Clock } from '../../src/env/clock.js';
 import { inTurns } from '../../src/env/incremental.js';
-import { ReplicaPlanCache } from '../../src/node/coordinator/replica-plan-cache.js';
 import { admitMember } from '../../src/node/metadata/admit-member.js';
 import type { Decide } from '../../src/node/metadata/change-driver.js';
 import { LogReplica, type LogReplicaOptions } from '../../src/node/metadata/log-replica.js';
@@ -17,6 +16,7 @@ import { obstacleOf } from '../../src/node/rebalance/heal-decision.js';
 import { PlanFollower, type PlanFollowerParts } from '../../src/node/rebalance/plan-follower.js';
 import { TopologyAdmin } from '../../src/node/rebalance/topology-admin.js';
 import { RepairCycle } from '../../src/node/repair/repair-cycle.js';
+import { ReplicaPlanCache } from '../../src/node/routing/replica-plan-cache.js';
 import type { ClusterView } from '../../src/node/services.js';
 import { withoutKnownParts } from '../../src/rpc/known-description.js';
 import { idOf } from '../../src/sim/gossip/gossip-members.js';

@@ -22,11 +22,11 @@ import type { PeerAddress } from '../../src/env/transport.js';
 import { MetaRequest as Request, MetaResponse } from '../../src/generated/kv/peer/v1/peer.js';
 import { NodeReport as ReportMessage } from '../../src/generated/kv/v1/admin.js';
 import { AdminService, type AdminServiceParts } from '../../src/node/admin/admin-service.js';
-import { reportReply } from '../../src/node/admin/brief-report.js';
-import { ClusterReports, reportsIn } from '../../src/node/admin/cluster-reports.js';
 import { EventLog } from '../../src/node/admin/event-log.js';
 import type { HealthMetricsParts } from '../../src/node/admin/health-metrics.js';
 import { TopologyAdmin } from '../../src/node/rebalance/topology-admin.js';
+import { reportReply } from '../../src/node/reports/brief-report.js';
+import { ClusterReports, reportsIn } from '../../src/node/reports/cluster-reports.js';
 import { SecurityAdmin } from '../../src/node/security/security-admin.js';
 import type { ClusterView } from '../../src/node/services.js';
 import {

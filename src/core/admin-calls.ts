@@ -30,7 +30,7 @@ import type {
 
 /**
  * The admin API, which any node serves for the whole cluster. Each method has a row in
- * `rpc/admin-methods.ts`, and reaches the node in `node/admin/node-admin-calls.ts`.
+ * `rpc/admin-methods.ts`, and reaches the node in `node/node-admin-calls.ts`.
  */
 export interface AdminCalls {
   /** Absent if the calls are forwarded, or if the transport has no logins. */

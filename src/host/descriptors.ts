@@ -3,9 +3,9 @@ import { devNull } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Shortage } from '../env/storage.js';
 import { errorMessage } from '../stdx/as-error.js';
-import { beginIo, trackIo } from '../store/io/files/pending-io.js';
 import { fullDiskAdvice } from './full-disk.js';
 import { descriptorLimit } from './machine-limits.js';
+import { beginIo, trackIo } from './pending-io.js';
 
 /** Another replica can serve a read. A failed change would stop the store, so it waits and is reported. */
 const MAX_WAIT_MS = { read: 100, change: Infinity };

@@ -1,4 +1,5 @@
 import { KvError } from '../core/errors.js';
+import { decodeHint, decodeHintKey } from '../core/hints/hint.js';
 import type { ValuedRun } from '../core/repair/slot-map.js';
 import type { Vote } from '../core/serial/serial-messages.js';
 import {
@@ -15,7 +16,6 @@ import {
   type DataKey,
 } from '../core/version/data-key.js';
 import { decodeRecord, RECORD_OVERHEAD, versionOfRecord } from '../core/version/record-codec.js';
-import { decodeHint, decodeHintKey } from '../node/hints/hint.js';
 import { equalBytes } from '../stdx/bytes.js';
 import {
   FRAME_HEADER,

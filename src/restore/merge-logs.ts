@@ -7,6 +7,7 @@ import type {
 } from '../core/backup/snapshot.js';
 import { LIMITS } from '../core/limits.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
+import { forgottenAgeMs } from '../core/repair/forgotten-age.js';
 import { SlotMap } from '../core/repair/slot-map.js';
 import { partitionOf, slotOf } from '../core/ring/token.js';
 import { recordOfSet, setOf } from '../core/siblings/set-codec.js';
@@ -14,7 +15,6 @@ import { visibleValues } from '../core/siblings/sibling-set.js';
 import { decodeDataKey, encodeDataKey } from '../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../core/version/record-codec.js';
 import type { StoredRecord } from '../core/version/record.js';
-import { forgottenAgeMs } from '../node/repair/forgotten-age.js';
 import { assert } from '../stdx/assert.js';
 import { byteText } from '../stdx/byte-text.js';
 import { equalBytes, fromHex, toHex } from '../stdx/bytes.js';

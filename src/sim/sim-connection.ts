@@ -7,7 +7,7 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
-import { describeNode, nodeAdminCalls } from '../node/admin/node-admin-calls.js';
+import { describeNode, nodeAdminCalls } from '../node/node-admin-calls.js';
 import type { KvNode } from '../node/node.js';
 import type { Router } from '../router/router.js';
 import { assert } from '../stdx/assert.js';

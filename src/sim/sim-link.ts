@@ -10,6 +10,8 @@ import type {
   MetaRequest,
 } from '../core/messages.js';
 import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.js';
+import { repairReplyBytes, repairRequestBytes } from '../core/repair/repair-size.js';
+import { requestBodyBytes } from '../core/serial/serial-messages.js';
 import type { Timer } from '../env/clock.js';
 import {
   refuseOtherNode,
@@ -20,14 +22,12 @@ import {
   type PeerAddress,
   type PeerLink,
 } from '../env/transport.js';
-import { repairReplyBytes, repairRequestBytes } from '../node/repair/repair-size.js';
 import { assert } from '../stdx/assert.js';
 import { Backoff } from '../stdx/backoff.js';
 import { once } from './once.js';
 import { PeerExchanges, type Pending, type Send } from './peer-exchanges.js';
 import type { SimProcess } from './sim-process.js';
 import { SMALL_BYTES, type Connection, type Listener, type SimWire } from './wire.js';
-import { requestBodyBytes } from '../core/serial/serial-messages.js';
 
 /** A call's payload sizes in bytes, on top of `SMALL_BYTES`. */
 interface CallWeight<Reply> {

@@ -28,7 +28,7 @@ export default class NodeConfig extends BaseCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(NodeConfig);
-    const { describeSettings } = await import('../../server/settings/describe-settings.js');
+    const { describeSettings } = await import('../../node/io/config/describe-settings.js');
     const { settings, derived } = await describeSettings(settingsOf(flags, process.env));
     await this.print({
       result: { settings, derived },

@@ -39,10 +39,10 @@ import { joinedView } from '../joined-view.js';
 import { withProgress } from '../rebalance/planned-views.js';
 import type { TopologyAdmin } from '../rebalance/topology-admin.js';
 import type { RepairJobs } from '../repair/repair-jobs.js';
-import { UserAdmin } from '../security/user-admin.js';
+import { ClusterReports, isLargeCluster, type ReportsQuery, reportsIn } from '../reports/cluster-reports.js';
+import type { RouterTable } from '../reports/router-table.js';
+import { nameOf, presentMembers, viewContext, type ViewContext } from '../reports/view-context.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
-import { ClusterReports, isLargeCluster, type ReportsQuery, reportsIn } from './cluster-reports.js';
-import { nameOf, presentMembers, viewContext, type ViewContext } from './context.js';
 import type { EventLog } from './event-log.js';
 import { gossipView } from './gossip-view.js';
 import { NamespaceAdmin } from './namespace-admin.js';
@@ -50,10 +50,10 @@ import type { NodeReadiness } from './node-readiness.js';
 import { ownersView } from './owners-view.js';
 import { rangesView } from './ranges-view.js';
 import { allRanges, ringView } from './ring-view.js';
-import type { RouterTable } from './router-table.js';
 import { prepareShares, sharesOf } from './shares.js';
 import { nodeView, statusView } from './status-view.js';
 import type { StorageAdmin } from './storage-admin.js';
+import { UserAdmin } from './user-admin.js';
 
 export interface AdminServiceParts {
   readonly clock: Clock;

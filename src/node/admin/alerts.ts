@@ -27,13 +27,13 @@ import { backupAlerts } from '../backup/schedule-status.js';
 import { hotKeyAlerts } from '../hot/hot-key-alerts.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
+import { agreement, type ViewContext } from '../reports/view-context.js';
 import { invalidCertificateAlerts, securityAlerts } from '../security/security-alerts.js';
-import { recoveredUserAlerts } from '../security/user-admin.js';
-import { agreement, type ViewContext } from './context.js';
 import { diskAlerts } from './disk-alerts.js';
 import { healingAlerts } from './healing-status.js';
 import { hintAlerts } from './hint-alerts.js';
 import { reachAlerts, voterAlerts } from './reach-alerts.js';
+import { recoveredUserAlerts } from './user-admin.js';
 
 /** Returns the active alerts, most severe first. */
 export function* alertsOf(

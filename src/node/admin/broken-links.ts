@@ -2,7 +2,7 @@ import type { ReportedLinks } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isRefusal, type BrokenLinks } from '../../core/views/link-failures.js';
 import type { Steps } from '../../stdx/steps.js';
-import { presentMembers, type ViewContext } from './context.js';
+import { presentMembers, type ViewContext } from '../reports/view-context.js';
 
 /** One node's links that fail for one cause. */
 interface Reported extends Pick<ReportedLinks, 'cause' | 'detail' | 'forMs'> {

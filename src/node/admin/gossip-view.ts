@@ -12,8 +12,8 @@ import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { mapped } from '../../env/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { Steps } from '../../stdx/steps.js';
+import { agreement, nameOf, presentMembers, shownState, type ViewContext } from '../reports/view-context.js';
 import { brokenLinks } from './broken-links.js';
-import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
 
 /** Distinct views that are packed in one turn of the event loop. */
 const VIEWS_AT_ONCE = VIEW_LIMITS.completeMembers + 1;

@@ -1,6 +1,6 @@
 import type { HealingView } from '../../core/rebalance/healing-view.js';
 import type { AlertView } from '../../core/views/status-views.js';
-import type { ViewContext } from './context.js';
+import type { ViewContext } from '../reports/view-context.js';
 
 /** Returns the verdict of the node that decides, or undefined if healing is off. */
 export function healingView({ view, results, ownId }: ViewContext): HealingView | undefined {

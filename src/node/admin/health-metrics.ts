@@ -6,9 +6,9 @@ import { inBatches } from '../../env/incremental.js';
 import type { Metrics, Series } from '../../env/metrics.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
+import { linksOf } from '../reports/brief-report.js';
+import { viewContext, type ViewContext } from '../reports/view-context.js';
 import type { ClusterView, LivenessService, MetadataService } from '../services.js';
-import { linksOf } from './brief-report.js';
-import { viewContext, type ViewContext } from './context.js';
 import { rangesView } from './ranges-view.js';
 import { healthView, type HealthView } from './status-view.js';
 

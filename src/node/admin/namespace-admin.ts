@@ -17,9 +17,9 @@ import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
 import { joinedView } from '../joined-view.js';
 import { checkReplicasExist } from '../rebalance/check-replicas-remain.js';
+import type { ClusterReports } from '../reports/cluster-reports.js';
+import { membersBehind } from '../reports/members-behind.js';
 import type { ClusterView, MetadataService } from '../services.js';
-import type { ClusterReports } from './cluster-reports.js';
-import { membersBehind } from './members-behind.js';
 
 export interface NamespaceAdminParts {
   readonly clock: Clock;

@@ -9,9 +9,9 @@ import type { Clock } from '../../env/clock.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
 import type { Store, StoreEngine } from '../../store/store.js';
 import type { NameClaims } from '../metadata/name-claims.js';
+import { localUsage } from '../reports/usage-view.js';
 import type { LivenessService, MetadataService } from '../services.js';
 import type { NodeReadiness } from './node-readiness.js';
-import { localUsage } from './usage-view.js';
 
 export interface ReportParts {
   readonly nodeId: string;

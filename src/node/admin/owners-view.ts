@@ -7,7 +7,7 @@ import { modeView } from '../../core/views/namespace-views.js';
 import type { OwnersView, OwnerView } from '../../core/views/ring-views.js';
 import { assert } from '../../stdx/assert.js';
 import type { Inspection } from '../coordinator/inspect.js';
-import { isServing, nameOf, shownState, type ViewContext } from './context.js';
+import { isServing, nameOf, shownState, type ViewContext } from '../reports/view-context.js';
 
 /**
  * Returns a key's owners, whether a quorum is available and, if they were inspected, each owner's

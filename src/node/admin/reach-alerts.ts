@@ -27,8 +27,8 @@ import { formatSize } from '../../stdx/size.js';
 import type { Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { claimantsIn } from '../metadata/name-claims.js';
+import { nameOf, unavailableNodes, type ViewContext } from '../reports/view-context.js';
 import { brokenLinks } from './broken-links.js';
-import { nameOf, unavailableNodes, type ViewContext } from './context.js';
 import { heldByTarget, hintText } from './hint-alerts.js';
 import { levelsView } from './levels-view.js';
 

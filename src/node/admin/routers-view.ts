@@ -5,7 +5,7 @@ import {
   type RouterView,
 } from '../../core/views/router-views.js';
 import { compareNames } from '../../stdx/compare-names.js';
-import type { ReportResults } from './cluster-reports.js';
+import type { ReportResults } from '../reports/cluster-reports.js';
 
 const STATE_ORDER: readonly RouterView['state'][] = ['silent', 'draining', 'up'];
 

@@ -12,7 +12,7 @@ import { safeSum } from '../../stdx/size.js';
 import type { Steps } from '../../stdx/steps.js';
 import { scheduleView } from '../backup/schedule-status.js';
 import { plannedViews } from '../rebalance/planned-views.js';
-import { alertsOf } from './alerts.js';
+import { clusterUsage } from '../reports/usage-view.js';
 import {
   agreement,
   nameOf,
@@ -20,13 +20,13 @@ import {
   shownState,
   unavailableNodes,
   type ViewContext,
-} from './context.js';
+} from '../reports/view-context.js';
+import { alertsOf } from './alerts.js';
 import { healingView } from './healing-status.js';
 import { levelsView } from './levels-view.js';
 import { lostVoters } from './reach-alerts.js';
 import { routersView } from './routers-view.js';
 import { sharesOf, type Shares } from './shares.js';
-import { clusterUsage } from './usage-view.js';
 
 /** Returns cluster health, cluster-wide statistics and one row per node. */
 export function* statusView(context: ViewContext, ranges: RangesView): Steps<StatusView> {

@@ -1,9 +1,9 @@
 import type { DataReply, DataRequest } from '../../core/messages.js';
-import type { ReplicaService } from '../services.js';
-import { oversizedReply } from '../siblings/oversized-set.js';
-import { REQUEST_OVERHEAD_BYTES, type ByteBudget } from './byte-budget.js';
 import { payloadBytes } from '../../core/operations.js';
 import { requestBodyBytes } from '../../core/serial/serial-messages.js';
+import { oversizedReply } from '../../core/siblings/oversized-set.js';
+import type { ReplicaService } from '../services.js';
+import { REQUEST_OVERHEAD_BYTES, type ByteBudget } from './byte-budget.js';
 
 /**
  * Admission control for peer requests: a request over the budget is rejected immediately, with no

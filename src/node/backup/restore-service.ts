@@ -23,12 +23,13 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { majority } from '../../core/metadata/voters.js';
+import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { Requester } from '../../core/security/requester.js';
 import { recordOfSet } from '../../core/siblings/set-codec.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
-import type { StoredRecord } from '../../core/version/record.js';
 import { makeRecord } from '../../core/version/record-codec.js';
+import type { StoredRecord } from '../../core/version/record.js';
 import {
   formatVersion,
   parseVersion,
@@ -43,7 +44,6 @@ import { countOf } from '../../stdx/wording.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
 import { notJoined } from '../joined-view.js';
 import { refuseUnreadable, type OtherMembers } from '../metadata/older-members.js';
-import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import type {
   EventSink,
   HlcService,

@@ -11,6 +11,8 @@ import {
   type ClientResult,
 } from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
+import { oversizedError } from '../../core/siblings/oversized-set.js';
+import { withSiblings } from '../../core/siblings/sibling-read.js';
 import { etagOf } from '../../core/version/etag.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { OperationView } from '../../core/views/node-views.js';
@@ -25,6 +27,15 @@ import type { ByteBudget } from '../admission/byte-budget.js';
 import { holderOf, OperationAdmission } from '../admission/operation-admission.js';
 import { RateLimiter } from '../admission/rate-limiter.js';
 import { notJoined } from '../joined-view.js';
+import { CoordinatorMetrics } from '../routing/coordinator-metrics.js';
+import { Hedging } from '../routing/hedging.js';
+import type { CorruptCopy, OperationContext } from '../routing/operation-context.js';
+import { OperationTimers } from '../routing/operation-timers.js';
+import { ReplicaPlanCache } from '../routing/replica-plan-cache.js';
+import { ReplicaRouter } from '../routing/replica-router.js';
+import { neededIn } from '../routing/requirement.js';
+import { TraceRecorder } from '../routing/trace-recorder.js';
+import { WriteFanouts } from '../routing/write-fanout.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 import type {
   HintSink,
@@ -35,24 +46,13 @@ import type {
   Readiness,
   ReplicaService,
 } from '../services.js';
-import { oversizedError } from '../siblings/oversized-set.js';
-import { withSiblings } from '../siblings/sibling-read.js';
-import { SiblingWriteOperation } from '../siblings/sibling-write.js';
-import { CoordinatorMetrics } from './coordinator-metrics.js';
 import { CorruptHealer } from './corrupt-healer.js';
-import { Hedging } from './hedging.js';
 import { HintedHandoff } from './hinted-handoff.js';
 import { inspectCopies, type Inspection } from './inspect.js';
-import type { CorruptCopy, OperationContext } from './operation-context.js';
-import { OperationTimers } from './operation-timers.js';
 import { ReadFlights } from './read-flights.js';
 import { ReadOperation, type ReadResult, type ReadTask } from './read.js';
-import { ReplicaPlanCache } from './replica-plan-cache.js';
-import { ReplicaRouter } from './replica-router.js';
 import { RequestValidator, sizeOfRequest } from './request-validation.js';
-import { neededIn } from './requirement.js';
-import { TraceRecorder } from './trace-recorder.js';
-import { WriteFanouts } from './write-fanout.js';
+import { SiblingWriteOperation } from './sibling-write.js';
 import { WriteFlights } from './write-flights.js';
 import type { WriteClientRequest, WriteResult, WriteTask } from './write-task.js';
 import { WriteOperation } from './write.js';

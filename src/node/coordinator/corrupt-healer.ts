@@ -9,9 +9,9 @@ import { assert } from '../../stdx/assert.js';
 import { backoffMs } from '../../stdx/backoff.js';
 import { toHex } from '../../stdx/bytes.js';
 import { LruCache } from '../../stdx/lru-cache.js';
-import type { CorruptCopy, OperationContext } from './operation-context.js';
-import { ReadOperation, verifyReply, type ReadResult } from './read.js';
+import type { CorruptCopy, OperationContext } from '../routing/operation-context.js';
 import type { HealingRead, SerialCoordinator } from '../serial/serial-coordinator.js';
+import { ReadOperation, verifyReply, type ReadResult } from './read.js';
 
 /** Delay that buggify injects before healing. */
 const DELAYED_HEAL_MS = 500;

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { Waiter } from '../../env/flights.js';
 import { byteText } from '../../stdx/byte-text.js';
-import { OperationTimer, type OperationTimers, type Timed } from './operation-timers.js';
+import { OperationTimer, type OperationTimers, type Timed } from '../routing/operation-timers.js';
 
 /** What a read task and a write task have in common. */
 interface Task<R> {

@@ -1,9 +1,9 @@
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, WriteRequest } from '../../core/messages.js';
 import { LinkedList } from '../../stdx/linked-list.js';
+import { OperationTimer, type OperationTimers, type Timed } from '../routing/operation-timers.js';
+import type { ReplicaPlan } from '../routing/replica-plan.js';
 import type { HintSink } from '../services.js';
-import { OperationTimer, type OperationTimers, type Timed } from './operation-timers.js';
-import type { ReplicaPlan } from './replica-plan.js';
 import {
   holdsWrite,
   settlementOf,

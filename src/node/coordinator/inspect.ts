@@ -1,8 +1,8 @@
 import type { ErrorCode } from '../../core/errors.js';
 import type { DataReply, RecordDigest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { OperationContext } from './operation-context.js';
-import type { ReplicaPlan } from './replica-plan.js';
+import type { OperationContext } from '../routing/operation-context.js';
+import type { ReplicaPlan } from '../routing/replica-plan.js';
 
 /** One replica's report on its record. */
 export type Inspection =

@@ -1,5 +1,5 @@
-import type { ReplicaOutcome } from './replica-outcome.js';
-import type { QuorumGroup, Requirement } from './requirement.js';
+import type { ReplicaOutcome } from '../routing/replica-outcome.js';
+import type { QuorumGroup, Requirement } from '../routing/requirement.js';
 
 type Matches = (outcome: ReplicaOutcome) => boolean;
 

@@ -1,6 +1,8 @@
 import { KvError, type ErrorCode } from '../../core/errors.js';
-import { describeNeed, describeReports } from './explain.js';
-import { levelHints, type UnmetLevel } from './level-advice.js';
+import { describeNeed, describeReports } from '../routing/explain.js';
+import { levelHints, type UnmetLevel } from '../routing/level-advice.js';
+import { reportOutcomes, type ReplicaOutcome } from '../routing/replica-outcome.js';
+import type { QuorumGroup, Requirement } from '../routing/requirement.js';
 import {
   countIn,
   isPending,
@@ -9,8 +11,6 @@ import {
   wasCorrupt,
   wasOverloaded,
 } from './outcome-count.js';
-import { reportOutcomes, type ReplicaOutcome } from './replica-outcome.js';
-import type { QuorumGroup, Requirement } from './requirement.js';
 
 /** The state of a read that did not meet its consistency level. */
 export interface FailedRead {

@@ -7,11 +7,11 @@ import type { StoredRecord } from '../../core/version/record.js';
 import { Flights, type Finish } from '../../env/flights.js';
 import { assert } from '../../stdx/assert.js';
 import { LruCache } from '../../stdx/lru-cache.js';
+import type { OperationContext } from '../routing/operation-context.js';
+import type { Route } from '../routing/route.js';
 import { flightName, FlightWaiter, stopping } from './flight-waiter.js';
-import type { OperationContext } from './operation-context.js';
 import { ReadOperation, type ReadResult, type ReadTask } from './read.js';
 import { sameDigest } from './record-digest.js';
-import type { Route } from './route.js';
 
 /** The last record of a hot key that this node does not store. */
 interface KeptRecord {

@@ -1,7 +1,7 @@
 import type { ReadRequest, RecordDigest } from '../../core/messages.js';
 import { assert } from '../../stdx/assert.js';
+import type { QuorumGroup, Requirement } from '../routing/requirement.js';
 import { compareDigests, sameDigest } from './record-digest.js';
-import type { QuorumGroup, Requirement } from './requirement.js';
 
 /** One request to send. */
 export interface ReadToSend {

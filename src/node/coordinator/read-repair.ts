@@ -2,7 +2,7 @@ import type { DataReply, DataRequest } from '../../core/messages.js';
 import { digestOf } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { Stamp } from '../../core/version/version.js';
-import type { Waiter } from './hedging.js';
+import type { Waiter } from '../routing/hedging.js';
 import {
   noteWithPath,
   observeReply,
@@ -10,14 +10,14 @@ import {
   type AttemptProgress,
   type OperationContext,
   type Replied,
-} from './operation-context.js';
-import { OperationTimer, type Timed } from './operation-timers.js';
+} from '../routing/operation-context.js';
+import { OperationTimer, type Timed } from '../routing/operation-timers.js';
+import type { ReplicaOutcome } from '../routing/replica-outcome.js';
+import type { Route } from '../routing/route.js';
+import type { TraceRecorder } from '../routing/trace-recorder.js';
+import type { WriteFanout } from '../routing/write-fanout.js';
 import type { ReadQuorum } from './read-quorum.js';
-import type { ReplicaOutcome } from './replica-outcome.js';
-import type { Route } from './route.js';
-import type { TraceRecorder } from './trace-recorder.js';
 import { planReadRepair, planWriteBack, type WriteBackPlan } from './write-back-plan.js';
-import type { WriteFanout } from './write-fanout.js';
 
 /**
  * An update that a read sends to replicas before it responds: the winning record, or an expiry

@@ -2,6 +2,12 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, ReadRequest, RecordDigest } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';
+import {
+  lastExpiryMs,
+  siblingViewOf,
+  unionOf,
+  type SiblingView,
+} from '../../core/siblings/sibling-read.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { effectiveView, expiredFormerly } from '../../core/version/expiry.js';
 import { reconcile } from '../../core/version/reconcile.js';
@@ -11,13 +17,7 @@ import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { filled } from '../../stdx/filled.js';
-import {
-  lastExpiryMs,
-  siblingViewOf,
-  unionOf,
-  type SiblingView,
-} from '../siblings/sibling-read.js';
-import type { Waiter } from './hedging.js';
+import type { Waiter } from '../routing/hedging.js';
 import {
   observeReply,
   outcomesOf,
@@ -25,8 +25,11 @@ import {
   type AttemptProgress,
   type OperationContext,
   type Replied,
-} from './operation-context.js';
-import { OperationTimer, type Timed } from './operation-timers.js';
+} from '../routing/operation-context.js';
+import { OperationTimer, type Timed } from '../routing/operation-timers.js';
+import { needsOne, withNeighbours } from '../routing/requirement.js';
+import { findRoute, newerPlacement, type Route } from '../routing/route.js';
+import type { TraceRecorder } from '../routing/trace-recorder.js';
 import { explainFailedRead, explainFailedWriteBack } from './read-failure.js';
 import { ReadQuorum, type ReplicaRead, type ReadToSend } from './read-quorum.js';
 import {
@@ -36,9 +39,6 @@ import {
   repairWriteBack,
   type WriteBack,
 } from './read-repair.js';
-import { needsOne, withNeighbours } from './requirement.js';
-import { findRoute, newerPlacement, type Route } from './route.js';
-import type { TraceRecorder } from './trace-recorder.js';
 import { uncomparedExpiryMs } from './uncompared-expiry.js';
 
 /** The parameters of a read. */

@@ -1,7 +1,7 @@
 import type { RecordDigest } from '../../core/messages.js';
+import type { Requirement } from '../routing/requirement.js';
 import type { ReplicaRead } from './read-quorum.js';
 import { sameDigest } from './record-digest.js';
-import type { Requirement } from './requirement.js';
 import { WriteQuorum } from './write-quorum.js';
 
 /** Whether a replica already has the update; `unknown` if it was not queried or did not reply. */

@@ -1,7 +1,9 @@
 import { KvError, type ErrorCode, type Outcome } from '../../core/errors.js';
 import type { Version } from '../../core/version/version.js';
-import { describeNeed, describeReports } from './explain.js';
-import { levelHints, type UnmetLevel } from './level-advice.js';
+import { describeNeed, describeReports } from '../routing/explain.js';
+import { levelHints, type UnmetLevel } from '../routing/level-advice.js';
+import { provesNotApplied, reportOutcomes, type ReplicaOutcome } from '../routing/replica-outcome.js';
+import type { QuorumGroup, Requirement } from '../routing/requirement.js';
 import {
   countIn,
   isPending,
@@ -10,8 +12,6 @@ import {
   wasOverloaded,
   wasRefusedByDisk,
 } from './outcome-count.js';
-import { provesNotApplied, reportOutcomes, type ReplicaOutcome } from './replica-outcome.js';
-import type { QuorumGroup, Requirement } from './requirement.js';
 
 /** The state of a write that did not meet its consistency level. */
 export interface FailedWrite {

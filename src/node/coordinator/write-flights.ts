@@ -5,10 +5,10 @@ import { tokenOf } from '../../core/ring/token.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import { Flights, type Finish } from '../../env/flights.js';
 import { assert } from '../../stdx/assert.js';
+import type { OperationContext } from '../routing/operation-context.js';
+import { findRoute } from '../routing/route.js';
 import { flightName, FlightWaiter, stopping } from './flight-waiter.js';
 import type { HintedHandoff } from './hinted-handoff.js';
-import type { OperationContext } from './operation-context.js';
-import { findRoute } from './route.js';
 import type { WriteResult, WriteTask } from './write-task.js';
 import { issue, WriteOperation } from './write.js';
 

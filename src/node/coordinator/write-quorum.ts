@@ -1,7 +1,7 @@
 import type { DataReply } from '../../core/messages.js';
 import { assert } from '../../stdx/assert.js';
 import { filled } from '../../stdx/filled.js';
-import type { QuorumGroup, Requirement } from './requirement.js';
+import type { QuorumGroup, Requirement } from '../routing/requirement.js';
 
 /**
  * The state of a write at one replica.

@@ -2,8 +2,8 @@ import type { KvError } from '../../core/errors.js';
 import type { ClientRequest } from '../../core/operations.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
-import type { Route } from './route.js';
-import type { TraceRecorder } from './trace-recorder.js';
+import type { Route } from '../routing/route.js';
+import type { TraceRecorder } from '../routing/trace-recorder.js';
 
 export type WriteClientRequest = Extract<ClientRequest, { kind: 'put' | 'delete' }>;
 

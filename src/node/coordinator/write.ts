@@ -9,10 +9,8 @@ import { expiryOfPut } from '../../core/version/time-to-live.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import { filled } from '../../stdx/filled.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
-import type { HlcService } from '../services.js';
-import type { WritePath } from './forwarded-write.js';
-import type { Waiter } from './hedging.js';
-import type { HintedHandoff, SentWrite } from './hinted-handoff.js';
+import type { WritePath } from '../routing/forwarded-write.js';
+import type { Waiter } from '../routing/hedging.js';
 import {
   noteWithPath,
   observeReply,
@@ -21,14 +19,16 @@ import {
   type AttemptProgress,
   type OperationContext,
   type Replied,
-} from './operation-context.js';
-import { OperationTimer, type Timed } from './operation-timers.js';
-import { provesNotApplied, reportOutcomes } from './replica-outcome.js';
-import type { OwnerSet } from './replica-plan.js';
-import { findRoute, newerPlacement, type Route } from './route.js';
-import type { TraceRecorder } from './trace-recorder.js';
+} from '../routing/operation-context.js';
+import { OperationTimer, type Timed } from '../routing/operation-timers.js';
+import { provesNotApplied, reportOutcomes } from '../routing/replica-outcome.js';
+import type { OwnerSet } from '../routing/replica-plan.js';
+import { findRoute, newerPlacement, type Route } from '../routing/route.js';
+import type { TraceRecorder } from '../routing/trace-recorder.js';
+import type { WriteFanout } from '../routing/write-fanout.js';
+import type { HlcService } from '../services.js';
+import type { HintedHandoff, SentWrite } from './hinted-handoff.js';
 import { explainFailedWrite, type FailedWrite } from './write-failure.js';
-import type { WriteFanout } from './write-fanout.js';
 import { holdsWrite, isNewlyStored, settlementOf, WriteQuorum } from './write-quorum.js';
 import type { WriteClientRequest, WriteResult, WriteTask } from './write-task.js';
 

@@ -1,11 +1,11 @@
 import { LIMITS } from '../../core/limits.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import { readU32be, writeU32be } from '../../stdx/bytes.js';
 import { sealU48 } from '../../store/system-keys.js';
-import { REPAIR_LIMITS } from '../repair/repair-limits.js';
 import type { SystemStore } from './system-store.js';
 
 export interface DirtySlotsParts {

@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest, WriteRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Owners } from '../../core/rebalance/owners.js';
-import type { WriteFanout, WriteFanouts } from '../coordinator/write-fanout.js';
+import type { WriteFanout, WriteFanouts } from '../routing/write-fanout.js';
 import type { ClusterView, LivenessService, MetadataService } from '../services.js';
 import type { StoredHint } from './hint-store.js';
 

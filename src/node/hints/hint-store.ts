@@ -1,3 +1,13 @@
+import {
+  decodeHint,
+  decodeHintKey,
+  encodeHint,
+  encodeHintKey,
+  HINT_KEYS,
+  hintsFor,
+  type Hint,
+  type HintId,
+} from '../../core/hints/hint.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { slotOf } from '../../core/ring/token.js';
@@ -9,16 +19,6 @@ import type { SpaceUse } from '../../store/disk-reserve.js';
 import type { DirtySlots, MarkedSlot } from './dirty-slots.js';
 import { refusalOf, type HintBounds } from './hint-bounds.js';
 import { HintTallies } from './hint-tallies.js';
-import {
-  decodeHint,
-  decodeHintKey,
-  encodeHint,
-  encodeHintKey,
-  HINT_KEYS,
-  hintsFor,
-  type Hint,
-  type HintId,
-} from './hint.js';
 import type { SystemStore } from './system-store.js';
 
 export interface HintStoreParts {

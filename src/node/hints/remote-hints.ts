@@ -1,3 +1,4 @@
+import type { HintId } from '../../core/hints/hint.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
@@ -6,7 +7,6 @@ import { equalBytes } from '../../stdx/bytes.js';
 import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import type { Delivery, HintDelivery } from './hint-delivery.js';
 import type { HintStore, StoredHint } from './hint-store.js';
-import type { HintId } from './hint.js';
 
 export interface RemoteHintsParts {
   readonly ownId: NodeId;

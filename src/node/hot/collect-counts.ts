@@ -11,7 +11,7 @@ import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
 import { startedInBatches } from '../../env/incremental.js';
-import { helloOf } from '../admin/admin-forwarder.js';
+import { helloOf } from '../reports/admin-forwarder.js';
 import type { LivenessService, PeerDirectory } from '../services.js';
 import type { HotHistory } from './hot-history.js';
 

@@ -2,7 +2,7 @@ import { countId, LATEST_PERIOD, peaksIn, tagIdOf } from '../../core/hot/hot-cou
 import { HOT_LIMITS } from '../../core/hot/hot-limits.js';
 import type { HotKeyReport } from '../../core/hot/hot-views.js';
 import type { Logger } from '../../env/log.js';
-import { presentMembers } from '../admin/context.js';
+import { presentMembers } from '../reports/view-context.js';
 import type { MetadataService } from '../services.js';
 import { collectCounts, type CollectParts } from './collect-counts.js';
 

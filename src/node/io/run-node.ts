@@ -1,11 +1,11 @@
 import { KvError } from '../../core/errors.js';
 import { awaitedShortage } from '../../host/descriptors.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
+import { isIoLate } from '../../host/pending-io.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from '../../server/process/daemon.js';
 import { tuneHeap } from '../../server/process/heap.js';
 import { processLog } from '../../server/process/process-log.js';
 import type { RawSettings } from '../../server/settings/gather-settings.js';
-import { isIoLate } from '../../store/io/files/pending-io.js';
 import { LevelDisk } from '../../store/io/level/level-disk.js';
 import { loadNativeSnappy } from '../../store/io/native-snappy.js';
 import { LateTableDamage } from '../../store/loss/late-damage.js';

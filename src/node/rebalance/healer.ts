@@ -8,7 +8,7 @@ import { isRefusal } from '../../core/views/link-failures.js';
 import type { NodeEnv } from '../../env/env.js';
 import { inTurns } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
-import { reportsIn, type ClusterReports } from '../admin/cluster-reports.js';
+import { reportsIn, type ClusterReports } from '../reports/cluster-reports.js';
 import type { EventSink, LivenessService, MetadataService } from '../services.js';
 import { driverOf } from './driver-choice.js';
 import { decideHealing, downMsOf, obstacleOf, type HealFacts } from './heal-decision.js';

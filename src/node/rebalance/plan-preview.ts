@@ -11,7 +11,7 @@ import type { LivenessState, NodeReport } from '../../core/views/node-views.js';
 import { memoizeLazyPair } from '../../stdx/memoize-pair.js';
 import { safeSum } from '../../stdx/size.js';
 import { each, type Steps } from '../../stdx/steps.js';
-import { clusterUsage } from '../admin/usage-view.js';
+import { clusterUsage } from '../reports/usage-view.js';
 import type { ClusterView } from '../services.js';
 import { streamRateOf } from './planned-views.js';
 

@@ -1,12 +1,12 @@
 import type { LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { RepairReply } from '../../core/repair/repair-messages.js';
+import { sentBytes } from '../../core/repair/repair-size.js';
 import { slotOf } from '../../core/ring/token.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
 import { forwardCopies } from './forward-copies.js';
 import type { RangeRepairResult } from './range-result.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
-import { sentBytes } from './repair-size.js';
 import type { SourcePace } from './stream-pace.js';
 
 interface Page extends Pick<

@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { MonotonicTime } from '../../core/repair/repair-messages.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../core/ring/token.js';
 import type { Clock, Timer } from '../../env/clock.js';
@@ -7,7 +8,6 @@ import type { Logger } from '../../env/log.js';
 import { slotNumber, type MarkedSlot } from '../hints/dirty-slots.js';
 import type { ClusterView, EventSink, MetadataService } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
 
 /** This node's dirty slots. */

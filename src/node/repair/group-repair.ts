@@ -5,12 +5,15 @@ import { FORWARDING_SINCE } from '../../core/messages.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { forgottenBy, isDeclaredDead } from '../../core/rebalance/forgotten.js';
+import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import type { PurgeWatermarks } from '../../store/purge-watermarks.js';
 import { streamRateOf } from '../rebalance/planned-views.js';
+import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
 import type {
   HlcService,
   LivenessService,
@@ -18,15 +21,12 @@ import type {
   PeerDirectory,
   ClusterView,
 } from '../services.js';
-import { forgottenAgeMs } from './forgotten-age.js';
 import { RangeRepair, type Begun, type RangeRepairParts } from './range-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { isCurrent, type RepairGroup } from './repair-groups.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import { RepairPace } from './repair-pace.js';
 import { notingRefusals, type RepairPartner } from './repair-partner.js';
 import type { RepairReplica } from './repair-replica.js';
-import type { HandoverScope, StateHandover } from './state-handover.js';
 import { StreamPace } from './stream-pace.js';
 
 export interface GroupRepairParts extends PacerEnv {

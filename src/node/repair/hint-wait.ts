@@ -1,9 +1,9 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import type { Clock } from '../../env/clock.js';
 import type { MetadataService } from '../services.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 
 /** This node's part in hinted handoff. */
 export interface HintTraffic {

@@ -1,10 +1,10 @@
 import { KvError } from '../../core/errors.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import type { RepairJobRecord } from './repair-job-record.js';
 import type { RepairJobStore } from './repair-job-store.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 
 /** A slow disk must not hide a job. */
 const FLUSH_MS = 500;

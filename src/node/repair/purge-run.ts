@@ -1,12 +1,12 @@
 import { KvError } from '../../core/errors.js';
 import { PACE } from '../../core/pace-limits.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { ValuedRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
 import type { Clock } from '../../env/clock.js';
 import { Pacer } from '../../env/pacer.js';
 import type { ReadLimit } from '../../store/read-limit.js';
 import { purgeTombstones } from '../../store/tombstones/purge-tombstones.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
 
 /** The slots to purge with their watermarks, in ascending order, and the key to resume from. */

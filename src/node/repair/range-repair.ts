@@ -7,6 +7,7 @@ import {
   type ListedCopy,
   type ReplicaList,
 } from '../../core/repair/compare-copies.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type {
   DroppedCopy,
   ListedReply,
@@ -14,6 +15,7 @@ import type {
   RepairReply,
   SentCopy,
 } from '../../core/repair/repair-messages.js';
+import { sentBytes } from '../../core/repair/repair-size.js';
 import { SlotMap, type ValuedRun } from '../../core/repair/slot-map.js';
 import { isInParts } from '../../core/repair/slot-parts.js';
 import { tokenOfData } from '../../core/version/data-key.js';
@@ -21,17 +23,15 @@ import { isTombstoneRecord, RECORD_OVERHEAD } from '../../core/version/record-co
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes, equalBytes, toHex } from '../../stdx/bytes.js';
+import type { StateHandover } from '../serial/state-handover.js';
 import { forwardCopies } from './forward-copies.js';
 import { RangeDiff } from './range-diff.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { RecordFetch } from './record-fetch.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
-import { sentBytes } from './repair-size.js';
 import { SlotComparison, type SlotDifference } from './slot-comparison.js';
-import { UnreadableCopies } from './unreadable-copies.js';
-import type { StateHandover } from './state-handover.js';
 import type { SourcePace } from './stream-pace.js';
+import { UnreadableCopies } from './unreadable-copies.js';
 
 /** The slots to repair, which share one set of owners. */
 export interface RangeRepairPlan {

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import { Semaphore } from '../../stdx/semaphore.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
 
 interface RecordFetchParts {

@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { PACE } from '../../core/pace-limits.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
@@ -12,7 +13,6 @@ import type { ClusterView, EventSink, MetadataService, PeerDirectory } from '../
 import type { GroupRepairEnd } from './group-repair.js';
 import type { Recovery } from './recovery.js';
 import { groupingSteps } from './repair-groups.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairMetrics } from './repair-metrics.js';
 import { freshProgress, type RepairProgress } from './repair-progress.js';
 import type { LastRepairedReply } from './repair-replica.js';

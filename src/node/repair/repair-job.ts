@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { PACE } from '../../core/pace-limits.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { nextTurn } from '../../env/incremental.js';
@@ -19,7 +20,6 @@ import { JobSaver, type JobSaverParts } from './job-saver.js';
 import { groupsLeft } from './repair-cursor.js';
 import { groupsNow, type RepairGroup } from './repair-groups.js';
 import type { KeptRepairJob } from './repair-job-store.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairMetrics } from './repair-metrics.js';
 import { slownessOf } from './repair-pace.js';
 import type { RepairStore } from './repair-store.js';

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairJobView, RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
 import { inBatches } from '../../env/incremental.js';
 import type { Random } from '../../env/random.js';
@@ -6,10 +7,9 @@ import { joinedView } from '../joined-view.js';
 import { NOTHING_DONE } from './range-result.js';
 import { cursorAt } from './repair-cursor.js';
 import { type RepairGroup, rangesOf } from './repair-groups.js';
-import { RepairJob, type RepairJobParts } from './repair-job.js';
 import type { RepairJobRecord } from './repair-job-record.js';
 import type { KeptRepairJob } from './repair-job-store.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
+import { RepairJob, type RepairJobParts } from './repair-job.js';
 import { groupsInScope, planOf } from './repair-scope.js';
 import { resumedRepair } from './resume-repair.js';
 

@@ -2,9 +2,9 @@ import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { PACE, slowdown } from '../../core/pace-limits.js';
 import { loweredRate, raisedRate } from '../../core/rate-steps.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairPartner } from './repair-partner.js';
 
 /**

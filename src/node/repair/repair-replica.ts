@@ -3,6 +3,7 @@ import { emptyLeaves, xorAt } from '../../core/hash-tree/leaf-hashes.js';
 import { splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isMovingToken } from '../../core/rebalance/owners.js';
+import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import type {
   ClientLoad,
   DroppedCopy,
@@ -22,7 +23,6 @@ import type { HashTree } from '../../store/hash-tree/hash-tree.js';
 import type { ApplyOutcome } from '../../store/mutation.js';
 import type { ScanReplica } from '../scan/scan-replica.js';
 import type { HlcService, MetadataService } from '../services.js';
-import { forgottenAgeMs } from './forgotten-age.js';
 import type { PurgeEnd, PurgeRequest, PurgeRuns } from './purge-run.js';
 import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';

@@ -1,12 +1,12 @@
 import { KvError } from '../../core/errors.js';
 import { differingRanges, type KeyBounds, type Span } from '../../core/hash-tree/spans.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { differingParts, type PartRun } from '../../core/repair/slot-parts.js';
 import { namespaceOfData } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
 import { compareBytes, equalBytes } from '../../stdx/bytes.js';
 import { dataOfSlots } from '../../store/data-range.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
 
 /** Where a slot differs. With neither `parts` nor `ranges`, the whole slot is listed. */

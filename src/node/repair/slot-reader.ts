@@ -5,6 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { RecordDigest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ListedCopy } from '../../core/repair/compare-copies.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type {
   RepairRequestBody,
   RepairReply,
@@ -25,7 +26,6 @@ import type { SlotState } from '../../store/hash-tree/slot-check.js';
 import { slotIdOf } from '../../store/hash-tree/tree-keys.js';
 import type { ReadOutcome } from '../../store/mutation.js';
 import type { ReadCost } from '../../store/read-limit.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
 
 type Reply<K extends RepairReply['kind']> = Extract<RepairReply, { readonly kind: K }>;

@@ -2,10 +2,10 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { PACE } from '../../core/pace-limits.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import { Pacer, type PacerEnv } from '../../env/pacer.js';
 import { Semaphore } from '../../stdx/semaphore.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairPace } from './repair-pace.js';
 import type { RepairPartner } from './repair-partner.js';
 

@@ -11,6 +11,7 @@ import type {
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
+import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { SerialRequest } from '../../core/serial/serial-messages.js';
 import { highestOf } from '../../core/version/hlc.js';
@@ -32,9 +33,8 @@ import type {
   Swap,
 } from '../../store/mutation.js';
 import { notJoined } from '../joined-view.js';
-import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import type { ClusterView, HlcService, MetadataService, ReplicaService } from '../services.js';
-import { assignDot, type AssigningStore } from '../siblings/assign-dot.js';
+import { assignDot, type AssigningStore } from './assign-dot.js';
 
 /** The store operations that a replica needs. Each calls `done` exactly once. */
 interface RecordStore extends AssigningStore {

@@ -10,10 +10,10 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import type { RepairRequest } from '../../core/repair/repair-messages.js';
+import { repairRequestBytes } from '../../core/repair/repair-size.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import type { DataCall, PeerLink } from '../../env/transport.js';
 import { ByteBudget, REQUEST_OVERHEAD_BYTES } from '../admission/byte-budget.js';
-import { repairRequestBytes } from '../repair/repair-size.js';
 import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
 
 export interface WriteForwarderParts {

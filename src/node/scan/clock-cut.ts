@@ -1,10 +1,10 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { ClusterView } from '../../node/services.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { within } from '../../env/within.js';
+import type { ClusterView } from '../../node/services.js';
 import { utf8Encode } from '../../stdx/bytes.js';
-import type { OperationContext } from '../coordinator/operation-context.js';
 import { notJoined } from '../joined-view.js';
+import type { OperationContext } from '../routing/operation-context.js';
 
 /** With this many keys for each member, an owner of an even share is missed once in e^16 times. */
 const KEYS_PER_MEMBER = 16;

@@ -4,10 +4,10 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import type { RingPieces } from '../../core/ring/ring-pieces.js';
 import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
-import { describeNeed, findUnavailable, unavailable } from '../coordinator/explain.js';
-import type { PlannedRequest, ReplicaPlanCache } from '../coordinator/replica-plan-cache.js';
-import type { ReplicaRouter } from '../coordinator/replica-router.js';
-import type { QuorumGroup } from '../coordinator/requirement.js';
+import { describeNeed, findUnavailable, unavailable } from '../routing/explain.js';
+import type { PlannedRequest, ReplicaPlanCache } from '../routing/replica-plan-cache.js';
+import type { ReplicaRouter } from '../routing/replica-router.js';
+import type { QuorumGroup } from '../routing/requirement.js';
 import { votersOf } from '../serial/voters.js';
 
 export interface PagePlanOptions {

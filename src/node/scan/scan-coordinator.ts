@@ -25,13 +25,13 @@ import { pause } from '../../env/pause.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import { dataBound } from '../../store/data-range.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
-import { anyRead } from '../coordinator/route.js';
 import { uncomparedExpiryMs } from '../coordinator/uncompared-expiry.js';
 import { notJoined } from '../joined-view.js';
+import { entryOf, type Page } from '../pages/merge-pages.js';
+import { higher, isBelow, lower, rangeOf, type DataRange } from '../pages/scan-range.js';
+import { anyRead } from '../routing/route.js';
 import { cutClocks } from './clock-cut.js';
-import { entryOf, type Page } from './merge-pages.js';
 import { PageGather, type PageGatherParts } from './page-gather.js';
-import { higher, isBelow, lower, rangeOf, type DataRange } from './scan-range.js';
 
 export interface ScanCoordinatorParts extends PageGatherParts, RequestValidatorParts {
   readonly metrics: Metrics;

@@ -11,12 +11,12 @@ import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound, dataOfSlots } from '../../store/data-range.js';
 import type { ExpiryClock } from '../../store/expiry-clock.js';
 import type { Store } from '../../store/store.js';
+import { PageRead, type LocalPage, type PageReadParts } from '../pages/page-read.js';
+import { higher, isBelow, lower } from '../pages/scan-range.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { Lane } from '../serial/lanes.js';
-import type { SerialServices } from '../serial/wire-serial.js';
 import type { MetadataService } from '../services.js';
-import { PageRead, type LocalPage, type PageReadParts } from './page-read.js';
-import { higher, isBelow, lower } from './scan-range.js';
+import type { SerialServices } from '../wiring/serial-services.js';
 
 export interface ScanReplicaParts extends Pick<PageReadParts, 'heal'> {
   readonly clock: Clock;

@@ -7,9 +7,9 @@ import { compareVersions } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound } from '../../store/data-range.js';
+import { coveredBy, mergeCopies, pageOf, type Copy, type Page } from '../pages/merge-pages.js';
+import { higher, intersect, isBelow, lower } from '../pages/scan-range.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
-import { coveredBy, mergeCopies, pageOf, type Copy, type Page } from './merge-pages.js';
-import { higher, intersect, isBelow, lower } from './scan-range.js';
 
 type PageQuery = Omit<PageRequestBody, 'runs'>;
 

@@ -12,9 +12,9 @@ import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import type { Steps } from '../../stdx/steps.js';
 import { dataBound } from '../../store/data-range.js';
-import { findUnavailable } from '../coordinator/explain.js';
+import { higher, isBelow, lower, slotsOf, startOfToken } from '../pages/scan-range.js';
+import { findUnavailable } from '../routing/explain.js';
 import { endOfRange, quorumsOf, type PagePlanOptions } from './page-plan.js';
-import { higher, isBelow, lower, slotsOf, startOfToken } from './scan-range.js';
 
 type PageQuery = Omit<PageRequestBody, 'runs'>;
 

@@ -20,10 +20,10 @@ import type { Clock } from '../../env/clock.js';
 import { startedInBatches } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
 import type { NodeTls } from '../../env/tls.js';
-import { membersHash } from '../admin/brief-report.js';
 import { joinedView } from '../joined-view.js';
 import { clusterWallMs } from '../metadata/cluster-time.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
+import { membersHash } from '../reports/brief-report.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { dialTargets, missingTrust, type NodeTrust } from './sampled-checks.js';
 

@@ -1,12 +1,12 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import { ballotAt } from '../../core/serial/paxos-rules.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Version } from '../../core/version/version.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { DurableHlc } from '../../store/hlc-service.js';
 import type { Store } from '../../store/store.js';
-import { forgottenAgeMs } from '../repair/forgotten-age.js';
 
 export interface BallotGateParts {
   readonly hlc: DurableHlc;

@@ -9,8 +9,8 @@ import {
   type ClientResult,
 } from '../../core/operations.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
-import { OperationTimer } from '../coordinator/operation-timers.js';
-import { provesNotApplied } from '../coordinator/replica-outcome.js';
+import { OperationTimer } from '../routing/operation-timers.js';
+import { provesNotApplied } from '../routing/replica-outcome.js';
 import { withOutcome } from './round-failure.js';
 import { noteOf, type ProposerParts } from './round.js';
 import { votersOf } from './voters.js';

@@ -1,6 +1,7 @@
 import { expected, KvError } from '../../core/errors.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { ballotAt, isAbove, isSame } from '../../core/serial/paxos-rules.js';
 import type { KeyValue, RangeRequest, SerialReplyBody } from '../../core/serial/serial-messages.js';
@@ -10,12 +11,11 @@ import type { Version } from '../../core/version/version.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
-import { observeReply, type OperationContext } from '../coordinator/operation-context.js';
-import { REPAIR_LIMITS } from '../repair/repair-limits.js';
-import type { HandoverScope, StateHandover } from '../repair/state-handover.js';
+import { observeReply, type OperationContext } from '../routing/operation-context.js';
 import { noteOf } from './round.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
+import type { HandoverScope, StateHandover } from './state-handover.js';
 
 export interface HandoverParts {
   readonly context: OperationContext;

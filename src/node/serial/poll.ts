@@ -1,15 +1,15 @@
 import type { SerialReplyBody } from '../../core/serial/serial-messages.js';
-import type { OnWriteReply } from '../coordinator/forwarded-write.js';
-import type { Waiter } from '../coordinator/hedging.js';
+import type { OnWriteReply } from '../routing/forwarded-write.js';
+import type { Waiter } from '../routing/hedging.js';
 import type {
   AttemptProgress,
   OperationContext,
   Replied,
-} from '../coordinator/operation-context.js';
-import { OperationTimer, type Timed } from '../coordinator/operation-timers.js';
-import type { RequestKind } from '../coordinator/replica-monitor.js';
-import type { ReplicaPlan } from '../coordinator/replica-plan.js';
-import type { TraceRecorder } from '../coordinator/trace-recorder.js';
+} from '../routing/operation-context.js';
+import { OperationTimer, type Timed } from '../routing/operation-timers.js';
+import type { RequestKind } from '../routing/replica-monitor.js';
+import type { ReplicaPlan } from '../routing/replica-plan.js';
+import type { TraceRecorder } from '../routing/trace-recorder.js';
 import type { Voters } from './voters.js';
 
 /** The replicas that one ballot can use. */

@@ -7,9 +7,9 @@ import { transactionBytes } from '../../core/transaction.js';
 import type { Version } from '../../core/version/version.js';
 import { pause } from '../../env/pause.js';
 import { byteText } from '../../stdx/byte-text.js';
-import type { OperationKind } from '../coordinator/explain.js';
-import { OperationTimer } from '../coordinator/operation-timers.js';
-import type { TraceRecorder } from '../coordinator/trace-recorder.js';
+import type { OperationKind } from '../routing/explain.js';
+import { OperationTimer } from '../routing/operation-timers.js';
+import type { TraceRecorder } from '../routing/trace-recorder.js';
 import {
   Draft,
   keysReadBy,

@@ -1,7 +1,7 @@
 import { KvError, type ErrorCode } from '../../core/errors.js';
-import { describeNeed, describeReports, type OperationKind } from '../coordinator/explain.js';
-import { outcomesOf } from '../coordinator/operation-context.js';
-import { reportOutcomes } from '../coordinator/replica-outcome.js';
+import { describeNeed, describeReports, type OperationKind } from '../routing/explain.js';
+import { outcomesOf } from '../routing/operation-context.js';
+import { reportOutcomes } from '../routing/replica-outcome.js';
 import type { Poll } from './poll.js';
 import type { Round } from './round.js';
 

@@ -26,15 +26,15 @@ import {
   type QuorumState,
 } from '../../core/serial/paxos-rules.js';
 import type { DurableHlc } from '../../store/hlc-service.js';
-import { findUnavailable, unavailable, type OperationKind } from '../coordinator/explain.js';
-import type { OnWriteReply } from '../coordinator/forwarded-write.js';
+import { findUnavailable, unavailable, type OperationKind } from '../routing/explain.js';
+import type { OnWriteReply } from '../routing/forwarded-write.js';
 import {
   noteWithPath,
   observeReply,
   type OperationContext,
-} from '../coordinator/operation-context.js';
-import type { TraceRecorder } from '../coordinator/trace-recorder.js';
-import type { WriteFanout } from '../coordinator/write-fanout.js';
+} from '../routing/operation-context.js';
+import type { TraceRecorder } from '../routing/trace-recorder.js';
+import type { WriteFanout } from '../routing/write-fanout.js';
 import type { HintSink, PeerDirectory } from '../services.js';
 import type { CommitQueue } from './commit-queue.js';
 import type { ContendedPartitions } from './contended-partitions.js';

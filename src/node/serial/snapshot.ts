@@ -10,9 +10,9 @@ import type {
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
 import { compareBytes } from '../../stdx/bytes.js';
-import { copiesOf, coveredBy, mergeCopies, type Page } from '../scan/merge-pages.js';
-import { PageRead, type PageReadParts } from '../scan/page-read.js';
-import { isBelow } from '../scan/scan-range.js';
+import { copiesOf, coveredBy, mergeCopies, type Page } from '../pages/merge-pages.js';
+import { PageRead, type PageReadParts } from '../pages/page-read.js';
+import { isBelow } from '../pages/scan-range.js';
 import { verified } from './state-store.js';
 
 /** The records of a partition after one decision, complete below `until`. */

@@ -3,9 +3,9 @@ import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { homeAfter } from '../../core/rebalance/planned-state.js';
 import type { IsQuorum } from '../../core/serial/paxos-rules.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
-import type { ReplicaPlanCache } from '../coordinator/replica-plan-cache.js';
-import type { OwnerSet, ReplicaPlan } from '../coordinator/replica-plan.js';
-import { countingTwice, type QuorumGroup, type Requirement } from '../coordinator/requirement.js';
+import type { ReplicaPlanCache } from '../routing/replica-plan-cache.js';
+import type { OwnerSet, ReplicaPlan } from '../routing/replica-plan.js';
+import { countingTwice, type QuorumGroup, type Requirement } from '../routing/requirement.js';
 
 /** The replicas of a partition at one epoch, and the quorums that decide for it. */
 export interface Voters {

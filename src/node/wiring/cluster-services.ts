@@ -4,7 +4,6 @@ import { METADATA_FORMAT, type ClusterMetadata } from '../../core/metadata/clust
 import { historyOf } from '../../core/metadata/recoveries.js';
 import type { EventLog } from '../admin/event-log.js';
 import { Departure } from '../identity/departure.js';
-import { Introduction } from '../identity/introduction.js';
 import { OtherClusters } from '../identity/other-clusters.js';
 import { PeerAdmission } from '../identity/peer-admission.js';
 import { PeerMemoryWriter } from '../identity/peer-memory-writer.js';
@@ -12,6 +11,7 @@ import { FACT, FAILED } from '../membership/fact-names.js';
 import { Membership } from '../membership/membership.js';
 import { LogService } from '../metadata/metadata-service.js';
 import { SecurityAdmin } from '../security/security-admin.js';
+import { Introduction } from './introduction.js';
 import type { NodeResources } from './node-resources.js';
 
 /** The services that track the cluster and its members. */

@@ -8,9 +8,9 @@ import { HotKeys } from '../hot/hot-keys.js';
 import type { Recovery } from '../repair/recovery.js';
 import { Replica } from '../replica/replica-service.js';
 import { WriteForwarder } from '../replica/write-forwarder.js';
-import { wireSerial, type SerialParts, type SerialServices } from '../serial/wire-serial.js';
 import type { HintSink } from '../services.js';
 import type { NodeResources } from './node-resources.js';
+import { wireSerial, type SerialParts, type SerialServices } from './serial-services.js';
 
 type DataParts = Omit<
   ConstructorParameters<typeof Coordinator>[0],

@@ -13,7 +13,6 @@ import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js'
 import { formatAddress } from '../../stdx/address.js';
 import type { HotKeys } from '../hot/hot-keys.js';
 import type { Departure } from '../identity/departure.js';
-import type { Introduction } from '../identity/introduction.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
 import type { PeerAdmission } from '../identity/peer-admission.js';
 import type { Membership } from '../membership/membership.js';
@@ -22,6 +21,7 @@ import type { RepairReplica } from '../repair/repair-replica.js';
 import type { WriteForwarder } from '../replica/write-forwarder.js';
 import type { SecurityAdmin } from '../security/security-admin.js';
 import type { HandleAdminCall, EventSink, Readiness, ReplicaService } from '../services.js';
+import type { Introduction } from './introduction.js';
 
 export interface DispatchParts {
   readonly membership: Membership;

@@ -1,25 +1,25 @@
 import { LIMITS } from '../../core/limits.js';
 import type { NodeDetailView } from '../../core/views/node-views.js';
-import { AdminForwarder } from '../admin/admin-forwarder.js';
 import { AdminService } from '../admin/admin-service.js';
-import { reportReply } from '../admin/brief-report.js';
 import { HealthMetrics } from '../admin/health-metrics.js';
 import { reporter } from '../admin/node-report.js';
-import { RouterTable } from '../admin/router-table.js';
 import { AdmittedReplica } from '../admission/admitted-replica.js';
 import { ByteBudget } from '../admission/byte-budget.js';
 import { ClientLoadMonitor } from '../admission/client-load-monitor.js';
 import type { BackupService } from '../backup/backup-service.js';
-import { wireBackup } from '../backup/wire-backup.js';
-import { wireTopology, type TopologyServices } from '../rebalance/wire-topology.js';
-import { wireRepair, type RepairResources, type RepairServices } from '../repair/wire-repair.js';
+import { AdminForwarder } from '../reports/admin-forwarder.js';
+import { reportReply } from '../reports/brief-report.js';
+import { RouterTable } from '../reports/router-table.js';
 import { ScanCoordinator } from '../scan/scan-coordinator.js';
 import { ScanReplica } from '../scan/scan-replica.js';
+import { wireBackup } from './backup-services.js';
 import { wireCluster, type ClusterServices } from './cluster-services.js';
 import { wireData, type DataServices } from './data-services.js';
 import { Dispatch } from './dispatch.js';
 import type { NodeResources } from './node-resources.js';
+import { wireRepair, type RepairResources, type RepairServices } from './repair-services.js';
 import { wireStorage, type StorageServices } from './storage-services.js';
+import { wireTopology, type TopologyServices } from './topology-services.js';
 
 /** All services of one node, wired together. */
 export interface NodeServices extends ClusterServices, DataServices {

@@ -14,7 +14,7 @@ import { STORE_OPTIONS } from '../../store/store-options.js';
 import { EventLog } from '../admin/event-log.js';
 import { NodeReadiness } from '../admin/node-readiness.js';
 import type { Membership } from '../membership/membership.js';
-import type { NodeOptions } from '../node-options.js';
+import type { NodeOptions } from './node-options.js';
 import type { NodeResources } from './node-resources.js';
 import type { NodeServices } from './node-services.js';
 import { openDirectory } from './open-directory.js';

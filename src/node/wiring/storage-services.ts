@@ -3,7 +3,6 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
 import type { NodeEnv } from '../../env/env.js';
-import { UnownedRangeCleaner } from '../../store/clear/unowned-range-cleaner.js';
 import type { DiskReserve } from '../../store/disk-reserve.js';
 import type { HashTree } from '../../store/hash-tree/hash-tree.js';
 import { PinnedSpaceWatch, type PinnedSpaceParts } from '../../store/pinned-space.js';
@@ -11,9 +10,10 @@ import { Scrubber, type ScrubberParts } from '../../store/scrub/scrubber.js';
 import type { Store } from '../../store/store.js';
 import { StorageJobs } from '../../store/upkeep/storage-jobs.js';
 import { StorageAdmin } from '../admin/storage-admin.js';
-import { localUsage, usageMetrics } from '../admin/usage-view.js';
-import type { RepairServices } from '../repair/wire-repair.js';
+import { UnownedRangeCleaner } from '../cleanup/unowned-range-cleaner.js';
+import { localUsage, usageMetrics } from '../reports/usage-view.js';
 import type { EventSink, LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { RepairServices } from './repair-services.js';
 
 export interface StorageServiceParts {
   readonly env: NodeEnv;

@@ -5,7 +5,7 @@ import { KvError } from '../../core/errors.js';
 import { segmentPath } from '../../host/backup/layout.js';
 import { readSegments, type StoredPart } from '../../host/backup/read-backups.js';
 import { fileFailure, systemCode } from '../../host/file-errors.js';
-import { OpenFiles } from '../../store/io/files/open-files.js';
+import { OpenFiles } from '../../host/open-files.js';
 import { damagedPart, type BackupLog } from '../backup-log.js';
 
 const readAt = promisify(read);

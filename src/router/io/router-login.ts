@@ -5,7 +5,7 @@ import {
   LocalOperation,
   retryRead,
   type LocalContext,
-} from '../../server/login/local-operation.js';
+} from '../../env/local-operation.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import type { Router } from '../router.js';

@@ -1,8 +1,8 @@
 import type { KvError } from '../../core/errors.js';
 import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import { authorize } from '../../core/security/authorize.js';
-import type { DataServiceEnv } from './client-env.js';
-import type { CallContext } from './client-facade.js';
+import type { CallContext } from './data-facade.js';
+import type { DataServiceEnv } from './data-service-env.js';
 
 const METHODS: Readonly<Record<ClientRequest['kind'], string>> = {
   get: 'Get',

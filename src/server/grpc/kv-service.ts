@@ -24,7 +24,7 @@ import {
 import { versionFromBytes, versionToBytes } from '../../rpc/wire/version-bytes.js';
 import { assert } from '../../stdx/assert.js';
 import { remainingOf } from './call-deadline.js';
-import type { DataServiceEnv } from './client-env.js';
+import type { DataServiceEnv } from './data-service-env.js';
 import { executeAuthorized } from './execute-authorized.js';
 import { failure } from './failure.js';
 import { rawMethod } from './raw-method.js';

@@ -6,7 +6,7 @@ import type { ScanRequest, ScanResponse } from '../../generated/kv/v1/kv.js';
 import { scanToMessage } from '../../rpc/wire/scan-message.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import { remainingOf } from './call-deadline.js';
-import type { DataServiceEnv } from './client-env.js';
+import type { DataServiceEnv } from './data-service-env.js';
 import { failure } from './failure.js';
 
 type ScanCall = ServerWritableStream<ScanRequest, ScanResponse>;

@@ -27,7 +27,7 @@ import {
 } from '../../rpc/wire/server-frame.js';
 import type { RoutedCallers } from '../login/routed-callers.js';
 import { remainingFrom } from './call-deadline.js';
-import type { DataServiceEnv } from './client-env.js';
+import type { DataServiceEnv } from './data-service-env.js';
 import { executeAuthorized } from './execute-authorized.js';
 import { ServingStream, type FrameServerCall, type StreamService } from './serving-stream.js';
 import { SessionWindow } from './session-window.js';

@@ -4,7 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import { clientLimitText, type ClientLimitReport } from '../../core/views/client-limit.js';
 import type { Counter } from '../../env/metrics.js';
 import { LinkedList, type Linked } from '../../stdx/linked-list.js';
-import type { DataServiceEnv } from './client-env.js';
+import type { DataServiceEnv } from './data-service-env.js';
 import { failure } from './failure.js';
 import type { ListenerEnv } from './grpc-listener.js';
 import type { FrameServerCall } from './serving-stream.js';

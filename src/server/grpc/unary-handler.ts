@@ -2,7 +2,7 @@ import type { handleUnaryCall } from '@grpc/grpc-js';
 import { asKvError } from '../../core/errors.js';
 import type { AdmittedCaller } from '../../core/security/requester.js';
 import { remainingOf } from './call-deadline.js';
-import type { ClientServiceEnv } from './client-env.js';
+import type { ClientServiceEnv } from './data-service-env.js';
 import { failure } from './failure.js';
 
 /**

@@ -1,3 +1,4 @@
+import { decodeHint, decodeHintKey, HINT_KEYS, type HintId } from '../../core/hints/hint.js';
 import { slotOf } from '../../core/ring/token.js';
 import { setOf } from '../../core/siblings/set-codec.js';
 import { covers } from '../../core/siblings/sibling-set.js';
@@ -7,7 +8,6 @@ import { compareVersions, formatVersion } from '../../core/version/version.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { encodeMarkKey } from '../../node/hints/dirty-slots.js';
-import { decodeHint, decodeHintKey, HINT_KEYS, type HintId } from '../../node/hints/hint.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { equalBytes, utf8Decode } from '../../stdx/bytes.js';
 import { SHARD_FOLDER } from '../../store/store.js';

@@ -1,6 +1,6 @@
+import { HINT_KEYS } from '../../core/hints/hint.js';
 import type { KeyBounds, Storage } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
-import { HINT_KEYS } from '../../node/hints/hint.js';
 import { equalBytes } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { EXPIRY_ENTRIES, TOMBSTONE_ENTRIES } from '../indexes/index-keys.js';

@@ -1,6 +1,6 @@
+import { HINT_KEYS } from '../../core/hints/hint.js';
 import { STATE_KEYS, STATE_PREFIX } from '../../core/serial/state-format.js';
 import { DATA_KEYS, DATA_PREFIX } from '../../core/version/data-key.js';
-import { HINT_KEYS } from '../../node/hints/hint.js';
 import { readU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { SYSTEM_KEYS } from '../system-keys.js';

@@ -6,7 +6,7 @@ import { KvError } from '../../../src/core/errors.js';
 import type { AdminCall } from '../../../src/core/messages.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import { AdminService } from '../../../src/generated/kv/v1/admin.js';
-import type { Forwarded } from '../../../src/node/admin/admin-forwarder.js';
+import type { Forwarded } from '../../../src/node/reports/admin-forwarder.js';
 import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
 import { assert } from '../../../src/stdx/assert.js';
 import {

@@ -12,10 +12,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { OpenFiles } from '../../../src/host/open-files.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { SpaceRelease } from '../../../src/store/io/files/file-log-folder.js';
-import { OpenFiles } from '../../../src/store/io/files/open-files.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 
 const MIB = 1024 * 1024;

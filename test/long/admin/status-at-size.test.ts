@@ -12,7 +12,7 @@ import {
   StatusResponse,
   WatchTick,
 } from '../../../src/generated/kv/v1/admin.js';
-import { reportReply } from '../../../src/node/admin/brief-report.js';
+import { reportReply } from '../../../src/node/reports/brief-report.js';
 import {
   gossipFromMessage,
   gossipToMessage,

@@ -7,7 +7,7 @@ import {
   type ReadStep,
 } from '../../../src/node/coordinator/read-quorum.js';
 import { compareDigests, sameDigest } from '../../../src/node/coordinator/record-digest.js';
-import type { Requirement } from '../../../src/node/coordinator/requirement.js';
+import type { Requirement } from '../../../src/node/routing/requirement.js';
 import {
   arbitraryDigest,
   arbitraryRequirement,

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
+import { REPAIR_LIMITS } from '../../../src/core/repair/repair-limits.js';
 import { SLOT_COUNT } from '../../../src/core/ring/token.js';
 import { pause } from '../../../src/env/pause.js';
 import type { RangeRepairPlan } from '../../../src/node/repair/range-repair.js';
-import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { ThreeReplicas } from '../../support/repair/three-replicas.js';
 
 /** The third replica gains the ring from the first two. */

@@ -1,3 +1,4 @@
+import { REPAIR_LIMITS } from '../../../src/core/repair/repair-limits.js';
 import type { RepairRequest } from '../../../src/core/repair/repair-messages.js';
 import type {
   RepairCall,
@@ -7,7 +8,6 @@ import type {
 import { SLOT_SIZE } from '../../../src/core/ring/token.js';
 import type { NamespaceChange } from '../../../src/core/views/namespace-views.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import type { NodeRun } from '../../../src/sim/node-run.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';

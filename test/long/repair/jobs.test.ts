@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
+import { REPAIR_LIMITS } from '../../../src/core/repair/repair-limits.js';
 import type {
   RepairCall,
   RepairJobView,
   RepairScope,
 } from '../../../src/core/repair/repair-views.js';
 import { SLOT_SIZE } from '../../../src/core/ring/token.js';
-import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { Deferred } from '../../../src/stdx/deferred.js';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
+import { REPAIR_LIMITS } from '../../../src/core/repair/repair-limits.js';
 import { ThreeReplicas } from '../../support/repair/three-replicas.js';
 
 const ALL = [0, 1, 2];

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
+import { REPAIR_LIMITS } from '../../../src/core/repair/repair-limits.js';
 import { HeldRepairs, KEPT_MS } from './held-repairs.js';
 
 let held: HeldRepairs;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { REPAIR_LIMITS } from '../../../src/core/repair/repair-limits.js';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import type { EventView } from '../../../src/core/views/event-views.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { eachAtOnce } from '../../../src/stdx/at-once.js';
 import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';

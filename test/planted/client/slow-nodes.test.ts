@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { StallDetector } from '../../../src/client/operations/stall-detector.js';
 import { RetryBudget } from '../../../src/core/retry/retry-budget.js';
-import { HedgeDelay } from '../../../src/node/coordinator/reply-times.js';
+import { HedgeDelay } from '../../../src/node/routing/reply-times.js';
 import {
   expectHedgesWithinBudget,
   expectQuickThroughRouters,

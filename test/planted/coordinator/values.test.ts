@@ -3,7 +3,7 @@ import type * as ExpiryModule from '../../../src/core/version/expiry.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import type { BatchOperation } from '../../../src/env/storage.js';
 import type * as RecordDigestModule from '../../../src/node/coordinator/record-digest.js';
-import type * as ReplicaOutcomeModule from '../../../src/node/coordinator/replica-outcome.js';
+import type * as ReplicaOutcomeModule from '../../../src/node/routing/replica-outcome.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { WriteBatch } from '../../../src/store/write-batch.js';
 import { CUT_OFF, expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
@@ -32,7 +32,7 @@ vi.mock('../../../src/core/version/expiry.js', async (importOriginal) => {
   return { ...original, effectiveView };
 });
 
-vi.mock('../../../src/node/coordinator/replica-outcome.js', async (importOriginal) => {
+vi.mock('../../../src/node/routing/replica-outcome.js', async (importOriginal) => {
   const original = await importOriginal<typeof ReplicaOutcomeModule>();
   const provesNotApplied: typeof original.provesNotApplied = (outcome) =>
     planted.mistake === 'an unconfirmed write is reported as not applied'

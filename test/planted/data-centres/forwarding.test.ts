@@ -1,6 +1,6 @@
 import { describe, it, vi } from 'vitest';
-import type * as ContextModule from '../../../src/node/coordinator/operation-context.js';
 import { WriteForwarder } from '../../../src/node/replica/write-forwarder.js';
+import type * as ContextModule from '../../../src/node/routing/operation-context.js';
 import { expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 import { twoDcs } from './two-dcs.js';
 
@@ -8,7 +8,7 @@ type Mistake = 'an unconfirmed forward was not sent';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/node/coordinator/operation-context.js', async (importOriginal) => {
+vi.mock('../../../src/node/routing/operation-context.js', async (importOriginal) => {
   const original = await importOriginal<typeof ContextModule>();
   const outcomesOf: typeof original.outcomesOf = (context, attempt) => {
     const outcomes = original.outcomesOf(context, attempt);

@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import { RingCopy } from '../../../src/client/cluster/ring-copy.js';
 import { KvError } from '../../../src/core/errors.js';
-import type * as RequirementModule from '../../../src/node/coordinator/requirement.js';
 import type * as WriteBackModule from '../../../src/node/coordinator/write-back-plan.js';
+import type * as RequirementModule from '../../../src/node/routing/requirement.js';
 import { expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 import { twoDcs } from './two-dcs.js';
 
@@ -14,7 +14,7 @@ type Mistake =
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/node/coordinator/requirement.js', async (importOriginal) => {
+vi.mock('../../../src/node/routing/requirement.js', async (importOriginal) => {
   const original = await importOriginal<typeof RequirementModule>();
   const requirementOf: typeof original.requirementOf = (level, plan, query) => {
     const { mistake } = planted;

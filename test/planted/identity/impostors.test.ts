@@ -1,10 +1,10 @@
 import { describe, it, vi } from 'vitest';
-import { Introduction } from '../../../src/node/identity/introduction.js';
 import type * as PeerAdmissionModule from '../../../src/node/identity/peer-admission.js';
 import type * as PeerMemoryModule from '../../../src/node/identity/peer-memory.js';
 import { StartLog } from '../../../src/node/identity/start-log.js';
-import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { Introduction } from '../../../src/node/wiring/introduction.js';
 import { rollBackUnwitnessed } from '../../../src/sim/faults/disk-mixes.js';
+import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { SchedulePlan } from '../../../src/sim/faults/schedule-plan.js';
 import { both, expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 

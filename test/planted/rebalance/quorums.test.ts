@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type * as FencingModule from '../../../src/core/rebalance/fencing.js';
-import type * as RequirementModule from '../../../src/node/coordinator/requirement.js';
+import type * as RequirementModule from '../../../src/node/routing/requirement.js';
 import { movingHistories } from '../../support/rebalance/moving-histories.js';
 import { MovingModel, type MoveEvent } from '../../support/rebalance/moving-model.js';
 import { arbitraryLevels, arbitraryMove } from '../../support/rebalance/moving-plans.js';
@@ -29,7 +29,7 @@ vi.mock('../../../src/core/rebalance/fencing.js', async (importOriginal) => {
   return { ...original, isCovered };
 });
 
-vi.mock('../../../src/node/coordinator/requirement.js', async (importOriginal) => {
+vi.mock('../../../src/node/routing/requirement.js', async (importOriginal) => {
   const original = await importOriginal<typeof RequirementModule>();
   type RequirementOf = typeof original.requirementOf;
   /** Computes the requirement as if only the replicas at `places` existed. */

@@ -3,7 +3,7 @@ import { tokenOf } from '../../../src/core/ring/token.js';
 import { decodeSiblingWrite, recordOfSet, setOf } from '../../../src/core/siblings/set-codec.js';
 import { applyWrite, EMPTY_SET } from '../../../src/core/siblings/sibling-set.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
-import { ReplicaRouter } from '../../../src/node/coordinator/replica-router.js';
+import { ReplicaRouter } from '../../../src/node/routing/replica-router.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import {
   DotAssignment,

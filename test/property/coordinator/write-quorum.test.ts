@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { QuorumGroup, Requirement } from '../../../src/node/coordinator/requirement.js';
 import {
   holdsWrite,
   WriteQuorum,
   type ReplicaWriteState,
 } from '../../../src/node/coordinator/write-quorum.js';
+import type { QuorumGroup, Requirement } from '../../../src/node/routing/requirement.js';
 import { arbitraryRequirement } from '../../support/coordinator/arbitrary-quorums.js';
 
 type Settled = Extract<ReplicaWriteState, 'confirmed' | 'stored' | 'superseded' | 'failed'>;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { CountedLevel } from '../../../src/core/consistency-level.js';
-import type { RequirementUse } from '../../../src/node/coordinator/requirement.js';
+import type { RequirementUse } from '../../../src/node/routing/requirement.js';
 import {
   arbitraryLevels,
   arbitraryMove,

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { AdminCall } from '../../../src/core/messages.js';
-import type { Forwarded } from '../../../src/node/admin/admin-forwarder.js';
+import type { Forwarded } from '../../../src/node/reports/admin-forwarder.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { olderNodes, VERSION_1 } from '../../support/cluster/older-node.js';

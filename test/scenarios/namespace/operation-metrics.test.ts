@@ -3,7 +3,7 @@ import { CONSISTENCY_LEVELS } from '../../../src/core/consistency-level.js';
 import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
 import type { NamespaceChange } from '../../../src/core/views/namespace-views.js';
-import { NamespaceOperations } from '../../../src/node/coordinator/namespace-operations.js';
+import { NamespaceOperations } from '../../../src/node/routing/namespace-operations.js';
 import { MetricsRecorder } from '../../../src/sim/recorders.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { textOf } from '../../support/docs/pages.js';

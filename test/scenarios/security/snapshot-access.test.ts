@@ -4,7 +4,7 @@ import type { ClientResult } from '../../../src/core/operations.js';
 import { Caller } from '../../../src/core/security/caller.js';
 import { NodeLogins, type LoginObserver } from '../../../src/node/login/node-logins.js';
 import { snapshotRequest } from '../../../src/redis/data/requests.js';
-import type { DataServiceEnv } from '../../../src/server/grpc/client-env.js';
+import type { DataServiceEnv } from '../../../src/server/grpc/data-service-env.js';
 import { executeAuthorized } from '../../../src/server/grpc/execute-authorized.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';

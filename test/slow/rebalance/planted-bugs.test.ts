@@ -1,6 +1,6 @@
 import { describe, it } from 'vitest';
+import { UnownedRangeCleaner } from '../../../src/node/cleanup/unowned-range-cleaner.js';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
-import { UnownedRangeCleaner } from '../../../src/store/clear/unowned-range-cleaner.js';
 import { expectCaught, inMethod } from '../../support/sim/find-violation.js';
 
 describe('the simulator detects an incorrect ring change when', { timeout: 600_000 }, () => {

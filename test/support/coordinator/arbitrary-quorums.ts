@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import type { RecordDigest } from '../../../src/core/messages.js';
-import type { Requirement } from '../../../src/node/coordinator/requirement.js';
+import type { Requirement } from '../../../src/node/routing/requirement.js';
 
 /**
  * Satisfiable requirements with one to three groups. Groups may overlap, as they do during a move.

@@ -2,10 +2,10 @@ import type { RecordDigest } from '../../../src/core/messages.js';
 import { isCovered, isFenced, type OwnerFacts } from '../../../src/core/rebalance/fencing.js';
 import type { Owners } from '../../../src/core/rebalance/owners.js';
 import { ReadQuorum } from '../../../src/node/coordinator/read-quorum.js';
-import type { ReplicaPlan } from '../../../src/node/coordinator/replica-plan.js';
-import type { Requirement, RequirementUse } from '../../../src/node/coordinator/requirement.js';
 import { planReadRepair } from '../../../src/node/coordinator/write-back-plan.js';
 import type { WriteQuorum } from '../../../src/node/coordinator/write-quorum.js';
+import type { ReplicaPlan } from '../../../src/node/routing/replica-plan.js';
+import type { Requirement, RequirementUse } from '../../../src/node/routing/requirement.js';
 import { assert } from '../../../src/stdx/assert.js';
 import {
   requestedIn,

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import type { CountedLevel } from '../../../src/core/consistency-level.js';
 import { KvError } from '../../../src/core/errors.js';
-import { makeReplicaPlan, type ReplicaPlan } from '../../../src/node/coordinator/replica-plan.js';
+import { makeReplicaPlan, type ReplicaPlan } from '../../../src/node/routing/replica-plan.js';
 import {
   requirementOf,
   type Requirement,
   type RequirementUse,
-} from '../../../src/node/coordinator/requirement.js';
+} from '../../../src/node/routing/requirement.js';
 
 /** Two different owner sets. Nodes are indexes into `dcs`. */
 export interface Move {

@@ -1,5 +1,6 @@
 import { LEAF_COUNT, leafOf } from '../../../src/core/hash-tree/leaf.js';
 import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
+import { REPAIR_LIMITS } from '../../../src/core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../../src/core/repair/repair-messages.js';
 import type { SlotRun } from '../../../src/core/repair/slot-map.js';
 import { SLOT_SIZE, tokenOf } from '../../../src/core/ring/token.js';
@@ -8,7 +9,6 @@ import { decodeRecord, encodeRecord } from '../../../src/core/version/record-cod
 import { pause } from '../../../src/env/pause.js';
 import { RangeRepair, type RangeRepairPlan } from '../../../src/node/repair/range-repair.js';
 import type { RangeRepairResult } from '../../../src/node/repair/range-result.js';
-import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import type { RepairPartner } from '../../../src/node/repair/repair-partner.js';
 import { RepairReplica } from '../../../src/node/repair/repair-replica.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';

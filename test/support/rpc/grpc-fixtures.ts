@@ -12,7 +12,7 @@ import {
   type ClientServerEnv,
 } from '../../../src/node/io/grpc/grpc-client-server.js';
 import { GrpcTransport } from '../../../src/node/io/grpc/grpc-transport.js';
-import type { CallContext, ClientFacade } from '../../../src/server/grpc/client-facade.js';
+import type { CallContext, ClientFacade } from '../../../src/server/grpc/data-facade.js';
 import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
 import { rawMethod } from '../../../src/server/grpc/raw-method.js';
 import type { FrameServerCall } from '../../../src/server/grpc/serving-stream.js';

@@ -1,11 +1,11 @@
 import type { KvClient } from '../../../src/client/client.js';
 import type { ScanOptions, ScanPage } from '../../../src/client/scan.js';
 import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
+import { repairReplyBytes } from '../../../src/core/repair/repair-size.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { repairReplyBytes } from '../../../src/node/repair/repair-size.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import type { SimCluster } from '../../../src/sim/sim-cluster.js';

@@ -4,7 +4,7 @@ import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transp
 import type { ClientConnection } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
-import { nodeAdminCalls } from '../../../src/node/admin/node-admin-calls.js';
+import { nodeAdminCalls } from '../../../src/node/node-admin-calls.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 

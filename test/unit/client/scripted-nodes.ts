@@ -5,7 +5,7 @@ import { isWrite, type ClientRequest, type ClientResult } from '../../../src/cor
 import type { Version } from '../../../src/core/version/version.js';
 import type { DescribeView } from '../../../src/core/views/describe-views.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { nodeAdminCalls } from '../../../src/node/admin/node-admin-calls.js';
+import { nodeAdminCalls } from '../../../src/node/node-admin-calls.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';

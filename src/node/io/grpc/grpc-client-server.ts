@@ -6,8 +6,8 @@ import type { Clock } from '../../../env/clock.js';
 import { pause } from '../../../env/pause.js';
 import { AccessGate } from '../../../server/grpc/access-gate.js';
 import type { CallObserver } from '../../../server/grpc/call-observer.js';
-import type { ClientServiceEnv } from '../../../server/grpc/client-env.js';
-import type { ClientFacade } from '../../../server/grpc/client-facade.js';
+import type { ClientFacade } from '../../../server/grpc/data-facade.js';
+import type { ClientServiceEnv } from '../../../server/grpc/data-service-env.js';
 import {
   GrpcListener,
   type ListenAddress,

@@ -1,7 +1,7 @@
 import { KvError } from '../../../core/errors.js';
 import { RestoreService, type RestoreServer } from '../../../generated/kv/v1/restore.js';
 import { versionFromBytes } from '../../../rpc/wire/version-bytes.js';
-import type { ClientServiceEnv } from '../../../server/grpc/client-env.js';
+import type { ClientServiceEnv } from '../../../server/grpc/data-service-env.js';
 import { unary } from '../../../server/grpc/unary-handler.js';
 
 /** Adds kv.v1.Restore to the client port. */

@@ -7,7 +7,7 @@ import {
   type RevokeRouterRequest,
   type SetStageRequest,
 } from '../../../generated/kv/v1/security.js';
-import type { ClientServiceEnv } from '../../../server/grpc/client-env.js';
+import type { ClientServiceEnv } from '../../../server/grpc/data-service-env.js';
 import { unary } from '../../../server/grpc/unary-handler.js';
 import type { SecurityAdmin } from '../../security/security-admin.js';
 

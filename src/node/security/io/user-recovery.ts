@@ -12,8 +12,8 @@ import type { Logger } from '../../../env/log.js';
 import { writeViaDraft } from '../../../host/draft-file.js';
 import { isMissing, unlessMissing } from '../../../host/file-errors.js';
 import { asError } from '../../../stdx/as-error.js';
+import type { UserAdmin } from '../../admin/user-admin.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
-import type { UserAdmin } from '../user-admin.js';
 
 /**
  * Resets a password without a login. The proof of authority is write access to a node's data

@@ -23,7 +23,7 @@ import { RestoreService } from '../../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../../generated/kv/v1/security.js';
 import { UsersService } from '../../../generated/kv/v1/users.js';
 import { ACCESS_RULES, needOf } from '../../../server/grpc/access-rules.js';
-import type { DataServiceEnv } from '../../../server/grpc/client-env.js';
+import type { DataServiceEnv } from '../../../server/grpc/data-service-env.js';
 import { forwardedCallOf } from '../../../server/grpc/forwarded-call.js';
 import { unary } from '../../../server/grpc/unary-handler.js';
 import { Watches } from '../../../server/grpc/watch-serving.js';

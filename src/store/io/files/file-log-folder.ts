@@ -9,12 +9,12 @@ import { StoreDamage } from '../../../env/store-damage.js';
 import { withDescriptor } from '../../../host/descriptors.js';
 import { makeDirectory, syncDirectory } from '../../../host/directories.js';
 import { withLimitAdvice } from '../../../host/full-disk.js';
+import { OpenFiles, WRITES_ARE_SYNCED } from '../../../host/open-files.js';
+import { beginIo, trackIo } from '../../../host/pending-io.js';
 import { errorCode, errorMessage } from '../../../stdx/as-error.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import type { Eventually } from '../../../stdx/eventually.js';
 import { InlineReads } from './inline-reads.js';
-import { OpenFiles, WRITES_ARE_SYNCED } from './open-files.js';
-import { beginIo, trackIo } from './pending-io.js';
 
 /** Longer reads are background work or large values, and always use the thread pool. */
 const INLINE_BYTES = 64 * 1024;

@@ -1,6 +1,6 @@
 import { openSync, readSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
-import { isIoLate } from './pending-io.js';
+import { isIoLate } from '../../../host/pending-io.js';
 
 /** No disk is faster than `surely`. Without a counter, a read within `probably` passes as cached. */
 const CACHED_MS = { surely: 0.03, probably: 0.15 };

@@ -17,11 +17,11 @@ import { awaitedShortage, requireDescriptors, withDescriptor } from '../../../ho
 import { makeDirectory, syncDirectory, SyncUnsupported } from '../../../host/directories.js';
 import { writeViaDraft } from '../../../host/draft-file.js';
 import { fullDiskAdvice } from '../../../host/full-disk.js';
+import { earlierIo, trackIo } from '../../../host/pending-io.js';
 import { lacksInodes, volumeOf } from '../../../host/volume.js';
 import { errorCode, errorMessage } from '../../../stdx/as-error.js';
 import { TaskQueue } from '../../../stdx/task-queue.js';
 import { FileLogFolder } from '../files/file-log-folder.js';
-import { earlierIo, trackIo } from '../files/pending-io.js';
 import { planCut } from './cut-damage.js';
 import { clearDamageNote } from './damage-note.js';
 import { isHeadless } from './headless.js';

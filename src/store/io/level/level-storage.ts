@@ -14,10 +14,10 @@ import type {
 import { StoreDamage } from '../../../env/store-damage.js';
 import { wholeHead, wholeHeads } from '../../../env/whole-head.js';
 import { syncDirectory } from '../../../host/directories.js';
+import { isIoLate } from '../../../host/pending-io.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import { whenReady, type Eventually } from '../../../stdx/eventually.js';
 import { TaskQueue } from '../../../stdx/task-queue.js';
-import { isIoLate } from '../files/pending-io.js';
 import { noteDamage, refuseNotedDamage } from './damage-note.js';
 import { flushLog } from './flush-log.js';
 import { failed, openError } from './level-errors.js';

@@ -1,7 +1,7 @@
 import type { ClassicLevel } from 'classic-level';
 import type { KvError } from '../../../core/errors.js';
+import { trackIo } from '../../../host/pending-io.js';
 import { TaskQueue } from '../../../stdx/task-queue.js';
-import { trackIo } from '../files/pending-io.js';
 import type { Memtable } from './memtable.js';
 
 export type Level = ClassicLevel<Uint8Array, Uint8Array>;

@@ -3,10 +3,10 @@ import { errorText } from '../../../../src/cli/errors/error-text.js';
 import { operationError, type Operation } from '../../../../src/cli/keys/operation-error.js';
 import { plainPaint } from '../../../../src/cli/output/colour.js';
 import { KvError } from '../../../../src/core/errors.js';
-import { unavailable } from '../../../../src/node/coordinator/explain.js';
 import { explainFailedRead } from '../../../../src/node/coordinator/read-failure.js';
-import type { ReplicaOutcome } from '../../../../src/node/coordinator/replica-outcome.js';
 import { explainFailedWrite } from '../../../../src/node/coordinator/write-failure.js';
+import { unavailable } from '../../../../src/node/routing/explain.js';
+import type { ReplicaOutcome } from '../../../../src/node/routing/replica-outcome.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 
 const put: Operation = {

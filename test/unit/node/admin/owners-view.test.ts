@@ -5,7 +5,7 @@ import { ownersView } from '../../../../src/node/admin/owners-view.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { idOf } from '../../../support/metadata/states.js';
-import { fourNodes, ViewsUnderTest } from '../../store/clear/views-under-test.js';
+import { fourNodes, ViewsUnderTest } from '../cleanup/views-under-test.js';
 
 /**
  * Returns a key's quorum size, live owner count and listed owner count while the given nodes are

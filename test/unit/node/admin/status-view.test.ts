@@ -6,11 +6,11 @@ import type {
 } from '../../../../src/core/metadata/cluster-metadata.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
 import { Incremental } from '../../../../src/env/incremental.js';
-import type { ViewContext } from '../../../../src/node/admin/context.js';
 import { rangesView } from '../../../../src/node/admin/ranges-view.js';
 import { statusView } from '../../../../src/node/admin/status-view.js';
+import type { ViewContext } from '../../../../src/node/reports/view-context.js';
 import { clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
-import { fourNodes, ViewsUnderTest } from '../../store/clear/views-under-test.js';
+import { fourNodes, ViewsUnderTest } from '../cleanup/views-under-test.js';
 
 /** Returns the status that n1 reports when the given nodes are down and no other node responds. */
 function statusOf(

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { HealAttempts } from '../../../../src/node/coordinator/corrupt-healer.js';
-import type { CorruptCopy } from '../../../../src/node/coordinator/operation-context.js';
+import type { CorruptCopy } from '../../../../src/node/routing/operation-context.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 
 function copy(key: string, nodeId = 'a', namespace = 'default'): CorruptCopy {

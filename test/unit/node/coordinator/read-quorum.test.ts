@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { RecordDigest } from '../../../../src/core/messages.js';
 import { ReadQuorum } from '../../../../src/node/coordinator/read-quorum.js';
 import { planReadRepair } from '../../../../src/node/coordinator/write-back-plan.js';
-import type { Requirement } from '../../../../src/node/coordinator/requirement.js';
+import type { Requirement } from '../../../../src/node/routing/requirement.js';
 
 const QUORUM: Requirement = {
   level: 'quorum',

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { encodeHintKey } from '../../../../src/core/hints/hint.js';
 import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { DirtySlots } from '../../../../src/node/hints/dirty-slots.js';
 import type { HintBounds } from '../../../../src/node/hints/hint-bounds.js';
@@ -7,7 +8,6 @@ import {
   type KeepOutcome,
   type StoredHint,
 } from '../../../../src/node/hints/hint-store.js';
-import { encodeHintKey } from '../../../../src/node/hints/hint.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../../src/store/store.js';

@@ -3,7 +3,7 @@ import { SystemClock } from '../../../../src/host/system-clock.js';
 import { admitMember } from '../../../../src/node/metadata/admit-member.js';
 import type { Decide } from '../../../../src/node/metadata/change-driver.js';
 import { after, idOf, initOf, nodeOf } from '../../../support/metadata/states.js';
-import { ViewsUnderTest } from '../../store/clear/views-under-test.js';
+import { ViewsUnderTest } from '../cleanup/views-under-test.js';
 
 /** A random source that always picks the first token of the ring. */
 const random = {

@@ -31,7 +31,7 @@ import {
   topologyToMessage,
 } from '../../../../src/rpc/wire/topology-message.js';
 import { after, clusterOf, idOf, nextEntry, nodeOf } from '../../../support/metadata/states.js';
-import { ViewsUnderTest } from '../../store/clear/views-under-test.js';
+import { ViewsUnderTest } from '../cleanup/views-under-test.js';
 
 type How = Partial<Omit<TopologyChangeRequest, 'change'>>;
 

@@ -6,7 +6,7 @@ import { PlanFollower } from '../../../../src/node/rebalance/plan-follower.js';
 import type { MetadataService } from '../../../../src/node/services.js';
 import { idOf } from '../../../support/metadata/states.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';
-import { fourNodes, ViewsUnderTest } from '../../store/clear/views-under-test.js';
+import { fourNodes, ViewsUnderTest } from '../cleanup/views-under-test.js';
 
 /**
  * Runs the plan driver and follower of node 2 of 4 in virtual time. The test controls the other

@@ -9,7 +9,7 @@ import { checksOf } from '../../../../src/node/rebalance/plan-checks.js';
 import { movesOf } from '../../../../src/node/rebalance/plan-preview.js';
 import { allSteps } from '../../../../src/stdx/steps.js';
 import { clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
-import { fourNodes, ViewsUnderTest } from '../../store/clear/views-under-test.js';
+import { fourNodes, ViewsUnderTest } from '../cleanup/views-under-test.js';
 
 const ORDERS: NamespaceSpec = {
   name: 'orders',

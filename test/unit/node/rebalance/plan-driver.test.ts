@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { idOf } from '../../../support/metadata/states.js';
-import { fourNodes } from '../../store/clear/views-under-test.js';
+import { fourNodes } from '../cleanup/views-under-test.js';
 import { DrivenPlan } from './driven-plan.js';
 
 const SOON_MS = 10_000;

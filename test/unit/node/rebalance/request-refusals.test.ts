@@ -4,7 +4,7 @@ import type { LivenessState } from '../../../../src/core/views/node-views.js';
 import { refuseOutage } from '../../../../src/node/rebalance/request-refusals.js';
 import { allSteps } from '../../../../src/stdx/steps.js';
 import { after, clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
-import { ViewsUnderTest } from '../../store/clear/views-under-test.js';
+import { ViewsUnderTest } from '../cleanup/views-under-test.js';
 
 /** Three nodes in each of two data centres, with an extra namespace that has six replicas. */
 function sixNodes(defaultLevel: NamespaceSpec['defaultLevel']): ViewsUnderTest {

@@ -9,7 +9,7 @@ import { SystemClock } from '../../../../src/host/system-clock.js';
 import { TopologyAdmin } from '../../../../src/node/rebalance/topology-admin.js';
 import type { MetadataService } from '../../../../src/node/services.js';
 import { after, clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
-import { fourNodes, ViewsUnderTest } from '../../store/clear/views-under-test.js';
+import { fourNodes, ViewsUnderTest } from '../cleanup/views-under-test.js';
 
 const AUDIT = {
   name: 'audit',

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
+import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { RepairingNode } from '../../../support/repair/repairing-node.js';
 
 it('clears the dirty slots of dropped namespaces, and repairs the others', async () => {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { purgeOf, type PurgeEnd } from '../../../../src/node/repair/purge-run.js';
-import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { ReadLimit } from '../../../../src/store/read-limit.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';
 

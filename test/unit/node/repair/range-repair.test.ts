@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
+import { forgottenAgeMs } from '../../../../src/core/repair/forgotten-age.js';
+import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { pause } from '../../../../src/env/pause.js';
-import { forgottenAgeMs } from '../../../../src/node/repair/forgotten-age.js';
-import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { pageIdOf } from '../../../../src/store/hash-tree/tree-keys.js';
 import { ThreeReplicas } from '../../../support/repair/three-replicas.js';
 

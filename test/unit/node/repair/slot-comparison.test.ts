@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import type {
   RepairRequestBody,
   RepairReply,
 } from '../../../../src/core/repair/repair-messages.js';
 import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
-import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { ThreeReplicas } from '../../../support/repair/three-replicas.js';
 
 const ALL = [0, 1, 2];

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { slotOf } from '../../../../src/core/ring/token.js';
-import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { SlotReader } from '../../../../src/node/repair/slot-reader.js';
 import { SHARD_FOLDER } from '../../../../src/store/store.js';
 import { idOf } from '../../../support/metadata/states.js';

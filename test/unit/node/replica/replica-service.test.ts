@@ -6,11 +6,11 @@ import type {
   ReadRequest,
   WriteRequest,
 } from '../../../../src/core/messages.js';
+import { forgottenAgeMs } from '../../../../src/core/repair/forgotten-age.js';
 import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { encodeDataKey } from '../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import type { Version } from '../../../../src/core/version/version.js';
-import { forgottenAgeMs } from '../../../../src/node/repair/forgotten-age.js';
 import { Replica } from '../../../../src/node/replica/replica-service.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';

@@ -1,6 +1,6 @@
 import { read } from 'node:fs';
+import { beginIo } from '../../../../host/pending-io.js';
 import { nextTurn } from '../../../../host/turn.js';
-import { beginIo } from '../../files/pending-io.js';
 import { FileDamage, type FileCheck } from './file-check.js';
 
 /**

@@ -1,0 +1,79 @@
+import type { RepairReply, RepairRequest, SentCopy } from './repair-messages.js';
+
+/** Size of a listing entry, excluding its key. */
+const LISTED_BYTES = 40;
+const RUN_BYTES = 12;
+const PARTS_BYTES = 8;
+/** Size of a span, excluding its start. */
+const SPAN_BYTES = 17;
+
+/** Estimates the wire size of a request. */
+export function repairRequestBytes({ body }: RepairRequest): number {
+  switch (body.kind) {
+    case 'begin':
+    case 'hashes':
+    case 'complete':
+    case 'mend':
+    case 'page':
+      return body.runs.length * RUN_BYTES;
+    case 'settle':
+      return body.watermarks.length * RUN_BYTES + (body.after?.length ?? 0);
+    case 'sums':
+      return body.slots.length * RUN_BYTES;
+    case 'scan':
+      return body.runs.length * RUN_BYTES + (body.after?.length ?? 0);
+    case 'spans':
+      return body.from?.length ?? 0;
+    case 'list':
+      return (
+        (body.after?.length ?? 0) +
+        sum([body, ...(body.more ?? [])], ({ parts }) => parts.length * PARTS_BYTES)
+      );
+    case 'fetch':
+      return sum(body.dataKeys, (key) => key.length);
+    case 'apply':
+      return (
+        sentBytes(body.copies) + sum(body.drops, ({ dataKey }) => dataKey.length + LISTED_BYTES)
+      );
+  }
+}
+
+/** Estimates the wire size of a reply. */
+export function repairReplyBytes(reply: RepairReply): number {
+  switch (reply.kind) {
+    case 'begun':
+      return reply.watermarks.length * RUN_BYTES;
+    case 'hashes':
+      return reply.hashes.byteLength;
+    case 'sums':
+      return sum(reply.slots, (sums) => sums?.byteLength ?? 0);
+    case 'spans':
+      return sum(reply.spans, ({ start }) => start.length + SPAN_BYTES);
+    case 'listed':
+      return sum([reply, ...(reply.more ?? [])], ({ copies }) =>
+        sum(copies, ({ dataKey }) => dataKey.length + LISTED_BYTES),
+      );
+    case 'fetched':
+      return sum(reply.records, (record) => record?.length ?? 0);
+    case 'scanned':
+      return sentBytes(reply.copies);
+    case 'paged':
+      return sum(reply.copies, ({ dataKey, bytes }) => dataKey.length + bytes.length);
+    case 'mended':
+      return reply.beganMs.length * 8;
+    case 'settled':
+      return reply.until?.length ?? 0;
+    case 'applied':
+    case 'completed':
+      return 0;
+  }
+}
+
+/** Returns the bytes of the keys and records. */
+export function sentBytes(copies: readonly SentCopy[]): number {
+  return sum(copies, ({ dataKey, record }) => dataKey.length + record.length);
+}
+
+function sum<T>(items: readonly T[], of: (item: T) => number): number {
+  return items.reduce((total, item) => total + of(item), 0);
+}

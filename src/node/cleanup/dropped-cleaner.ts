@@ -1,0 +1,100 @@
+import { KvError } from '../../core/errors.js';
+import { PACE } from '../../core/pace-limits.js';
+import { SLOT_COUNT } from '../../core/ring/token.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { Counter } from '../../env/metrics.js';
+import { Pacer } from '../../env/pacer.js';
+import { BackgroundLoop } from '../../store/background-loop.js';
+import { takeHeads, type BackgroundStore } from '../../store/background-store.js';
+import { removeData } from '../../store/clear/remove-data.js';
+import { dataBound } from '../../store/data-range.js';
+import type { ClusterView } from '../services.js';
+
+const WHOLE_RING = { from: 0, to: SLOT_COUNT };
+
+export interface DroppedCleanerParts {
+  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
+  readonly store: BackgroundStore;
+  /** This node's current view of the cluster. */
+  readonly view: () => ClusterView | undefined;
+}
+
+/**
+ * Removes the records of dropped namespaces. It is throttled by time and bytes, and runs
+ * periodically to catch records that arrive after the drop.
+ *
+ * A namespace counts as dropped when its id is an epoch that this node has applied and no current
+ * namespace has that id. A higher id belongs to a namespace that this node has not learned of yet.
+ */
+export class DroppedCleaner extends BackgroundLoop {
+  readonly #parts: DroppedCleanerParts;
+  readonly #pace: Pacer;
+  readonly #removed: Counter;
+
+  constructor(parts: DroppedCleanerParts) {
+    super(parts.env, 'could not remove the records of a dropped namespace; will retry');
+    this.#parts = parts;
+    this.#pace = new Pacer(parts.env, PACE.cleanup);
+    this.#removed = parts.env.metrics.counter({
+      name: 'kv_store_dropped_records_total',
+      help: 'Records removed because their namespace was dropped.',
+    });
+  }
+
+  protected run(): Promise<void> {
+    const { droppedEveryMs, droppedIdleRatio } = STORE_LIMITS;
+    return this.repeat(
+      () => this.#search(),
+      (searchMs) =>
+        Math.max(droppedEveryMs, searchMs instanceof KvError ? 0 : searchMs * droppedIdleRatio),
+    );
+  }
+
+  /** Returns how long the search took, in ms. */
+  async #search(): Promise<number> {
+    const { store, env } = this.#parts;
+    const startMs = env.clock.monotonicMs();
+    // Scan before reading the metadata, so that a namespace created in between is not mistaken for
+    // a dropped one.
+    const found = await namespacesOnDisk(store);
+    const searchMs = env.clock.monotonicMs() - startMs;
+    for (const namespace of found) if (this.#isDropped(namespace)) await this.#remove(namespace);
+    return searchMs;
+  }
+
+  #isDropped(id: number): boolean {
+    const metadata = this.#parts.view()?.metadata;
+    if (metadata === undefined || id > metadata.epoch) return false;
+    return metadata.namespaces.every((namespace) => namespace.id !== id);
+  }
+
+  async #remove(namespace: number): Promise<void> {
+    const { store, env } = this.#parts;
+    const onRemoved = (records: number): void => {
+      this.#removed.inc(records);
+    };
+    const parts = { store, clock: env.clock, pace: this.#pace, onRemoved };
+    env.log.info('removing the records of a dropped namespace', { namespace });
+    await removeData(parts, { namespace, runs: [WHOLE_RING] }, this.stopping);
+  }
+}
+
+/**
+ * Lists the namespaces that have stored records, in ascending order, with one disk lookup each.
+ * @throws KvError when the store fails
+ */
+async function namespacesOnDisk(
+  store: Pick<BackgroundStore, 'scanHeads'>,
+): Promise<readonly number[]> {
+  const found: number[] = [];
+  let gte: Uint8Array = DATA_KEYS.gte;
+  for (;;) {
+    const [entry] = await takeHeads(store, { ...DATA_KEYS, gte, limit: 1 });
+    if (entry === undefined) return found;
+    const { namespace } = decodeDataKey(entry.key);
+    found.push(namespace);
+    gte = dataBound(namespace + 1, 0);
+  }
+}

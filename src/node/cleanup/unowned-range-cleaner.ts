@@ -1,0 +1,304 @@
+import { KvError } from '../../core/errors.js';
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { PACE } from '../../core/pace-limits.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { Counter, Metrics } from '../../env/metrics.js';
+import { Pacer } from '../../env/pacer.js';
+import { pause } from '../../env/pause.js';
+import { Semaphore } from '../../stdx/semaphore.js';
+import { takeEntries, type BackgroundStore } from '../../store/background-store.js';
+import { endWhenCutOff } from '../../store/clear/cut-off.js';
+import { removeData, type RemovalRequest, type RemovalParts } from '../../store/clear/remove-data.js';
+import { dataOfSlots } from '../../store/data-range.js';
+import type { PurgeWatermarks } from '../../store/purge-watermarks.js';
+import type { ShardSiblings } from '../../store/siblings/shard-siblings.js';
+import type { ClusterView, MetadataService } from '../services.js';
+import { findUnownedRanges } from './find-unowned-ranges.js';
+
+export interface UnownedRangeCleanerParts {
+  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
+  readonly ownId: NodeId;
+  readonly store: RangeClearParts['store'];
+  readonly metadata: Pick<MetadataService, 'current' | 'subscribe'>;
+  readonly forgetTimes: RangeClearParts['forgetTimes'];
+}
+
+/** Maximum cleanups queued behind the running one. */
+const WAITING = 16;
+
+/** The unowned ranges of a namespace that still hold records. */
+interface Leftovers {
+  readonly namespace: Namespace;
+  readonly runs: readonly SlotRun[];
+}
+
+/**
+ * Removes this node's data in ranges that it does not own. Cleanup runs automatically some time
+ * after ownership changes, and on request. One cleanup runs at a time, and a request or a plan
+ * interrupts an automatic one.
+ *
+ * **It finds only data that a finished plan left behind.** It searches only while there is no plan.
+ * A plan either completes, and the new owners have the data, or is cancelled, and the old owners
+ * still have it.
+ *
+ * **It never removes data written to this node as a new owner.** The writer checks ownership when
+ * it decides each removal, and rejects the removal if this node is a write owner. Data written,
+ * streamed or repaired for a new owner reaches the writer only after this node has applied the
+ * epoch that makes it an owner, and epochs are never reverted or lost in a crash. The writer
+ * decides the changes to a key in order. A removal decided after such a write therefore sees this
+ * node as an owner and is rejected. A removal decided before it empties the key, and the write then
+ * succeeds. This holds even when the write restores the identical record, which no comparison of
+ * records could distinguish from unowned data.
+ */
+export class UnownedRangeCleaner {
+  readonly #parts: UnownedRangeCleanerParts;
+  /** Dependencies for requested cleanups and for automatic ones. They differ only in throttling. */
+  readonly #requested: RangeClearParts;
+  readonly #automatic: RangeClearParts;
+  readonly #turn = new Semaphore({ permits: 1, maxWaiting: WAITING });
+  readonly #stopping = new AbortController();
+  /** Interrupts the pause between automatic cleanups. */
+  #rest = new AbortController();
+  /** Interrupts the automatic cleanup in progress. */
+  #automaticAbort = new AbortController();
+  #placementEpoch: number | undefined;
+  /** Number of unowned ranges known to hold records. */
+  #left = 0;
+  #running: Promise<void> | undefined;
+  #idle: Promise<void> | undefined;
+
+  constructor(parts: UnownedRangeCleanerParts) {
+    const { store, forgetTimes } = parts;
+    const { clock, metrics } = parts.env;
+    this.#parts = parts;
+    const { removed } = leftoverMetrics(metrics, () => this.#left);
+    const onRemoved = (records: number): void => {
+      removed.inc(records);
+    };
+    const shared = { store, clock, onRemoved, forgetTimes };
+    // A plan waits for the cleanup that it requests, so that one does not yield to clients.
+    this.#requested = { pace: new Pacer({ clock }, PACE.cleanup), ...shared };
+    this.#automatic = { pace: new Pacer(parts.env, PACE.cleanup), ...shared };
+  }
+
+  /** Starts automatic cleanup. */
+  start(): void {
+    this.#running ??= this.#run();
+  }
+
+  /** Resolves when all work in progress has stopped. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#rest.abort();
+    this.#automaticAbort.abort();
+    await this.#running;
+    // Wait for the aborted cleanup to release the permit, then keep it.
+    this.#idle ??= this.#turn.acquire();
+    await this.#idle;
+  }
+
+  /**
+   * Durably erases all local data and state of the slots, and returns the number of records
+   * removed.
+   * @throws KvError KV_EPOCH_CHANGED when this node owns one of the slots, KV_NOT_READY when the
+   * signal is aborted or the node stops, KV_STORE_FAILED, KV_OVERLOADED
+   */
+  async clear(namespace: number, runs: readonly SlotRun[], signal: AbortSignal): Promise<number> {
+    this.#automaticAbort.abort();
+    const either = AbortSignal.any([signal, this.#stopping.signal]);
+    return await this.#inTurn(either, () =>
+      clearRanges(this.#requested, this.#requestOf(namespace, runs), either),
+    );
+  }
+
+  /**
+   * Whether this node has a record or a watermark in the slots. Costs one disk lookup per run.
+   * @throws KvError KV_STORE_FAILED
+   */
+  async holdsAnything(namespace: number, runs: readonly SlotRun[]): Promise<boolean> {
+    return await holdsAnything(this.#parts.store, namespace, runs);
+  }
+
+  async #run(): Promise<void> {
+    const { env, metadata } = this.#parts;
+    this.#placementEpoch = metadata.current()?.metadata.placementEpoch;
+    const unsubscribe = metadata.subscribe((view) => {
+      this.#notice(view);
+    });
+    let restMs: number = STORE_LIMITS.leftoverAfterMs;
+    while (!this.#stopping.signal.aborted) {
+      this.#rest = new AbortController();
+      const { signal } = this.#rest;
+      await pause(env.clock, restMs, signal);
+      restMs = signal.aborted ? STORE_LIMITS.leftoverAfterMs : await this.#runAutomatic();
+    }
+    unsubscribe();
+  }
+
+  /**
+   * Reacts to a new view. An ownership change invalidates the current search and schedules another;
+   * a plan suspends cleanup until it ends.
+   */
+  #notice({ metadata: { placementEpoch, plan } }: ClusterView): void {
+    const isMoved = placementEpoch !== this.#placementEpoch;
+    this.#placementEpoch = placementEpoch;
+    if (isMoved) this.#rest.abort();
+    if (isMoved || plan !== undefined) this.#automaticAbort.abort();
+  }
+
+  /** Runs one automatic cleanup and returns the delay until the next, in ms. */
+  async #runAutomatic(): Promise<number> {
+    this.#automaticAbort = new AbortController();
+    const { signal } = this.#automaticAbort;
+    try {
+      await this.#inTurn(signal, () => this.#clearLeftovers(signal));
+      return STORE_LIMITS.leftoverEveryMs;
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      if (signal.aborted) return STORE_LIMITS.leftoverAfterMs;
+      const message = 'could not remove the records of unowned ranges; will retry';
+      this.#parts.env.log.warn(message, { error });
+      return STORE_LIMITS.leftoverAgainMs;
+    }
+  }
+
+  async #clearLeftovers(signal: AbortSignal): Promise<void> {
+    const view = this.#settledView();
+    if (view === undefined) return;
+    const found = await this.#find(view, signal);
+    endWhenCutOff(signal);
+    this.#left = found.reduce((sum, { runs }) => sum + runs.length, 0);
+    for (const { namespace, runs } of found) {
+      const about = { namespace: namespace.name, ranges: runs.length };
+      this.#parts.env.log.info('removing the records of unowned ranges', about);
+      await clearRanges(this.#automatic, this.#requestOf(namespace.id, runs), signal);
+      this.#left -= runs.length;
+    }
+  }
+
+  async #find(view: ClusterView, signal: AbortSignal): Promise<readonly Leftovers[]> {
+    const { ownId, store } = this.#parts;
+    const search = { store, ownId, view, pace: this.#automatic.pace };
+    const found: Leftovers[] = [];
+    for (const namespace of view.metadata.namespaces) {
+      const runs = await findUnownedRanges(search, namespace, signal);
+      if (runs.length > 0) found.push({ namespace, runs });
+    }
+    return found;
+  }
+
+  /**
+   * Returns the view if the cluster is open, no plan exists and this node has tokens. A removed
+   * node may hold the last copy of a record.
+   */
+  #settledView(): ClusterView | undefined {
+    const view = this.#parts.metadata.current();
+    if (view === undefined) return undefined;
+    const { members, opened, plan } = view.metadata;
+    const own = members.find(({ nodeId }) => nodeId === this.#parts.ownId);
+    const isKeeping = own !== undefined && own.tokens.length > 0;
+    return opened && plan === undefined && isKeeping ? view : undefined;
+  }
+
+  #requestOf(namespace: number, runs: readonly SlotRun[]): RemovalRequest {
+    const namespaces = this.#parts.metadata.current()?.metadata.namespaces ?? [];
+    const isSerial = namespaces.some(({ id, mode }) => id === namespace && mode === 'serial');
+    return { namespace, runs, isSerial, refuses: (token) => this.#refusal(namespace, token) };
+  }
+
+  /**
+   * Returns an error if records at this token must stay. The class comment has the safety argument.
+   */
+  #refusal(id: number, token: number): KvError | undefined {
+    const { metadata, ownId } = this.#parts;
+    const view = metadata.current();
+    const namespace = view?.metadata.namespaces.find((one) => one.id === id);
+    const owners = namespace && view?.ownersOf(namespace, token).write;
+    if (view !== undefined && owners?.includes(ownId) !== true) return undefined;
+    return new KvError(
+      'KV_EPOCH_CHANGED',
+      'this node now owns the range; its records are not removed',
+    );
+  }
+
+  /** @throws KvError KV_NOT_READY when the signal is aborted or the queue is full */
+  async #inTurn<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    try {
+      await this.#turn.acquire(signal);
+    } catch (cause) {
+      throw new KvError('KV_NOT_READY', 'another range cleanup is in progress', { cause });
+    }
+    try {
+      return await work();
+    } finally {
+      this.#turn.release();
+    }
+  }
+}
+
+/** Registers the metrics of unowned range cleanup. */
+function leftoverMetrics(metrics: Metrics, left: () => number): { readonly removed: Counter } {
+  metrics.gaugeFrom(
+    {
+      name: 'kv_store_leftover_ranges',
+      help: 'Token ranges that the node does not own but that held records at the last check.',
+    },
+    left,
+  );
+  return {
+    removed: metrics.counter({
+      name: 'kv_store_leftover_records_total',
+      help: 'Records removed from unowned ranges, which the node used to own or is about to receive.',
+    }),
+  };
+}
+
+interface RangeClearParts extends RemovalParts {
+  readonly store: BackgroundStore & {
+    readonly watermarks: Pick<PurgeWatermarks, 'within' | 'forget'>;
+    readonly siblings?: Pick<ShardSiblings, 'forget'> | undefined;
+  };
+  /** Durably clears the repair times of the slots. */
+  readonly forgetTimes: (namespace: number, runs: readonly SlotRun[]) => Promise<void>;
+}
+
+/**
+ * Durably erases all data and state of the slots, and returns the number of records removed. Purge
+ * watermarks are reset first. Otherwise a crash could leave a slot that lacks records below its
+ * watermark and ignores them as obsolete when they are sent again.
+ * @throws KvError KV_NOT_READY when the signal is aborted, KV_STORE_FAILED, KV_OVERLOADED, or the
+ * error from `order.refuses`
+ */
+export async function clearRanges(
+  parts: RangeClearParts,
+  request: RemovalRequest,
+  signal: AbortSignal,
+): Promise<number> {
+  const { namespace, runs } = request;
+  endWhenCutOff(signal);
+  await parts.store.watermarks.forget(namespace, runs);
+  endWhenCutOff(signal);
+  await parts.forgetTimes(namespace, runs);
+  parts.store.siblings?.forget(runs);
+  return await removeData(parts, request, signal);
+}
+
+/**
+ * Whether the store has a record or a non-zero watermark in the slots. Costs one disk lookup per
+ * run.
+ * @throws KvError KV_STORE_FAILED
+ */
+export async function holdsAnything(
+  store: Pick<RangeClearParts['store'], 'scan' | 'watermarks'>,
+  namespace: number,
+  runs: readonly SlotRun[],
+): Promise<boolean> {
+  for (const run of runs) {
+    if (store.watermarks.within(namespace, run).some(({ value }) => value > 0)) return true;
+    const entries = await takeEntries(store, { ...dataOfSlots(namespace, run), limit: 1 });
+    if (entries.length > 0) return true;
+  }
+  return false;
+}

@@ -1,0 +1,68 @@
+import { resolve } from 'node:path';
+import { describeRedis } from '../../../server/redis/redis-settings.js';
+import type { RawSettings } from '../../../server/settings/gather-settings.js';
+import { NODE_SETTINGS, type NodeSettingName } from '../../../server/settings/node-settings.js';
+import { formatAddress } from '../../../stdx/address.js';
+import { formatDuration } from '../../../stdx/duration.js';
+import { formatSize } from '../../../stdx/size.js';
+import { LevelDisk } from '../../../store/io/level/level-disk.js';
+import { readIdentity } from '../../identity/identity-file.js';
+import { nodeConfig, tlsDirOf } from './node-config.js';
+import { describeSizes, sizeNode, type DescribedSize } from './size-node.js';
+
+/** A setting's effective value and source. */
+interface DescribedSetting {
+  readonly name: NodeSettingName;
+  /** Empty if the setting has no value. */
+  readonly value: string;
+  /** `--listen`, `KV_NODE_LISTEN`, `kv.toml:3`, `default`, or `data directory`. */
+  readonly from: string;
+}
+
+/**
+ * Returns the effective value and source of every setting, and the sizes derived from them.
+ * @throws KvError KV_CONFIG_INVALID
+ */
+export async function describeSettings(raw: RawSettings): Promise<{
+  readonly settings: readonly DescribedSetting[];
+  readonly derived: readonly DescribedSize[];
+}> {
+  const config = nodeConfig(raw);
+  const sized = await sizeNode(config);
+  const known = await readIdentity(new LevelDisk(config.dataDir));
+  const values: Readonly<Record<NodeSettingName, string>> = {
+    init: String(config.init),
+    join: config.join.map(formatAddress).join(','),
+    'initial-nodes': String(config.initialNodes ?? (known === undefined ? 1 : '')),
+    name: config.name ?? known?.name ?? config.defaultName,
+    'cluster-name': config.clusterName ?? (known === undefined ? 'kv' : ''),
+    'data-dir': resolve(config.dataDir),
+    listen: formatAddress(config.listen),
+    'peer-listen': formatAddress(config.peerListen),
+    'http-listen': formatAddress(config.httpListen),
+    ...describeRedis(config.redis),
+    advertise: config.advertise,
+    'tls-dir': resolve(tlsDirOf(config)),
+    'metrics-access': config.metricsAccess,
+    host: config.host,
+    rack: config.rack,
+    dc: config.dc,
+    vnodes: String(config.vnodes),
+    'disk-reserve': formatSize(sized.sizes.diskReserveBytes),
+    memory: formatSize(sized.sizes.memoryBytes),
+    'cache-size': formatSize(sized.sizes.cacheBytes),
+    'max-clients': String(sized.sizes.maxClients),
+    'hint-space': formatSize(sized.sizes.hintBytes),
+    'scrub-interval': formatDuration(config.scrubCycleMs),
+    'gossip-interval': `${config.gossipIntervalMs / 1000}s`,
+    'ready-file': config.readyFile === undefined ? '' : resolve(config.readyFile),
+    'log-level': config.logLevel,
+    'log-format': config.logFormat,
+  };
+  const settings = NODE_SETTINGS.map(({ name }) => {
+    const isStored = name === 'name' && config.name === undefined && known !== undefined;
+    const from = raw[name]?.origin ?? (isStored ? 'data directory' : 'default');
+    return { name, value: values[name], from };
+  });
+  return { settings, derived: describeSizes(sized) };
+}

@@ -1,0 +1,253 @@
+import { LIMITS } from '../../core/limits.js';
+import type { DataReply, DataRequest } from '../../core/messages.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { oversizedReply } from '../../core/siblings/oversized-set.js';
+import type { Clock } from '../../env/clock.js';
+import { mapped } from '../../stdx/filled.js';
+import type {
+  HlcService,
+  LivenessService,
+  MetadataService,
+  PeerDirectory,
+  ReplicaService,
+} from '../services.js';
+import { ReplicaMonitor, type RequestKind } from './replica-monitor.js';
+import type { ReplicaLiveness } from './replica-outcome.js';
+import type { ReplicaPlan } from './replica-plan.js';
+
+export interface ReplicaRouterParts {
+  readonly ownId: NodeId;
+  readonly clock: Clock;
+  readonly hlc: Pick<HlcService, 'read'>;
+  readonly metadata: Pick<MetadataService, 'current'>;
+  readonly liveness: LivenessService;
+  readonly peers: PeerDirectory;
+  readonly replica: ReplicaService;
+}
+
+/** The replicas to rank. */
+interface Candidates {
+  readonly plan: ReplicaPlan;
+  /** Indexed by plan position. */
+  readonly alive: readonly boolean[];
+  /** The replicas that count in both owner sets. */
+  readonly preferred: readonly number[] | undefined;
+}
+
+export interface Envelope {
+  readonly request: DataRequest;
+  readonly remainingMs: number;
+  /** The monotonic time, if the caller has just read it. */
+  readonly nowMs?: number;
+}
+
+type Done = (reply: DataReply) => void;
+
+/** Ranking penalties, in milliseconds added to a replica's round-trip time. They are cumulative. */
+const PENALTY_MS = {
+  countsOnce: 4_000,
+  /** A brief delay is no reason to turn to another data centre, or to a suspect node. */
+  brieflyLate: 5_000,
+  otherDc: 10_000,
+  notReady: 100_000,
+  suspect: 200_000,
+  late: 400_000,
+  silent: 800_000,
+};
+
+/** The penalty for each place that a peer is behind in its turn. */
+const TURN_MS = 0.5;
+
+/** Each unanswered read of a peer can add a millisecond, up to this many. */
+const MAX_PENDING_READS = 500;
+
+/**
+ * Tracks which replicas are alive, ranks them, and sends them requests. Calls the local replica
+ * directly.
+ */
+export class ReplicaRouter {
+  readonly monitor: ReplicaMonitor;
+  readonly #parts: ReplicaRouterParts;
+
+  constructor(parts: ReplicaRouterParts) {
+    this.#parts = parts;
+    this.monitor = new ReplicaMonitor(parts.clock, parts.metadata);
+  }
+
+  get ownId(): NodeId {
+    return this.#parts.ownId;
+  }
+
+  nameOf(nodeId: NodeId): string {
+    return this.#parts.peers.nameOf(nodeId);
+  }
+
+  /** Whether each replica is alive, indexed by plan position. The local node always is. */
+  aliveOf(plan: ReplicaPlan): readonly boolean[] {
+    return mapped(plan.replicas, ({ nodeId }) => this.isAlive(nodeId));
+  }
+
+  /**
+   * Ranks the live replicas: the local node first, then the nearest that is up, connected and not
+   * late with requests of this kind. Preferred replicas rank ahead of others in their data centre.
+   * With a `turn`, peers that are about equally near rank first in turn.
+   */
+  orderOf(
+    { plan, alive, preferred }: Candidates,
+    kind: RequestKind,
+    turn?: number,
+  ): readonly number[] {
+    const order: number[] = [];
+    const costs: number[] = [];
+    const localDc = this.monitor.dcOf(this.ownId);
+    const nowMs = this.#parts.clock.monotonicMs();
+    // All its reads could overload the one peer that stands in for a late local replica.
+    const balancesLoad = this.monitor.lateForMs(this.ownId, kind, nowMs) !== undefined;
+    for (let replica = 0; replica < alive.length; replica++) {
+      const { nodeId, dc } = plan.replicas[replica]!;
+      if (alive[replica] !== true) continue;
+      const cost =
+        this.#costOf(nodeId) +
+        (turn === undefined || nodeId === this.ownId
+          ? 0
+          : ((replica + turn) % alive.length) * TURN_MS) +
+        (balancesLoad && nodeId !== this.ownId
+          ? Math.min(MAX_PENDING_READS, this.monitor.pendingReads(nodeId))
+          : 0) +
+        this.#latePenaltyOf(nodeId, kind, nowMs) +
+        (localDc === undefined || dc === localDc ? 0 : PENALTY_MS.otherDc) +
+        (preferred === undefined || preferred.includes(replica) ? 0 : PENALTY_MS.countsOnce);
+      let at = order.length;
+      for (; at > 0 && costs[at - 1]! > cost; at--) {
+        order[at] = order[at - 1]!;
+        costs[at] = costs[at - 1]!;
+      }
+      order[at] = replica;
+      costs[at] = cost;
+    }
+    return order;
+  }
+
+  /** False only if the node is known to speak an older wire version than this one. */
+  mayKnow(nodeId: NodeId, wireVersion: number): boolean {
+    if (nodeId === this.ownId) return true;
+    return (this.#parts.peers.linkTo(nodeId)?.remote()?.wireMax ?? wireVersion) >= wireVersion;
+  }
+
+  /** Returns the liveness of each replica, for error messages. */
+  replicaLiveness(plan: ReplicaPlan): readonly ReplicaLiveness[] {
+    return plan.replicas.map(({ nodeId }) => this.livenessOf(nodeId));
+  }
+
+  livenessOf(nodeId: NodeId): ReplicaLiveness {
+    const name = this.nameOf(nodeId);
+    if (nodeId === this.ownId) return { name, state: 'up', forMs: undefined };
+    const state = this.#parts.liveness.stateOf(nodeId);
+    const forMs = this.#parts.liveness.livenessOf(nodeId)?.forMs;
+    if (state !== 'down' && !this.#isConnectable(nodeId))
+      return { name, state: 'unreachable', forMs: undefined };
+    return { name, state, forMs };
+  }
+
+  /** Sends a request to a replica, and times it. Calls `done` exactly once, possibly synchronously. */
+  send(nodeId: NodeId, envelope: Envelope, done: Done): void {
+    const { request, remainingMs } = envelope;
+    const timed = this.timed(nodeId, envelope, done);
+    if (nodeId === this.ownId) {
+      this.#parts.replica.handle(request, remainingMs, timed);
+      return;
+    }
+    const link = this.#parts.peers.linkTo(nodeId);
+    const oversized = request.kind === 'write' ? oversizedReply(request.record) : undefined;
+    if (oversized !== undefined) timed(oversized);
+    else if (link === undefined)
+      timed({ kind: 'failed', code: 'KV_UNREACHABLE', message: 'no address is known' });
+    else link.data(request, remainingMs, timed);
+  }
+
+  /** Starts timing a request that a client waits for. Returns the callback to use in place of `done`. */
+  timed(nodeId: NodeId, { request, nowMs }: Envelope, done: Done): Done {
+    const kind = kindOf(request);
+    const sentMs = nowMs ?? this.#parts.clock.monotonicMs();
+    return kind === undefined ? done : this.monitor.timed({ nodeId, kind, sentMs }, done);
+  }
+
+  /**
+   * Reads a key from each late replica that is due for a trial. No operation waits for the reply,
+   * which only shows whether the replica has recovered.
+   */
+  sendTrials({ plan, alive }: Omit<Candidates, 'preferred'>, key: Uint8Array): void {
+    const { clock, hlc } = this.#parts;
+    const { epoch, namespace, replicas } = plan;
+    const nowMs = clock.monotonicMs();
+    for (let replica = 0; replica < replicas.length; replica++) {
+      const { nodeId } = replicas[replica]!;
+      if (alive[replica] !== true || !this.monitor.takeTrial(nodeId, nowMs)) continue;
+      const stamp = hlc.read();
+      // A cached record would hide a slow disk.
+      const request = {
+        kind: 'read',
+        epoch,
+        namespace,
+        key,
+        mode: 'value',
+        stamp,
+        skipsCache: true,
+      } as const;
+      this.send(nodeId, { request, remainingMs: LIMITS.requestMs }, () => undefined);
+    }
+  }
+
+  /** Like the monitor's, but allows for a distant node whose replies it has not timed yet. */
+  silentAtMs(nodeId: NodeId): number {
+    const roundTripMs = this.#parts.peers.linkTo(nodeId)?.roundTripMs() ?? 0;
+    return this.monitor.silentAtMs(nodeId) + Math.max(0, 2 * roundTripMs - LIMITS.silentReplicaMs);
+  }
+
+  isAlive(nodeId: NodeId): boolean {
+    if (nodeId === this.ownId) return true;
+    return this.#parts.liveness.stateOf(nodeId) !== 'down' && this.#isConnectable(nodeId);
+  }
+
+  #isConnectable(nodeId: NodeId): boolean {
+    const state = this.#parts.peers.linkTo(nodeId)?.state();
+    return state !== undefined && state !== 'broken';
+  }
+
+  /** Replicas that are all late keep their usual order, so an overload does not herd the reads. */
+  #latePenaltyOf(nodeId: NodeId, kind: RequestKind, nowMs: number): number {
+    const lateForMs = this.monitor.lateForMs(nodeId, kind, nowMs);
+    if (lateForMs === undefined) return 0;
+    if (lateForMs < LIMITS.silentReplicaMs) return PENALTY_MS.brieflyLate;
+    return this.monitor.silentAtMs(nodeId) <= nowMs ? PENALTY_MS.silent : PENALTY_MS.late;
+  }
+
+  #costOf(nodeId: NodeId): number {
+    if (nodeId === this.ownId) return 0;
+    const link = this.#parts.peers.linkTo(nodeId);
+    const roundTripMs = link?.roundTripMs() ?? 1;
+    const notReady = link?.state() === 'ready' ? 0 : PENALTY_MS.notReady;
+    const suspect = this.#parts.liveness.stateOf(nodeId) === 'up' ? 0 : PENALTY_MS.suspect;
+    return roundTripMs + notReady + suspect;
+  }
+}
+
+/** Returns undefined for a request that no client waits for, whose time says little. */
+function kindOf(request: DataRequest): RequestKind | undefined {
+  switch (request.kind) {
+    case 'read':
+      // Raising the expiry watermark needs a sync.
+      return request.expiredMs === undefined ? 'read' : 'write';
+    case 'write':
+      return request.background === true ? undefined : 'write';
+    case 'assign':
+      return 'write';
+    case 'discard':
+      return undefined;
+    case 'serial': {
+      const { kind } = request.body;
+      if (kind === 'inspect' || kind === 'prepare') return 'read';
+      return kind === 'accept' || kind === 'forward' ? 'write' : undefined;
+    }
+  }
+}

@@ -1,0 +1,130 @@
+import { KvError, refusesIdentity } from '../../core/errors.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import { LIMITS } from '../../core/limits.js';
+import type { ControlRequest, Hello } from '../../core/messages.js';
+import type { Member, NodeAddresses } from '../../core/metadata/cluster-metadata.js';
+import { entryAt, epochOf } from '../../core/metadata/metadata-log.js';
+import type { PeerAddress, PeerLink } from '../../env/transport.js';
+import { cloneError } from '../identity/hello-validation.js';
+import type { Membership } from '../membership/membership.js';
+import type { NodeResources } from './node-resources.js';
+
+/**
+ * Lets peers judge a start before it has any effect. Its first hellos are tentative: peers check
+ * them but record nothing, and the node does not gossip. A copy that one peer refuses therefore
+ * cannot turn the others against the original.
+ */
+export class Introduction {
+  readonly #resources: NodeResources;
+  readonly #peers: Pick<Membership, 'addressesOf' | 'stateOf'>;
+  #isTentative: boolean;
+
+  constructor(resources: NodeResources, peers: Pick<Membership, 'addressesOf' | 'stateOf'>) {
+    this.#resources = resources;
+    this.#peers = peers;
+    this.#isTentative = resources.directory.plan.kind === 'member';
+  }
+
+  isTentative(): boolean {
+    return this.#isTentative;
+  }
+
+  /**
+   * Greets a few members, and this node's previous address, where the original may still run.
+   * @throws KvError if one of them refuses this node, or has different metadata
+   */
+  async run(own: NodeAddresses): Promise<void> {
+    if (!this.#isTentative) return;
+    const { directory, readiness } = this.#resources;
+    const { members = [], voters = [] } = directory.stored.log.state ?? {};
+    const present = members.filter(({ state }) => state !== 'removed');
+    const rank = ({ nodeId }: Member): number =>
+      nodeId === directory.nodeId ? 0 : voters.includes(nodeId) ? 1 : 2;
+    // A copy of a whole cluster of one node disturbs nobody.
+    const greeted = (present.length > 1 ? present : [])
+      .toSorted((a, b) => rank(a) - rank(b))
+      .slice(0, LIMITS.metadataPullPeers + 1)
+      .map(({ nodeId, addresses: { host, peerPort: port } }) => ({
+        nodeId,
+        ...(directory.addresses.get(nodeId)?.[0] ?? { host, port }),
+      }))
+      .filter(({ host, port }) => host !== own.host || port !== own.peerPort);
+    await Promise.all(greeted.map((address) => this.#over(address, (link) => this.#greet(link))));
+    const failure = readiness.failure();
+    if (failure !== undefined) throw failure;
+    this.#isTentative = false;
+  }
+
+  /**
+   * Checks a control request while either side is tentative. A fresh copy of a running node looks
+   * like its next boot, so only a reply from the original gives it away.
+   * @throws KvError KV_CLONE, KV_NOT_READY
+   */
+  async check(from: Hello, { kind }: ControlRequest): Promise<void> {
+    if (kind !== 'probe') throw new KvError('KV_NOT_READY', 'the node is starting');
+    const { nodeId } = from;
+    const known = this.#peers.addressesOf(nodeId);
+    if (known === undefined || this.#peers.stateOf(nodeId) === 'down') return;
+    const other = await this.#over(
+      { nodeId, host: known.host, port: known.peerPort },
+      async (link) => {
+        await link.control({ kind: 'probe' }, GOSSIP_LIMITS.probeMs);
+        return link.remote();
+      },
+    );
+    if (other?.nodeId !== nodeId || other.nonce === from.nonce) return;
+    const refusal = cloneError(from);
+    const message = `refused: ${refusal.message}`;
+    this.#resources.events.emit({ kind: 'transport', severity: 'bad', message });
+    throw refusal;
+  }
+
+  /** Ends this process if a peer has refused its identity. */
+  onRefused(error: KvError, by: Hello | undefined): void {
+    const { directory, end, endRefused } = this.#resources;
+    if (!refusesIdentity(error.code)) return;
+    if (this.#isTentative || error.code !== 'KV_CLONE') endRefused(error);
+    // A process with the same identity may turn away only one that is still starting.
+    else if (by?.nodeId === directory.nodeId) return;
+    // Release 0.3.0 refuses the original along with its copy, and admits its next boot.
+    else if (by?.lineage === undefined) end(error);
+    else endRefused(error);
+  }
+
+  /** The link reports a refusal to the node, like any other link. */
+  async #greet(link: PeerLink): Promise<void> {
+    const { directory, end } = this.#resources;
+    await link.control({ kind: 'probe' }, LIMITS.metadataPullMs);
+    if (!directory.starts.abstains()) return;
+    // Old images that ran without a witness may have decided an epoch for a second time.
+    const { log } = directory.stored;
+    const { name, history } = link.remote() ?? {};
+    const own = entryAt(log, Math.min(epochOf(log), history?.epoch ?? 0));
+    if (own === undefined) return;
+    const reply = await link.meta({ kind: 'pull', after: own.epoch - 1 }, LIMITS.metadataPullMs);
+    const other = reply.kind === 'log' ? reply.entries[0] : undefined;
+    if (other?.epoch !== own.epoch || other.id === own.id) return;
+    const message =
+      `${name ?? ''} and this node have different metadata at epoch ${own.epoch}, because restored nodes changed it on their own: ` +
+      'restore their images again, and give --accept-rollback at their first start';
+    end(new KvError('KV_CLUSTER_MISMATCH', message));
+  }
+
+  /** Uses a new link, because a link keeps its first hello. Returns undefined without a reply. */
+  async #over<T>(
+    address: PeerAddress,
+    use: (link: PeerLink) => Promise<T>,
+  ): Promise<T | undefined> {
+    const { transport, log } = this.#resources.env;
+    const link = transport.link(address);
+    try {
+      return await use(link);
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      log.debug('a greeting failed', { peer: address.nodeId, code: error.code });
+      return undefined;
+    } finally {
+      link.close();
+    }
+  }
+}

@@ -1,0 +1,22 @@
+import type { AdmittedCaller } from '../../core/security/requester.js';
+import type { Clock } from '../../env/clock.js';
+import type { AccessGate } from './access-gate.js';
+import type { CallObserver } from './call-observer.js';
+import type { ClientFacade, DataFacade } from './data-facade.js';
+import type { Call, GrpcListener } from './grpc-listener.js';
+
+/** Dependencies of kv.v1.Kv, on a node or a router. */
+export interface DataServiceEnv {
+  readonly listener: GrpcListener;
+  readonly clock: Clock;
+  readonly facade: DataFacade;
+  readonly gate: Pick<AccessGate, 'refused' | 'admitForwarded' | 'routedBy'>;
+  readonly observer: CallObserver | undefined;
+  /** Returns the caller, who has already passed the method's access rule. */
+  readonly identify: (call: Call) => AdmittedCaller;
+}
+
+/** Dependencies of the services on a node's client port. */
+export interface ClientServiceEnv extends DataServiceEnv {
+  readonly facade: ClientFacade;
+}
