@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RingCopy, type RingCopyParts } from '../../src/client/cluster/ring-copy.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { Member, MetadataChange } from '../../src/core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../src/core/metadata/cluster-view.js';
 import { descriptorOf } from '../../src/core/metadata/member-of.js';
 import { logFromSnapshot } from '../../src/core/metadata/metadata-log.js';
 import { FRESH_ACCEPTOR } from '../../src/core/paxos/acceptor.js';
@@ -17,7 +18,6 @@ import { PlanFollower, type PlanFollowerParts } from '../../src/node/rebalance/p
 import { TopologyAdmin } from '../../src/node/rebalance/topology-admin.js';
 import { RepairCycle } from '../../src/node/repair/repair-cycle.js';
 import { ReplicaPlanCache } from '../../src/node/routing/replica-plan-cache.js';
-import type { ClusterView } from '../../src/node/services.js';
 import { withoutKnownParts } from '../../src/rpc/known-description.js';
 import { idOf } from '../../src/sim/gossip/gossip-members.js';
 import { MetricsRecorder } from '../../src/sim/recorders.js';

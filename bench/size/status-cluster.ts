@@ -6,7 +6,7 @@ import {
   type Member,
   type MetadataChange,
 } from '../../src/core/metadata/cluster-metadata.js';
-import { clusterViewOf } from '../../src/core/metadata/cluster-view.js';
+import { clusterViewOf, type ClusterView } from '../../src/core/metadata/cluster-view.js';
 import { applyEntry } from '../../src/core/metadata/transformations.js';
 import type { PlanReport } from '../../src/core/rebalance/plan-views.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
@@ -28,7 +28,6 @@ import { TopologyAdmin } from '../../src/node/rebalance/topology-admin.js';
 import { reportReply } from '../../src/node/reports/brief-report.js';
 import { ClusterReports, reportsIn } from '../../src/node/reports/cluster-reports.js';
 import { SecurityAdmin } from '../../src/node/security/security-admin.js';
-import type { ClusterView } from '../../src/node/services.js';
 import {
   metaReplyBody,
   metaReplyOf,

@@ -1,5 +1,6 @@
 import { KvError } from '../core/errors.js';
-import type { ClusterView, MetadataService } from './services.js';
+import type { ClusterView } from '../core/metadata/cluster-view.js';
+import type { MetadataService } from './services.js';
 
 /** The error for a request that arrives before the node has any metadata. */
 export function notJoined(): KvError {

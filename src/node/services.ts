@@ -1,52 +1,18 @@
 import type { KvError } from '../core/errors.js';
 import type { AdminCall, DataReply, DataRequest } from '../core/messages.js';
-import type {
-  ClusterMetadata,
-  MetadataChange,
-  Namespace,
-  NodeId,
-  NodeAddresses,
-} from '../core/metadata/cluster-metadata.js';
-import type { OwnerMap, Owners } from '../core/rebalance/owners.js';
-import type { Placement } from '../core/ring/placement.js';
-import type { Ring } from '../core/ring/ring.js';
-import type { Token } from '../core/ring/token.js';
+import type { MetadataChange, NodeAddresses, NodeId } from '../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../core/metadata/cluster-view.js';
 import type { Requester } from '../core/security/requester.js';
-import type { Stamp, Version } from '../core/version/version.js';
-import type { EventView } from '../core/views/event-views.js';
 import type { LinkFailureView } from '../core/views/link-failures.js';
 import type { LivenessState, PeerLivenessView } from '../core/views/node-views.js';
 import type { PeerLink } from '../env/transport.js';
 
 /**
  * The interfaces between node services. Each is implemented in one folder and wired in
- * `node-services.ts`. Services depend on each other only through these interfaces.
+ * `wiring/`. Through them, a service can also call one in a higher layer.
  */
 
-/**
- * One epoch of cluster metadata and the data derived from it. A view is immutable and is replaced
- * when an entry is applied.
- */
-export interface ClusterView {
-  readonly metadata: ClusterMetadata;
-  readonly ring: Ring;
-  /** Returns a namespace's replica sets on the current ring, built once per epoch and namespace. */
-  placementOf(namespace: Namespace): Placement;
-  /** Returns a namespace's owners. Namespaces with equal replication share the object. */
-  ownerMapOf(namespace: Namespace): OwnerMap;
-  /** Returns a token's owners, both now and after the running plan. */
-  ownersOf(namespace: Namespace, token: Token): Owners;
-  /**
-   * The ring after the running plan, available from `prepare` on. Undefined if there is no plan.
-   */
-  readonly planned: PlannedView | undefined;
-}
 
-/** The ring and replica placement after a plan. */
-export interface PlannedView {
-  readonly ring: Ring;
-  placementOf(namespace: Namespace): Placement;
-}
 
 /** The authoritative cluster state, up to the epoch that this node has applied (node/metadata). */
 export interface MetadataService {
@@ -122,38 +88,6 @@ export interface PeerDirectory {
   nameOf(nodeId: NodeId): string;
 }
 
-/** The node's hybrid logical clock, with its durable ceiling (node/store). */
-export interface HlcService {
-  /**
-   * Returns the timestamp that replies carry. It is not unique, and never behind an observed
-   * timestamp.
-   */
-  read(): Stamp;
-  /**
-   * Returns this node's best estimate of the time in ms, even when `read` is held back by the
-   * ceiling or because no peer clock is known yet. Use it only for local decisions. Never send it
-   * to peers or merge it.
-   */
-  ownMs(): number;
-  /** Like `ownMs`, but never goes back once compared. Judge the age of a version by this time. */
-  versionMs(): number;
-  /** How far `versionMs` is ahead of `ownMs` after the clocks went back; 0 if that is negligible. */
-  leadMs(): number;
-  /** Moves `versionMs` forward to a time that the cluster has reached. */
-  follow(versionMs: number): void;
-  /**
-   * Whether the node has read a peer's clock since startup, or has no peers. Until then, `ownMs`
-   * may be arbitrarily wrong.
-   */
-  isCompared(): boolean;
-  /** Merges a timestamp from a peer or a record. Never fails. */
-  observe(stamp: Stamp): void;
-  /**
-   * Issues a version above all issued and observed versions and below the durable ceiling.
-   * @throws KvError KV_STORE_FAILED, KV_CLOCK_SKEW
-   */
-  issue(): Version;
-}
 
 /** Handles data requests from peers and from the local coordinator (node/replica). */
 export interface ReplicaService {
@@ -186,10 +120,6 @@ export interface HintSink {
  */
 export type HandleAdminCall = (call: AdminCall, remainingMs: number) => Promise<Uint8Array>;
 
-/** The bounded event log (node/admin). */
-export interface EventSink {
-  emit(event: Pick<EventView, 'kind' | 'severity' | 'message'>): void;
-}
 
 /** Reports whether the node may serve, and if not, why. */
 export interface Readiness {

@@ -1,9 +1,8 @@
 import type { Namespace, NodeId } from '../core/metadata/cluster-metadata.js';
-import { clusterViewOf } from '../core/metadata/cluster-view.js';
+import { clusterViewOf, type ClusterView } from '../core/metadata/cluster-view.js';
 import { ownerQuorums } from '../core/rebalance/owner-quorums.js';
 import { ownedRanges } from '../core/rebalance/owner-ranges.js';
 import { distanceBetween, RING_SIZE } from '../core/ring/token.js';
-import type { ClusterView } from '../node/services.js';
 import type { BackupLogs } from './backup-log.js';
 
 /** The owners of a token, as indexes of their logs. */

@@ -1,6 +1,6 @@
+import type { ClusterView } from '../core/metadata/cluster-view.js';
 import { memberOf } from '../core/metadata/member-of.js';
 import { decodeDataKey } from '../core/version/data-key.js';
-import type { ClusterView } from '../node/services.js';
 import type { SimCluster } from './sim-cluster.js';
 
 /** The newest cluster view that any running node has applied. */

@@ -1,8 +1,8 @@
 import { expected } from '../core/errors.js';
 import type { TimesAhead } from '../core/messages.js';
 import { leadText } from '../core/version/version-time.js';
+import type { EventSink } from '../core/views/event-views.js';
 import type { NodeEnv } from '../env/env.js';
-import type { EventSink } from '../node/services.js';
 import { writeSystemKeys } from './background-store.js';
 import type { ExpiryClock } from './expiry-clock.js';
 import type { DurableHlc } from './hlc-service.js';

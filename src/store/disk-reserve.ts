@@ -1,10 +1,10 @@
 import { KvError } from '../core/errors.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
+import type { EventSink } from '../core/views/event-views.js';
 import type { Timer } from '../env/clock.js';
 import type { NodeEnv } from '../env/env.js';
 import type { Counter } from '../env/metrics.js';
 import { SHORTAGES, type Disk, type Storage } from '../env/storage.js';
-import type { EventSink } from '../node/services.js';
 import { formatSize } from '../stdx/size.js';
 import type { PinnedSpaceWatch } from './pinned-space.js';
 

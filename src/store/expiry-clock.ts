@@ -1,9 +1,9 @@
 import { expected, KvError } from '../core/errors.js';
 import type { ClusterSettings } from '../core/settings.js';
 import type { ExpiryTimes } from '../core/version/expiry.js';
+import type { HlcService } from '../core/version/hlc.js';
 import type { Clock } from '../env/clock.js';
 import type { BatchOperation } from '../env/storage.js';
-import type { HlcService } from '../node/services.js';
 import { writeSystemKeys } from './background-store.js';
 import type { HlcParts } from './hlc-service.js';
 import type { Store } from './store.js';

@@ -6,6 +6,7 @@ import { recordOfSet, setOf } from '../core/siblings/set-codec.js';
 import { withoutExpired } from '../core/siblings/sibling-set.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
 import { decodeDataKey } from '../core/version/data-key.js';
+import type { HlcService } from '../core/version/hlc.js';
 import { makeRecord, valueBytesOf, isSetRecord } from '../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../core/version/record.js';
 import type { Stamp } from '../core/version/version.js';
@@ -13,7 +14,6 @@ import type { Clock } from '../env/clock.js';
 import type { NodeEnv } from '../env/env.js';
 import type { Counter, Metrics } from '../env/metrics.js';
 import { Pacer } from '../env/pacer.js';
-import type { HlcService } from '../node/services.js';
 import { BackgroundLoop } from './background-loop.js';
 import {
   backgroundDeadline,

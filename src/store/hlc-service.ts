@@ -1,12 +1,11 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { ClusterSettings } from '../core/settings.js';
-import { Hlc, LOGICAL_MAX } from '../core/version/hlc.js';
+import { Hlc, LOGICAL_MAX, type HlcService } from '../core/version/hlc.js';
 import { VersionTime } from '../core/version/version-time.js';
 import type { Stamp, Version } from '../core/version/version.js';
 import type { Buggify } from '../env/buggify.js';
 import type { Clock, Timer } from '../env/clock.js';
-import type { HlcService } from '../node/services.js';
 import type { WriterId } from './shard-recovery.js';
 
 /** Persists the clock ceiling and supplies the writer id. Implemented by `Store`. */

@@ -7,7 +7,6 @@ import type { RecordHead } from '../core/version/record.js';
 import type { NodeEnv } from '../env/env.js';
 import type { PacerEnv } from '../env/pacer.js';
 import type { HeadEntry, KeyRange, Storage, StorageEntry, StorageOptions } from '../env/storage.js';
-import type { Readiness } from '../node/services.js';
 import { transientBytes } from '../stdx/transient-bytes.js';
 import { writeWithRetry } from './background-store.js';
 import { CorruptRecords } from './corrupt-records.js';
@@ -47,7 +46,7 @@ export const SHARD_FOLDER = 'shard-0';
 
 export interface StoreParts {
   readonly env: PacerEnv & Pick<NodeEnv, 'random' | 'disk' | 'metrics' | 'log' | 'buggify'>;
-  readonly readiness: Pick<Readiness, 'fail'>;
+  readonly readiness: { fail(error: KvError): void };
   readonly folder?: string | undefined;
   readonly acceptLoss?: ShardParts['acceptLoss'];
   readonly isRolledBack?: ShardParts['isRolledBack'];

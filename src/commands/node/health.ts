@@ -2,7 +2,7 @@ import { BaseCommand } from '../../cli/base-command.js';
 import { durationFlag } from '../../cli/flags.js';
 import { CONFIG_FLAG, nodeFlags, settingsOf } from '../../cli/node/node-flags.js';
 import { probeReadiness } from '../../cli/node/probe-readiness.js';
-import { httpListenOf } from '../../node/io/config/node-config.js';
+import { httpListenOf } from '../../server/settings/server-config.js';
 
 const TIMEOUT_MS = 2_000;
 

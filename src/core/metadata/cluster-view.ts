@@ -1,12 +1,37 @@
-import type { ClusterView, PlannedView } from '../../node/services.js';
 import { each, type Lazy, type Steps } from '../../stdx/steps.js';
-import { OwnerMap } from '../rebalance/owners.js';
+import { OwnerMap, type Owners } from '../rebalance/owners.js';
 import { homeAfter, stateAfter } from '../rebalance/planned-state.js';
 import { Placement } from '../ring/placement.js';
 import { RingPieces } from '../ring/ring-pieces.js';
 import { Ring, type LazyRing } from '../ring/ring.js';
+import type { Token } from '../ring/token.js';
 import type { ClusterMetadata, Namespace } from './cluster-metadata.js';
 import { effectiveReplication, ringMembers } from './replication.js';
+
+/**
+ * One epoch of cluster metadata and the data derived from it. A view is immutable and is replaced
+ * when an entry is applied.
+ */
+export interface ClusterView {
+  readonly metadata: ClusterMetadata;
+  readonly ring: Ring;
+  /** Returns a namespace's replica sets on the current ring, built once per epoch and namespace. */
+  placementOf(namespace: Namespace): Placement;
+  /** Returns a namespace's owners. Namespaces with equal replication share the object. */
+  ownerMapOf(namespace: Namespace): OwnerMap;
+  /** Returns a token's owners, both now and after the running plan. */
+  ownersOf(namespace: Namespace, token: Token): Owners;
+  /**
+   * The ring after the running plan, available from `prepare` on. Undefined if there is no plan.
+   */
+  readonly planned: PlannedView | undefined;
+}
+
+/** The ring and replica placement after a plan. */
+export interface PlannedView {
+  readonly ring: Ring;
+  placementOf(namespace: Namespace): Placement;
+}
 
 /** A ring and its placements, each built when it is first needed. */
 interface Layout {

@@ -2,14 +2,7 @@ import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
-import type {
-  ChangeOf,
-  ClusterMetadata,
-  EndedPlan,
-  Member,
-  NodeId,
-  PlanEnd,
-} from '../metadata/cluster-metadata.js';
+import type { ChangeOf, ClusterMetadata, EndedPlan, Member, NodeId, PlanEnd } from '../metadata/cluster-metadata.js';
 import { checkTokens } from '../metadata/member-rules.js';
 import { checkHome, checkReplication } from '../metadata/namespaces.js';
 import { ringMembers } from '../metadata/replication.js';
@@ -18,14 +11,7 @@ import { describePlanned } from './describe-plan.js';
 import { forgottenBy } from './forgotten.js';
 import { adaptChanges, afterStaged, lackOfReplicas } from './later-changes.js';
 import { stateAfter } from './planned-state.js';
-import {
-  healingPlan,
-  isUrgent,
-  jobOf,
-  type PlannedChange,
-  type PlanStep,
-  type TopologyPlan,
-} from './topology-plan.js';
+import { healingPlan, isUrgent, jobOf, type PlannedChange, type PlanStep, type TopologyPlan } from './topology-plan.js';
 
 /**
  * Stages a join. The caller must have validated the new member.
@@ -396,4 +382,11 @@ export function planRunningError(plan: TopologyPlan): KvError {
 
 function refused(message: string): KvError {
   return new KvError('KV_PLAN_REFUSED', message);
+}
+
+/** Returns the streaming rate limit for each receiving node, in bytes per second. */
+export function streamRateOf({
+  streamBytesPerSecond,
+}: Pick<ClusterMetadata, 'streamBytesPerSecond'>): number {
+  return streamBytesPerSecond ?? LIMITS.planBytesPerSecond;
 }

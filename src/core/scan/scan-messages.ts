@@ -70,6 +70,13 @@ export interface PageRequestBody extends Pick<ScanFilter, 'prefix' | 'tag'> {
   readonly limit: number;
 }
 
+/** A page request with the epoch at which the coordinator chose this replica. */
+export interface PageRequest {
+  readonly epoch: number;
+  readonly namespace: number;
+  readonly body: PageRequestBody;
+}
+
 /** A record or tombstone in a replica's page. */
 export interface PagedCopy {
   readonly dataKey: Uint8Array;

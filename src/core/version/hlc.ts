@@ -65,3 +65,36 @@ export class Hlc {
 export function highestOf(ms: number): Version {
   return { ms, logical: LOGICAL_MAX, writerHi: 0xffff_ffff, writerLo: 0xffff_ffff };
 }
+
+/** The node's hybrid logical clock, with its durable ceiling (store/hlc-service.ts). */
+export interface HlcService {
+  /**
+   * Returns the timestamp that replies carry. It is not unique, and never behind an observed
+   * timestamp.
+   */
+  read(): Stamp;
+  /**
+   * Returns this node's best estimate of the time in ms, even when `read` is held back by the
+   * ceiling or because no peer clock is known yet. Use it only for local decisions. Never send it
+   * to peers or merge it.
+   */
+  ownMs(): number;
+  /** Like `ownMs`, but never goes back once compared. Judge the age of a version by this time. */
+  versionMs(): number;
+  /** How far `versionMs` is ahead of `ownMs` after the clocks went back; 0 if that is negligible. */
+  leadMs(): number;
+  /** Moves `versionMs` forward to a time that the cluster has reached. */
+  follow(versionMs: number): void;
+  /**
+   * Whether the node has read a peer's clock since startup, or has no peers. Until then, `ownMs`
+   * may be arbitrarily wrong.
+   */
+  isCompared(): boolean;
+  /** Merges a timestamp from a peer or a record. Never fails. */
+  observe(stamp: Stamp): void;
+  /**
+   * Issues a version above all issued and observed versions and below the durable ceiling.
+   * @throws KvError KV_STORE_FAILED, KV_CLOCK_SKEW
+   */
+  issue(): Version;
+}

@@ -59,3 +59,8 @@ export function tickIntervalMs(wantedMs: number, members: number): number {
     Math.min(VIEW_LIMITS.tickSlowestMs, members * VIEW_LIMITS.tickMsPerMember),
   );
 }
+
+/** The bounded event log (node/admin). */
+export interface EventSink {
+  emit(event: Pick<EventView, 'kind' | 'severity' | 'message'>): void;
+}

@@ -5,6 +5,7 @@ import {
   type Member,
   type NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
@@ -42,7 +43,7 @@ import type { RepairJobs } from '../repair/repair-jobs.js';
 import { ClusterReports, isLargeCluster, type ReportsQuery, reportsIn } from '../reports/cluster-reports.js';
 import type { RouterTable } from '../reports/router-table.js';
 import { nameOf, presentMembers, viewContext, type ViewContext } from '../reports/view-context.js';
-import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import type { EventLog } from './event-log.js';
 import { gossipView } from './gossip-view.js';
 import { NamespaceAdmin } from './namespace-admin.js';

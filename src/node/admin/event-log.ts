@@ -1,9 +1,8 @@
 import { LIMITS } from '../../core/limits.js';
-import type { EventsQuery, EventView } from '../../core/views/event-views.js';
+import type { EventSink, EventsQuery, EventView } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { RingBuffer } from '../../stdx/ring-buffer.js';
-import type { EventSink } from '../services.js';
 
 /**
  * Holds this node's recent events and writes each one to the log. Events are numbered so that a

@@ -1,4 +1,5 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import type { AlertView, Health } from '../../core/views/status-views.js';
 import type { Clock } from '../../env/clock.js';
@@ -8,7 +9,7 @@ import type { ProcessFacts } from '../../env/process-facts.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
 import { linksOf } from '../reports/brief-report.js';
 import { viewContext, type ViewContext } from '../reports/view-context.js';
-import type { ClusterView, LivenessService, MetadataService } from '../services.js';
+import type { LivenessService, MetadataService } from '../services.js';
 import { rangesView } from './ranges-view.js';
 import { healthView, type HealthView } from './status-view.js';
 

@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { forgottenMembers } from '../../core/rebalance/forgotten.js';
 import type { Token } from '../../core/ring/token.js';
 import type { LevelsView } from '../../core/views/level-views.js';
@@ -10,7 +11,6 @@ import type { Steps } from '../../stdx/steps.js';
 import { findUnavailable } from '../routing/explain.js';
 import { ReplicaPlanCache } from '../routing/replica-plan-cache.js';
 import { votersOf } from '../serial/voters.js';
-import type { ClusterView } from '../services.js';
 import { rangeStarts } from './ranges-view.js';
 
 /** A coordinator, and the replicas that cannot take its reads or writes. */

@@ -4,6 +4,7 @@ import type {
   MetadataChange,
   Namespace,
 } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { createNamespace, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import type { Requester } from '../../core/security/requester.js';
@@ -19,7 +20,7 @@ import { joinedView } from '../joined-view.js';
 import { checkReplicasExist } from '../rebalance/check-replicas-remain.js';
 import type { ClusterReports } from '../reports/cluster-reports.js';
 import { membersBehind } from '../reports/members-behind.js';
-import type { ClusterView, MetadataService } from '../services.js';
+import type { MetadataService } from '../services.js';
 
 export interface NamespaceAdminParts {
   readonly clock: Clock;

@@ -1,7 +1,8 @@
 import { KvError, refusesIdentity } from '../../core/errors.js';
 import { LeftCluster } from '../../core/left-cluster.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import { midSentence } from '../../stdx/wording.js';
-import type { EventSink, Readiness } from '../services.js';
+import type { Readiness } from '../services.js';
 
 type State =
   | { readonly kind: 'starting'; readonly waitsFor: string | undefined }

@@ -1,4 +1,5 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import {
   isCountedByCentre,
   ownerQuorums,
@@ -12,7 +13,6 @@ import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { Incremental } from '../../env/incremental.js';
 import type { Steps } from '../../stdx/steps.js';
 import { isServing, presentMembers, unavailableNodes, type ViewContext } from '../reports/view-context.js';
-import type { ClusterView } from '../services.js';
 
 /** Ordered from worst to best. */
 const COPIES = ['noQuorum', 'degraded', 'full'] as const;

@@ -1,4 +1,5 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView, PlannedView } from '../../core/metadata/cluster-view.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { Placement } from '../../core/ring/placement.js';
 import type { Ring, RingMember } from '../../core/ring/ring.js';
@@ -9,7 +10,6 @@ import type { Clock } from '../../env/clock.js';
 import { Incremental, inTurns } from '../../env/incremental.js';
 import type { Steps } from '../../stdx/steps.js';
 import { movesOf } from '../rebalance/plan-preview.js';
-import type { ClusterView, PlannedView } from '../services.js';
 
 /** Width of the ring diagram in cells, chosen to fit an 80-column table. */
 const STRIP_CELLS = 40;

@@ -1,5 +1,6 @@
 import { leavesIn } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { PACE } from '../../core/pace-limits.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
@@ -14,7 +15,7 @@ import type { BackgroundStore } from '../../store/background-store.js';
 import type { PurgeWatermarks } from '../../store/purge-watermarks.js';
 import { countTombstones } from '../../store/tombstones/count-tombstones.js';
 import { repairGroups, type RepairGroup } from '../repair/repair-groups.js';
-import type { ClusterView, LivenessService } from '../services.js';
+import type { LivenessService } from '../services.js';
 
 export interface TombstonesViewParts {
   readonly node: string;

@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata, MetadataChange } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { Caller } from '../../core/security/caller.js';
 import type { Requester } from '../../core/security/requester.js';
 import { findUser } from '../../core/security/rights.js';
@@ -24,7 +25,6 @@ import { joinedView } from '../joined-view.js';
 import { clusterWallMs, type ClusterClocks } from '../metadata/cluster-time.js';
 import { membersBehind } from '../reports/members-behind.js';
 import type { ViewContext } from '../reports/view-context.js';
-import type { ClusterView } from '../services.js';
 import type { NamespaceAdminParts } from './namespace-admin.js';
 
 /** Long enough for every shift of operators to see the alert. */

@@ -4,6 +4,7 @@ import { checkSchedule, type BackupSchedule } from '../../core/backup/schedule.j
 import { KvError } from '../../core/errors.js';
 import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Disk } from '../../env/storage.js';
@@ -12,7 +13,7 @@ import { assert } from '../../stdx/assert.js';
 import { joinedView } from '../joined-view.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
 import type { AdminForwarder } from '../reports/admin-forwarder.js';
-import type { ClusterView, PeerDirectory } from '../services.js';
+import type { PeerDirectory } from '../services.js';
 import { BackupJob, type JobEnv, type JobSpec } from './backup-job.js';
 import type { BackupPart } from './backup-part.js';
 import { BackupScheduler, type SchedulerEnv } from './backup-scheduler.js';

@@ -1,10 +1,10 @@
 import type { AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { ownerQuorums } from '../../core/rebalance/owner-quorums.js';
 import { rangesOfOwner } from '../../core/rebalance/owner-ranges.js';
 import { namesText } from '../../stdx/wording.js';
-import type { ClusterView } from '../services.js';
 
 /**
  * Returns an error if a write quorum consists of absent nodes alone. While a range moves, only the owners

@@ -28,6 +28,7 @@ import { tokenOf } from '../../core/ring/token.js';
 import type { Requester } from '../../core/security/requester.js';
 import { recordOfSet } from '../../core/siblings/set-codec.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
+import type { HlcService } from '../../core/version/hlc.js';
 import { makeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import {
@@ -36,6 +37,7 @@ import {
   type Stamp,
   type Version,
 } from '../../core/version/version.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -44,13 +46,7 @@ import { countOf } from '../../stdx/wording.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
 import { notJoined } from '../joined-view.js';
 import { refuseUnreadable, type OtherMembers } from '../metadata/older-members.js';
-import type {
-  EventSink,
-  HlcService,
-  LivenessService,
-  MetadataService,
-  Readiness,
-} from '../services.js';
+import type { LivenessService, MetadataService, Readiness } from '../services.js';
 import { decideRestore, restoredNamespace } from './restore-changes.js';
 
 interface RestoreParts extends OtherMembers {

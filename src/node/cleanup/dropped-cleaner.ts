@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { PACE } from '../../core/pace-limits.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
@@ -10,7 +11,6 @@ import { BackgroundLoop } from '../../store/background-loop.js';
 import { takeHeads, type BackgroundStore } from '../../store/background-store.js';
 import { removeData } from '../../store/clear/remove-data.js';
 import { dataBound } from '../../store/data-range.js';
-import type { ClusterView } from '../services.js';
 
 const WHOLE_RING = { from: 0, to: SLOT_COUNT };
 

@@ -1,11 +1,11 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE, type Token } from '../../core/ring/token.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Pacer } from '../../env/pacer.js';
 import { takeEntries, type BackgroundStore } from '../../store/background-store.js';
 import { dataBound } from '../../store/data-range.js';
-import type { ClusterView } from '../services.js';
 
 /** Disk lookups per throttled step. */
 const LOOKUPS_PER_STEP = 16;

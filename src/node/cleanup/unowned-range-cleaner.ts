@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { PACE } from '../../core/pace-limits.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
@@ -14,7 +15,7 @@ import { removeData, type RemovalRequest, type RemovalParts } from '../../store/
 import { dataOfSlots } from '../../store/data-range.js';
 import type { PurgeWatermarks } from '../../store/purge-watermarks.js';
 import type { ShardSiblings } from '../../store/siblings/shard-siblings.js';
-import type { ClusterView, MetadataService } from '../services.js';
+import type { MetadataService } from '../services.js';
 import { findUnownedRanges } from './find-unowned-ranges.js';
 
 export interface UnownedRangeCleanerParts {

@@ -14,6 +14,7 @@ import { tokenOf } from '../../core/ring/token.js';
 import { oversizedError } from '../../core/siblings/oversized-set.js';
 import { withSiblings } from '../../core/siblings/sibling-read.js';
 import { etagOf } from '../../core/version/etag.js';
+import type { HlcService } from '../../core/version/hlc.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { OperationView } from '../../core/views/node-views.js';
 import type { Buggify } from '../../env/buggify.js';
@@ -37,15 +38,7 @@ import { neededIn } from '../routing/requirement.js';
 import { TraceRecorder } from '../routing/trace-recorder.js';
 import { WriteFanouts } from '../routing/write-fanout.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
-import type {
-  HintSink,
-  HlcService,
-  LivenessService,
-  MetadataService,
-  PeerDirectory,
-  Readiness,
-  ReplicaService,
-} from '../services.js';
+import type { HintSink, LivenessService, MetadataService, PeerDirectory, Readiness, ReplicaService } from '../services.js';
 import { CorruptHealer } from './corrupt-healer.js';
 import { HintedHandoff } from './hinted-handoff.js';
 import { inspectCopies, type Inspection } from './inspect.js';

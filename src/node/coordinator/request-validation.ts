@@ -13,20 +13,14 @@ import type { ClusterSettings } from '../../core/settings.js';
 import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
 import { snapshotRefusal } from '../../core/snapshot.js';
 import { transactionRefusal } from '../../core/transaction.js';
-import { highestOf } from '../../core/version/hlc.js';
+import { highestOf, type HlcService } from '../../core/version/hlc.js';
 import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
 import type { Clock } from '../../env/clock.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { ExpiryClock } from '../../store/expiry-clock.js';
 import { REQUEST_OVERHEAD_BYTES } from '../admission/byte-budget.js';
 import { notJoined } from '../joined-view.js';
-import type {
-  HlcService,
-  LivenessService,
-  MetadataService,
-  PeerDirectory,
-  Readiness,
-} from '../services.js';
+import type { LivenessService, MetadataService, PeerDirectory, Readiness } from '../services.js';
 
 export interface RequestValidatorParts {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import type { HlcService } from '../../core/version/hlc.js';
 import type { RecordHead } from '../../core/version/record.js';
-import type { HlcService } from '../services.js';
 
 /** The records that a read or a page of a scan found. */
 export interface FoundRecords {

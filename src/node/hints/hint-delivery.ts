@@ -2,9 +2,10 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest, WriteRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { Owners } from '../../core/rebalance/owners.js';
 import type { WriteFanout, WriteFanouts } from '../routing/write-fanout.js';
-import type { ClusterView, LivenessService, MetadataService } from '../services.js';
+import type { LivenessService, MetadataService } from '../services.js';
 import type { StoredHint } from './hint-store.js';
 
 /** A corrupt record that prevented a replica from applying a hint. */

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
-import type { EventSink } from '../services.js';
 import type { KeepOutcome } from './hint-store.js';
 
 export interface HintEventsParts {

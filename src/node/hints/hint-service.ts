@@ -2,6 +2,8 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
+import type { HlcService } from '../../core/version/hlc.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { HintReport } from '../../core/views/hint-views.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Timer } from '../../env/clock.js';
@@ -9,15 +11,7 @@ import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { assert } from '../../stdx/assert.js';
-import type {
-  EventSink,
-  HintSink,
-  HlcService,
-  LivenessService,
-  MetadataService,
-  MissedWrite,
-  PeerDirectory,
-} from '../services.js';
+import type { HintSink, LivenessService, MetadataService, MissedWrite, PeerDirectory } from '../services.js';
 import { DirtySlots } from './dirty-slots.js';
 import { boundsOf, windowLeftMs, type HintBounds } from './hint-bounds.js';
 import { HintDelivery, type CorruptTarget, type DeliveryParts } from './hint-delivery.js';

@@ -17,6 +17,7 @@ import {
   type HotQuery,
   type HotView,
 } from '../../core/hot/hot-views.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
@@ -26,7 +27,7 @@ import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import { joinedView } from '../joined-view.js';
 import { isLargeCluster } from '../reports/cluster-reports.js';
 import { nameOf, presentMembers } from '../reports/view-context.js';
-import type { ClusterView, MetadataService } from '../services.js';
+import type { MetadataService } from '../services.js';
 import { collectCounts, type CollectParts } from './collect-counts.js';
 import { HotHistory } from './hot-history.js';
 import { HotKeyWatch } from './hot-key-watch.js';

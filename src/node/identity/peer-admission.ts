@@ -5,9 +5,8 @@ import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { type PeerRequestKind, refuseRequest } from '../../core/metadata/peer-rights.js';
 import type { LogHistory } from '../../core/metadata/recoveries.js';
-import type { EventView } from '../../core/views/event-views.js';
+import type { EventSink, EventView } from '../../core/views/event-views.js';
 import { LruCache } from '../../stdx/lru-cache.js';
-import type { EventSink } from '../services.js';
 import {
   validateHello,
   claimOf,

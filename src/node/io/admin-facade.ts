@@ -1,10 +1,10 @@
 import { KvError } from '../../core/errors.js';
 import type { Clock } from '../../env/clock.js';
-import type { ClientFacade } from '../../server/grpc/data-facade.js';
 import { PART_METHOD } from '../backup/part-messages.js';
 import { nodeAdminCalls } from '../node-admin-calls.js';
 import type { KvNode } from '../node.js';
 import type { AuditCalls } from '../security/io/audit-calls.js';
+import type { ClientFacade } from './grpc/client-facade.js';
 
 export interface AdminFacadeParts {
   readonly node: () => KvNode | undefined;

@@ -24,12 +24,7 @@ import { notifySystemd } from '../../server/process/notify-systemd.js';
 import type { PinoLogger } from '../../server/process/pino-logger.js';
 import { NodeProcessFacts } from '../../server/process/process-facts.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
-import {
-  clearReadyFile,
-  readyFacts,
-  writeReadyFile,
-  type ReadyFacts,
-} from '../../server/process/ready-file.js';
+import { clearReadyFile, writeReadyFile } from '../../server/process/ready-file.js';
 import { SystemRandom } from '../../server/process/system-random.js';
 import type { RedisPort } from '../../server/redis/redis-port.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
@@ -58,6 +53,7 @@ import { GrpcClientServer } from './grpc/grpc-client-server.js';
 import { GrpcTransport } from './grpc/grpc-transport.js';
 import { metricsGuard } from './http/metrics-access.js';
 import { PeerFinder } from './peer-finder.js';
+import { readyFacts, type ReadyFacts } from './ready-facts.js';
 import { advertisedListener, ListenerGossip } from './redis/listener-gossip.js';
 import { nodeRedisPort } from './redis/node-redis-port.js';
 import { checkJoin, findCluster, type SeedEnv } from './seeds.js';

@@ -1,10 +1,9 @@
 import { GOSSIP_LIMITS, scaledMs } from '../../core/gossip-limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { EventView } from '../../core/views/event-views.js';
+import type { EventSink, EventView } from '../../core/views/event-views.js';
 import type { LivenessState } from '../../core/views/node-views.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
-import type { EventSink } from '../services.js';
 import {
   FailureDetector,
   type Diagnosis,

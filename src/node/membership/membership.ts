@@ -6,12 +6,13 @@ import type {
   NodeAddresses,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { LivenessState, PeerLivenessView } from '../../core/views/node-views.js';
 import type { Timer } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { PeerAddress, PeerLink } from '../../env/transport.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import type { EventSink, LivenessService, PeerDirectory, PeerLinkFailure } from '../services.js';
+import type { LivenessService, PeerDirectory, PeerLinkFailure } from '../services.js';
 import { AddressBook, type AddressStore } from './address-book.js';
 import { statedAddresses } from './address-fact.js';
 import { ClockComparison } from './clock-comparison.js';

@@ -3,9 +3,10 @@ import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata, MetadataChange } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { majority } from '../../core/metadata/voters.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import { pause } from '../../env/pause.js';
 import { namesText } from '../../stdx/wording.js';
-import type { EventSink, LivenessService } from '../services.js';
+import type { LivenessService } from '../services.js';
 import type { ChangeDriver } from './change-driver.js';
 import { decideUnanimously, type LogRecoveryParts } from './log-recovery.js';
 

@@ -5,6 +5,7 @@ import type {
   MetadataEntry,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { formatOf } from '../../core/metadata/metadata-format.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Buggify } from '../../env/buggify.js';
@@ -17,7 +18,7 @@ import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import type { ClusterView, LivenessService, PeerDirectory } from '../services.js';
+import type { LivenessService, PeerDirectory } from '../services.js';
 import { runBallot, type RoundEnd } from './ballot-round.js';
 import type { CommitBroadcaster } from './commit-broadcaster.js';
 import type { LogPuller } from './log-puller.js';

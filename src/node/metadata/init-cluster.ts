@@ -1,11 +1,11 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { SecurityStage } from '../../core/security/security-state.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Random } from '../../env/random.js';
 import { toHex } from '../../stdx/bytes.js';
 import { allSteps } from '../../stdx/steps.js';
-import type { ClusterView } from '../services.js';
 import { checkVnodes } from './admit-member.js';
 import type { LogService } from './metadata-service.js';
 import { chooseTokens } from './token-choice.js';

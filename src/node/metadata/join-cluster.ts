@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
@@ -8,7 +9,6 @@ import type { Random } from '../../env/random.js';
 import type { PeerLink } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Backoff } from '../../stdx/backoff.js';
-import type { ClusterView } from '../services.js';
 import type { LogService } from './metadata-service.js';
 
 export interface JoinRequest {

@@ -6,6 +6,7 @@ import type {
   MetadataEntry,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
@@ -14,7 +15,7 @@ import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { namesText } from '../../stdx/wording.js';
-import type { ClusterView, PeerDirectory } from '../services.js';
+import type { PeerDirectory } from '../services.js';
 import { runBallot, type RoundEnd } from './ballot-round.js';
 import type { ClusterClocks } from './cluster-time.js';
 import type { CommitBroadcaster } from './commit-broadcaster.js';

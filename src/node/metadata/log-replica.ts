@@ -6,7 +6,7 @@ import type {
   MetadataEntry,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
-import { clusterViewOf, placeRings, servingView } from '../../core/metadata/cluster-view.js';
+import { clusterViewOf, placeRings, servingView, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { missingNodes } from '../../core/metadata/initial-nodes.js';
 import { snapshotOf } from '../../core/metadata/metadata-codec.js';
 import {
@@ -21,6 +21,7 @@ import { historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
 import { learn, vote, type VoteRequest, type VoterState } from '../../core/metadata/voter.js';
 import { FRESH_ACCEPTOR } from '../../core/paxos/acceptor.js';
 import { tokensAfter } from '../../core/ring/rebalance.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { AuditSink } from '../../env/audit.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
@@ -30,7 +31,6 @@ import type { Storage } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { each, type Steps } from '../../stdx/steps.js';
-import type { ClusterView, EventSink } from '../services.js';
 import { describeChange, describeEntry } from './describe-entry.js';
 import { MetadataJournal, type JournalStep } from './metadata-journal.js';
 

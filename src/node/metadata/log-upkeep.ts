@@ -7,6 +7,7 @@ import type {
   NodeDescriptor,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { changesWait } from '../../core/metadata/initial-nodes.js';
 import { refuseRetired, sameLocation } from '../../core/metadata/member-changes.js';
 import { memberOf, descriptorOf } from '../../core/metadata/member-of.js';
@@ -15,7 +16,7 @@ import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Random } from '../../env/random.js';
-import type { ClusterView, LivenessService, Readiness } from '../services.js';
+import type { LivenessService, Readiness } from '../services.js';
 import type { ChangeDriver } from './change-driver.js';
 import type { LogReplica } from './log-replica.js';
 

@@ -7,25 +7,20 @@ import type {
   NodeDescriptor,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { snapshotOf } from '../../core/metadata/metadata-codec.js';
 import { refuseRequest } from '../../core/metadata/peer-rights.js';
 import type { VoteRequest, VoterState } from '../../core/metadata/voter.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
 import type { Requester } from '../../core/security/requester.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { inTurns } from '../../env/incremental.js';
 import type { Storage } from '../../env/storage.js';
 import type { PeerLink } from '../../env/transport.js';
 import { withinOrFail } from '../../env/within.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import type {
-  ClusterView,
-  EventSink,
-  LivenessService,
-  MetadataService,
-  PeerDirectory,
-  Readiness,
-} from '../services.js';
+import type { LivenessService, MetadataService, PeerDirectory, Readiness } from '../services.js';
 import { awaitNewEpoch } from './abstention.js';
 import { admitMember } from './admit-member.js';
 import { ChangeDriver, type Decide } from './change-driver.js';

@@ -1,4 +1,5 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
@@ -6,7 +7,6 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { countOf, namesText } from '../../stdx/wording.js';
-import type { ClusterView } from '../services.js';
 import type { Move } from './plan-preview.js';
 
 type DiskReports = ReadonlyMap<

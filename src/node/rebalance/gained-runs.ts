@@ -1,11 +1,10 @@
 import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { placeRings } from '../../core/metadata/cluster-view.js';
+import { placeRings, type ClusterView } from '../../core/metadata/cluster-view.js';
 import type { Placement } from '../../core/ring/placement.js';
 import { changedPieces } from '../../core/ring/ring-pieces.js';
 import { memoizeLazyPair } from '../../stdx/memoize-pair.js';
 import { each, type Steps } from '../../stdx/steps.js';
-import type { ClusterView } from '../services.js';
 
 /**
  * Returns the slots of a namespace that each node gains under the plan. Works in every step, including

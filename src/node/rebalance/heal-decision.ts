@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { clusterViewOf } from '../../core/metadata/cluster-view.js';
+import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { ringMembers } from '../../core/metadata/replication.js';
 import { restartRecordOf, stepKey } from '../../core/metadata/restart-lease.js';
 import { majority } from '../../core/metadata/voters.js';
@@ -15,7 +15,6 @@ import { memoize } from '../../stdx/memoize.js';
 import { each, Lazy, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { claimantsIn } from '../metadata/name-claims.js';
-import type { ClusterView } from '../services.js';
 import { checksOf, nodesThatSee } from './plan-checks.js';
 import { countRanges, movesOf, type PlanInputs } from './plan-preview.js';
 

@@ -4,12 +4,13 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { ringMembers } from '../../core/metadata/replication.js';
 import type { HealingView } from '../../core/rebalance/healing-view.js';
 import { healingPlan } from '../../core/rebalance/topology-plan.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import { isRefusal } from '../../core/views/link-failures.js';
 import type { NodeEnv } from '../../env/env.js';
 import { inTurns } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
 import { reportsIn, type ClusterReports } from '../reports/cluster-reports.js';
-import type { EventSink, LivenessService, MetadataService } from '../services.js';
+import type { LivenessService, MetadataService } from '../services.js';
 import { driverOf } from './driver-choice.js';
 import { decideHealing, downMsOf, obstacleOf, type HealFacts } from './heal-decision.js';
 

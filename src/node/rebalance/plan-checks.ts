@@ -1,5 +1,5 @@
 import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { clusterViewOf } from '../../core/metadata/cluster-view.js';
+import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { copiesByCentre, effectiveReplication } from '../../core/metadata/replication.js';
 import { isCovered } from '../../core/rebalance/fencing.js';
@@ -12,7 +12,6 @@ import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { livenessIn } from '../../core/views/node-views.js';
 import type { Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
-import type { ClusterView } from '../services.js';
 import { diskChecks } from './disk-checks.js';
 import {
   countRanges,

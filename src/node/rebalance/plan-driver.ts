@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ChangeOf, MetadataChange, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { isFenced } from '../../core/rebalance/fencing.js';
 import { forgottenBy, forgottenMembers } from '../../core/rebalance/forgotten.js';
 import { movingRanges } from '../../core/rebalance/owner-ranges.js';
@@ -12,7 +13,7 @@ import { inTurns } from '../../env/incremental.js';
 import type { Logger } from '../../env/log.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
-import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
+import type { MetadataService, PeerDirectory } from '../services.js';
 import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns, type RunsByNode } from './gained-runs.js';
 import { revisedRuns, revisionOf } from './plan-revision.js';

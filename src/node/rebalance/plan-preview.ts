@@ -1,7 +1,8 @@
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
-import { placeRings } from '../../core/metadata/cluster-view.js';
+import { placeRings, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
+import { streamRateOf } from '../../core/rebalance/plan-entries.js';
 import type { PlanNodeView, PlanPreview } from '../../core/rebalance/topology-views.js';
 import { storedBytes } from '../../core/ring/bytes-of-ring.js';
 import type { Placement } from '../../core/ring/placement.js';
@@ -12,8 +13,6 @@ import { memoizeLazyPair } from '../../stdx/memoize-pair.js';
 import { safeSum } from '../../stdx/size.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { clusterUsage } from '../reports/usage-view.js';
-import type { ClusterView } from '../services.js';
-import { streamRateOf } from './planned-views.js';
 
 /** A part of a range, with its owners before and after the plan. */
 export interface MovedPiece {

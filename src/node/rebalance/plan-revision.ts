@@ -1,11 +1,10 @@
 import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { ChangeOf, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { clusterViewOf, placeRings } from '../../core/metadata/cluster-view.js';
+import { clusterViewOf, placeRings, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { forgottenNextOwners, revisePlan } from '../../core/rebalance/forget-entries.js';
 import { movingRanges, rangesWithin } from '../../core/rebalance/owner-ranges.js';
 import { memoizeLazyPair } from '../../stdx/memoize-pair.js';
 import { each, type Steps } from '../../stdx/steps.js';
-import type { ClusterView } from '../services.js';
 import { keepsReplicas } from './check-replicas-remain.js';
 import type { RunsByNode } from './gained-runs.js';
 

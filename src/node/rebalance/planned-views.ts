@@ -1,6 +1,6 @@
-import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { describePlanned } from '../../core/rebalance/describe-plan.js';
+import { streamRateOf } from '../../core/rebalance/plan-entries.js';
 import type { PlanProgress } from '../../core/rebalance/plan-views.js';
 import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';
@@ -54,12 +54,6 @@ export function plannedViews(
   };
 }
 
-/** Returns the streaming rate limit for each receiving node, in bytes per second. */
-export function streamRateOf({
-  streamBytesPerSecond,
-}: Pick<ClusterMetadata, 'streamBytesPerSecond'>): number {
-  return streamBytesPerSecond ?? LIMITS.planBytesPerSecond;
-}
 
 function changeView(state: ClusterMetadata, change: PlannedChange): PlannedChangeView {
   const nameOf = (nodeId: NodeId): string => {

@@ -4,13 +4,13 @@ import type {
   MetadataChange,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { describePlanned } from '../../core/rebalance/describe-plan.js';
 import { ownerQuorums, type OwnerQuorum } from '../../core/rebalance/owner-quorums.js';
 import { rangesOfOwner } from '../../core/rebalance/owner-ranges.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { TopologyChange } from '../../core/rebalance/topology-views.js';
 import { each, type Steps } from '../../stdx/steps.js';
-import type { ClusterView } from '../services.js';
 import type { PlanInputs } from './plan-preview.js';
 import { memberNamed, stagedFor } from './request-entries.js';
 

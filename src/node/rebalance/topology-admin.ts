@@ -6,7 +6,7 @@ import type {
   NodeId,
   NodeDescriptor,
 } from '../../core/metadata/cluster-metadata.js';
-import { clusterViewOf } from '../../core/metadata/cluster-view.js';
+import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { formatOf, DERIVED_SINCE, withoutDerived } from '../../core/metadata/metadata-format.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import { majority, recoveryVoters } from '../../core/metadata/voters.js';
@@ -42,7 +42,7 @@ import {
   refuseOlder,
   refuseUnreadable,
 } from '../metadata/older-members.js';
-import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
 import { editsFor } from './dc-decisions.js';
 import {

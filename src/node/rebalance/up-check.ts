@@ -1,4 +1,5 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { majority } from '../../core/metadata/voters.js';
 import { isFenced } from '../../core/rebalance/fencing.js';
 import { forgottenBy } from '../../core/rebalance/forgotten.js';
@@ -8,7 +9,6 @@ import { isUrgent, type PlannedChange } from '../../core/rebalance/topology-plan
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
-import type { ClusterView } from '../services.js';
 import { movesOf, type PlanInputs } from './plan-preview.js';
 
 interface Planned {

@@ -1,12 +1,14 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { MonotonicTime } from '../../core/repair/repair-messages.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../core/ring/token.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { slotNumber, type MarkedSlot } from '../hints/dirty-slots.js';
-import type { ClusterView, EventSink, MetadataService } from '../services.js';
+import type { MetadataService } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
 

@@ -3,24 +3,20 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { FORWARDING_SINCE } from '../../core/messages.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { forgottenBy, isDeclaredDead } from '../../core/rebalance/forgotten.js';
+import { streamRateOf } from '../../core/rebalance/plan-entries.js';
 import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
+import type { HlcService } from '../../core/version/hlc.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import type { PurgeWatermarks } from '../../store/purge-watermarks.js';
-import { streamRateOf } from '../rebalance/planned-views.js';
 import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
-import type {
-  HlcService,
-  LivenessService,
-  MetadataService,
-  PeerDirectory,
-  ClusterView,
-} from '../services.js';
+import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { RangeRepair, type Begun, type RangeRepairParts } from './range-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { isCurrent, type RepairGroup } from './repair-groups.js';

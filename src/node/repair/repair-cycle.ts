@@ -1,15 +1,17 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { Timer } from '../../env/clock.js';
 import { inBatches, inTurns } from '../../env/incremental.js';
 import type { Logger } from '../../env/log.js';
 import { allSteps, each, Lazy, type Steps } from '../../stdx/steps.js';
-import type { ClusterView, EventSink, MetadataService, PeerDirectory } from '../services.js';
+import type { MetadataService, PeerDirectory } from '../services.js';
 import type { GroupRepairEnd } from './group-repair.js';
 import type { Recovery } from './recovery.js';
 import { groupingSteps } from './repair-groups.js';

@@ -4,11 +4,12 @@ import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import { nextTurn } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { joinedView } from '../joined-view.js';
-import type { EventSink, MetadataService, PeerDirectory } from '../services.js';
+import type { MetadataService, PeerDirectory } from '../services.js';
 import {
   bothOf,
   type ComparedGroup,

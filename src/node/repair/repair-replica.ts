@@ -14,15 +14,16 @@ import type {
 } from '../../core/repair/repair-messages.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
+import type { PageReply, PageRequest } from '../../core/scan/scan-messages.js';
 import { decodeDataKey, type DataKey } from '../../core/version/data-key.js';
+import type { HlcService } from '../../core/version/hlc.js';
 import { versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
 import { swapCopy } from '../../store/background-store.js';
 import type { HashTree } from '../../store/hash-tree/hash-tree.js';
 import type { ApplyOutcome } from '../../store/mutation.js';
-import type { ScanReplica } from '../scan/scan-replica.js';
-import type { HlcService, MetadataService } from '../services.js';
+import type { MetadataService } from '../services.js';
 import type { PurgeEnd, PurgeRequest, PurgeRuns } from './purge-run.js';
 import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
@@ -61,7 +62,7 @@ export interface RepairReplicaParts {
   /** Whether this node is serving clients, and whether they are delayed. */
   readonly clients: () => ClientLoad;
   /** Serves the pages of clients' scans, which are fenced like repairs. */
-  readonly scans?: Pick<ScanReplica, 'handle'> | undefined;
+  readonly scans?: { handle(request: PageRequest, remainingMs: number): Promise<PageReply> } | undefined;
   /** Schedules a repair of the slots and returns when they were last repaired. */
   readonly requestRepair: (
     namespace: number,

@@ -1,7 +1,8 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { HlcService } from '../../core/version/hlc.js';
 import type { Clock } from '../../env/clock.js';
 import type { Steps } from '../../stdx/steps.js';
-import type { HlcService, LivenessService } from '../services.js';
+import type { LivenessService } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
 import { driverOf, type RepairGroup } from './repair-groups.js';
 import type { RepairProgress } from './repair-progress.js';

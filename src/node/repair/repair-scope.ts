@@ -1,12 +1,12 @@
 import { leafRunsOf, leavesIn, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import { PACE } from '../../core/pace-limits.js';
 import type { RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
 import { RING_SIZE, SLOT_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
 import type { Steps } from '../../stdx/steps.js';
-import type { ClusterView } from '../services.js';
 import { GROUPS_AT_ONCE, groupingSteps, type RepairGroup, RangeCount } from './repair-groups.js';
 
 /**

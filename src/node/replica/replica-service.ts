@@ -9,12 +9,13 @@ import type {
   AssignRequest,
 } from '../../core/messages.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { SerialRequest } from '../../core/serial/serial-messages.js';
-import { highestOf } from '../../core/version/hlc.js';
+import { highestOf, type HlcService } from '../../core/version/hlc.js';
 import {
   digestOf,
   RECORD_OVERHEAD,
@@ -33,7 +34,7 @@ import type {
   Swap,
 } from '../../store/mutation.js';
 import { notJoined } from '../joined-view.js';
-import type { ClusterView, HlcService, MetadataService, ReplicaService } from '../services.js';
+import type { MetadataService, ReplicaService } from '../services.js';
 import { assignDot, type AssigningStore } from './assign-dot.js';
 
 /** The store operations that a replica needs. Each calls `done` exactly once. */

@@ -1,6 +1,6 @@
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
-import type { ClusterView } from '../services.js';
 import type { ClusterReports } from './cluster-reports.js';
 
 /** Polling interval while a change propagates. */

@@ -1,10 +1,10 @@
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { UsageView } from '../../core/views/usage-views.js';
 import type { Metrics } from '../../env/metrics.js';
 import { safeSum } from '../../stdx/size.js';
 import type { KeyCounts } from '../../store/key-counts.js';
-import type { ClusterView } from '../services.js';
 
 /** Returns what this node stores of each namespace, or undefined if it has counted none. */
 export function localUsage(

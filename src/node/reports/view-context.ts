@@ -1,4 +1,5 @@
 import type { Member, NodeAddresses, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { RecoveryReport } from '../../core/repair/repair-views.js';
 import {
   shownStateOf,
@@ -8,7 +9,7 @@ import {
 } from '../../core/views/node-views.js';
 import { sortedByName } from '../../stdx/compare-names.js';
 import type { OtherNode } from '../identity/other-clusters.js';
-import type { ClusterView, LivenessService, PeerLinkFailure } from '../services.js';
+import type { LivenessService, PeerLinkFailure } from '../services.js';
 import type { ReportResults } from './cluster-reports.js';
 
 /** The input shared by all views of one snapshot, which keeps them consistent. */

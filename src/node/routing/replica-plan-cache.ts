@@ -1,11 +1,11 @@
 import { parseLevel } from '../../core/consistency-level.js';
 import { KvError } from '../../core/errors.js';
 import type { Member, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 import { ringMembers } from '../../core/metadata/replication.js';
 import { forgottenMembers } from '../../core/rebalance/forgotten.js';
 import { isMovingToken, type Owners } from '../../core/rebalance/owners.js';
-import type { ClusterView } from '../services.js';
 import type { OperationKind } from './explain.js';
 import { makeReplicaPlan, type PlannedMove, type ReplicaPlan } from './replica-plan.js';
 import {

@@ -1,7 +1,7 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { within } from '../../env/within.js';
-import type { ClusterView } from '../../node/services.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { notJoined } from '../joined-view.js';
 import type { OperationContext } from '../routing/operation-context.js';

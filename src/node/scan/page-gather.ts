@@ -5,7 +5,7 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
-import type { PageRequestBody, PageReply } from '../../core/scan/scan-messages.js';
+import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { within } from '../../env/within.js';
 import { assert } from '../../stdx/assert.js';
 import { dataBound } from '../../store/data-range.js';
@@ -14,10 +14,9 @@ import { isBelow, lower, slotsOf, startOfToken } from '../pages/scan-range.js';
 import type { RepairReplica } from '../repair/repair-replica.js';
 import type { OperationContext } from '../routing/operation-context.js';
 import type { ReplicaPlanCache } from '../routing/replica-plan-cache.js';
+import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 import type { PeerDirectory } from '../services.js';
-import type { SerialServices } from '../wiring/serial-services.js';
 import { planPage, type PagePlan } from './page-plan.js';
-import type { PageRequest } from './scan-replica.js';
 import { SerialPage } from './serial-page.js';
 import { WideRead } from './wide-read.js';
 
@@ -26,7 +25,7 @@ export interface PageGatherParts {
   readonly peers: PeerDirectory;
   /** The local replica, called without going through the network. */
   readonly local: Pick<RepairReplica, 'handle'>;
-  readonly serial: Pick<SerialServices, 'coordinator'>;
+  readonly serial: { readonly coordinator: SerialCoordinator };
 }
 
 interface GatherTask {

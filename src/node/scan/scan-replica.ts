@@ -4,7 +4,7 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
 import { pageBudget, SCAN_LIMITS, type PageBudget } from '../../core/scan/scan-limits.js';
-import type { PageRequestBody, PageReply } from '../../core/scan/scan-messages.js';
+import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
 import { compareBytes } from '../../stdx/bytes.js';
@@ -16,24 +16,17 @@ import { higher, isBelow, lower } from '../pages/scan-range.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { Lane } from '../serial/lanes.js';
 import type { MetadataService } from '../services.js';
-import type { SerialServices } from '../wiring/serial-services.js';
 
 export interface ScanReplicaParts extends Pick<PageReadParts, 'heal'> {
   readonly clock: Clock;
   readonly expiry: ExpiryClock;
   readonly store: Store;
   readonly metadata: MetadataService;
-  readonly serial: Pick<SerialServices, 'unsettled'>;
+  readonly serial: { unsettled(): Promise<Iterable<Lane>> };
   readonly recovery: () => Pick<Recovery, 'hasLost'>;
   readonly clients: () => ClientLoad;
 }
 
-/** A page request with the epoch at which the coordinator chose this replica. */
-export interface PageRequest {
-  readonly epoch: number;
-  readonly namespace: number;
-  readonly body: PageRequestBody;
-}
 
 /** The replica side of a scan. It keeps no snapshot or iterator between pages. */
 export class ScanReplica {

@@ -3,10 +3,10 @@ import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import type { CertificateFault } from '../../core/security/certificate-times.js';
 import { stageOf, type SecurityStage } from '../../core/security/security-state.js';
 import type { SecurityReport } from '../../core/security/security-views.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { NodeCertificate, NodeTls, PeerRules } from '../../env/tls.js';
 import type { Transport } from '../../env/transport.js';
-import type { EventSink } from '../services.js';
 import { peerRules } from './peer-rules.js';
 import { SwitchingLink } from './switching-link.js';
 

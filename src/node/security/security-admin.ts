@@ -6,6 +6,7 @@ import type {
   MetadataChange,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { revokedUpTo } from '../../core/security/certificate-times.js';
 import type { Requester } from '../../core/security/requester.js';
 import { stageOf, type SecurityStage } from '../../core/security/security-state.js';
@@ -24,7 +25,7 @@ import { joinedView } from '../joined-view.js';
 import { clusterWallMs } from '../metadata/cluster-time.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
 import { membersHash } from '../reports/brief-report.js';
-import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { dialTargets, missingTrust, type NodeTrust } from './sampled-checks.js';
 
 export interface SecurityAdminParts {

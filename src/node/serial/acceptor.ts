@@ -35,9 +35,10 @@ import {
   type Head,
   type PartitionAddress,
 } from '../../core/serial/state-format.js';
-import { highestOf } from '../../core/version/hlc.js';
+import { highestOf, type HlcService } from '../../core/version/hlc.js';
 import { isTombstoneRecord, versionOfRecord } from '../../core/version/record-codec.js';
 import type { Version } from '../../core/version/version.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { hex32 } from '../../stdx/bytes.js';
@@ -46,7 +47,6 @@ import { takeEntries } from '../../store/background-store.js';
 import type { DiskReserve, SpaceUse } from '../../store/disk-reserve.js';
 import type { DecidedRecord, SystemWrite } from '../../store/mutation.js';
 import type { Store } from '../../store/store.js';
-import type { EventSink, HlcService } from '../services.js';
 import type { BallotGate } from './ballot-gate.js';
 import type { Lane, Lanes } from './lanes.js';
 import type { ReceiptFilter } from './receipt-filter.js';

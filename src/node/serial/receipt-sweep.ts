@@ -9,8 +9,8 @@ import {
   type StateKey,
 } from '../../core/serial/state-format.js';
 import type { ClusterSettings } from '../../core/settings.js';
+import type { HlcService } from '../../core/version/hlc.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
-import type { HlcService } from '../services.js';
 import { nameOf } from './lanes.js';
 import { putReceipt, type RangeStateParts } from './range-state.js';
 import { damagedReceipt, isUserId } from './receipts.js';

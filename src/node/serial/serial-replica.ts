@@ -8,9 +8,9 @@ import type {
   SerialRequest,
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
+import type { HlcService } from '../../core/version/hlc.js';
 import type { Clock } from '../../env/clock.js';
-import type { Recovery } from '../repair/recovery.js';
-import type { HlcService, MetadataService } from '../services.js';
+import type { MetadataService } from '../services.js';
 import type { Acceptor, OnReply } from './acceptor.js';
 import type { Lane, Lanes } from './lanes.js';
 import type { RangeState } from './range-state.js';
@@ -20,7 +20,7 @@ export interface SerialReplicaParts {
   readonly hlc: HlcService;
   readonly metadata: MetadataService;
   readonly readiness: { failure(): KvError | undefined };
-  readonly recovery: () => Pick<Recovery, 'hasLostKey'>;
+  readonly recovery: () => { hasLostKey(namespace: number, token: number): boolean };
   readonly isOwned: (address: PartitionAddress) => boolean;
   readonly lanes: Lanes;
   readonly acceptor: Acceptor;

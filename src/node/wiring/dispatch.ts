@@ -9,6 +9,7 @@ import type {
   MetaRequest,
 } from '../../core/messages.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { HotKeys } from '../hot/hot-keys.js';
@@ -20,7 +21,7 @@ import type { LogService } from '../metadata/metadata-service.js';
 import type { RepairReplica } from '../repair/repair-replica.js';
 import type { WriteForwarder } from '../replica/write-forwarder.js';
 import type { SecurityAdmin } from '../security/security-admin.js';
-import type { HandleAdminCall, EventSink, Readiness, ReplicaService } from '../services.js';
+import type { HandleAdminCall, Readiness, ReplicaService } from '../services.js';
 import type { Introduction } from './introduction.js';
 
 export interface DispatchParts {

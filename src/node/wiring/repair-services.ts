@@ -1,5 +1,7 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
+import type { HlcService } from '../../core/version/hlc.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { DirtySlotRepair, type MarkedSlots } from '../repair/dirty-slot-repair.js';
 import { GroupRepairs, type GroupRepairParts } from '../repair/group-repair.js';
@@ -13,13 +15,7 @@ import { repairMetrics } from '../repair/repair-metrics.js';
 import { RepairReplica, type RepairReplicaParts } from '../repair/repair-replica.js';
 import type { RepairStore } from '../repair/repair-store.js';
 import { RepairTimes } from '../repair/repair-times.js';
-import type {
-  EventSink,
-  HlcService,
-  LivenessService,
-  MetadataService,
-  PeerDirectory,
-} from '../services.js';
+import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
 
 /** The node services that repair depends on. */
 export interface RepairResources {

@@ -1,4 +1,5 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
 import type { DataKey } from '../../core/version/data-key.js';
@@ -20,7 +21,7 @@ import { readRange } from '../serial/snapshot.js';
 import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
 import { StateStore } from '../serial/state-store.js';
 import { Upkeep } from '../serial/upkeep.js';
-import type { ClusterView, HintSink, PeerDirectory } from '../services.js';
+import type { HintSink, PeerDirectory } from '../services.js';
 import type { NodeResources } from './node-resources.js';
 
 /** The node services that serial namespaces depend on. */

@@ -2,6 +2,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { DiskReserve } from '../../store/disk-reserve.js';
 import type { HashTree } from '../../store/hash-tree/hash-tree.js';
@@ -12,7 +13,7 @@ import { StorageJobs } from '../../store/upkeep/storage-jobs.js';
 import { StorageAdmin } from '../admin/storage-admin.js';
 import { UnownedRangeCleaner } from '../cleanup/unowned-range-cleaner.js';
 import { localUsage, usageMetrics } from '../reports/usage-view.js';
-import type { EventSink, LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import type { RepairServices } from './repair-services.js';
 
 export interface StorageServiceParts {

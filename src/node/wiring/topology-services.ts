@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { clearOnce, type ClearedSlotsParts } from '../rebalance/cleared-slots.js';
@@ -11,7 +12,7 @@ import { TopologyAdmin, type TopologyAdminParts } from '../rebalance/topology-ad
 import { topologyMetrics } from '../rebalance/topology-metrics.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
 import { ClusterReports, reportsIn } from '../reports/cluster-reports.js';
-import type { EventSink, LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
 
 /** The dependencies of the rebalance services. */
 export interface TopologyResources {

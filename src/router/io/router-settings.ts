@@ -1,7 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { KvError } from '../../core/errors.js';
 import type { HostPort } from '../../host/host-port.js';
-import { DEFAULT_LISTEN, httpListenOf, type NodeConfig } from '../../node/io/config/node-config.js';
 import { REDIS_SETTINGS, redisConfig } from '../../server/redis/redis-settings.js';
 import {
   gather,
@@ -11,6 +10,7 @@ import {
   type SettingSources,
 } from '../../server/settings/gather-settings.js';
 import { ROUTER_PREFIX, type Setting } from '../../server/settings/node-settings.js';
+import { DEFAULT_LISTEN, httpListenOf, type ServerConfig } from '../../server/settings/server-config.js';
 import {
   isWrong,
   parseSetting,
@@ -21,10 +21,7 @@ import { parseDuration } from '../../stdx/duration.js';
 import { ROUTER_LIMITS } from '../router-limits.js';
 
 /** The validated configuration of `kv router`. Workers receive it as JSON. */
-export interface RouterConfig extends Pick<
-  NodeConfig,
-  'join' | 'listen' | 'httpListen' | 'redis' | 'tlsDir' | 'readyFile' | 'logLevel' | 'logFormat'
-> {
+export interface RouterConfig extends ServerConfig {
   readonly clusterId: string | undefined;
   readonly dc: string | undefined;
   readonly workers: number;

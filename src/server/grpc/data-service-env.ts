@@ -2,7 +2,7 @@ import type { AdmittedCaller } from '../../core/security/requester.js';
 import type { Clock } from '../../env/clock.js';
 import type { AccessGate } from './access-gate.js';
 import type { CallObserver } from './call-observer.js';
-import type { ClientFacade, DataFacade } from './data-facade.js';
+import type { DataFacade } from './data-facade.js';
 import type { Call, GrpcListener } from './grpc-listener.js';
 
 /** Dependencies of kv.v1.Kv, on a node or a router. */
@@ -16,7 +16,3 @@ export interface DataServiceEnv {
   readonly identify: (call: Call) => AdmittedCaller;
 }
 
-/** Dependencies of the services on a node's client port. */
-export interface ClientServiceEnv extends DataServiceEnv {
-  readonly facade: ClientFacade;
-}

@@ -2,7 +2,7 @@ import type { handleUnaryCall } from '@grpc/grpc-js';
 import { asKvError } from '../../core/errors.js';
 import type { AdmittedCaller } from '../../core/security/requester.js';
 import { remainingOf } from './call-deadline.js';
-import type { ClientServiceEnv } from './data-service-env.js';
+import type { DataServiceEnv } from './data-service-env.js';
 import { failure } from './failure.js';
 
 /**
@@ -13,7 +13,7 @@ export const HANDLER_SHARE = 0.9;
 
 /** Wraps `handle` as a unary gRPC handler that reports rejections as coded errors. */
 export function unary<Q, R>(
-  env: Pick<ClientServiceEnv, 'clock' | 'identify'>,
+  env: Pick<DataServiceEnv, 'clock' | 'identify'>,
   handle: (request: Q, remainingMs: number, by: AdmittedCaller) => Promise<R>,
 ): handleUnaryCall<Q, R> {
   return (call, callback) => {

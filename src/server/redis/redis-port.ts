@@ -6,7 +6,6 @@ import type { LogIn } from '../../env/caller-access.js';
 import type { Timer } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import { isWildcard, type HostPort } from '../../host/host-port.js';
-import type { ListenerGossip } from '../../node/io/redis/listener-gossip.js';
 import type { Connection } from '../../redis/connection.js';
 import { openScripts } from '../../redis/io/lua-threads.js';
 import { serveSocket } from '../../redis/io/serve-socket.js';
@@ -14,6 +13,7 @@ import { LISTENER_LIMITS } from '../../redis/listener-limits.js';
 import { RedisServer, type RedisServerParts } from '../../redis/redis-server.js';
 import { scriptCommand } from '../../redis/scripts/script-command.js';
 import type { Scripts } from '../../redis/scripts/scripts.js';
+import type { ListenerPeers } from '../../redis/server/listener.js';
 import { formatAddress } from '../../stdx/address.js';
 import { assert } from '../../stdx/assert.js';
 import { listenOn, type ListenerEnv } from '../grpc/grpc-listener.js';
@@ -29,6 +29,16 @@ export interface RedisPortParts
   readonly logIn: (inbound: Inbound) => LogIn;
 }
 
+/** What a node knows of the other Redis listeners. A router knows none. */
+export interface OtherListeners {
+  /** Answers a client in cluster mode. */
+  peers(): ListenerPeers;
+  /** Whether there are clients in cluster mode, and a ready listener for them. */
+  hasStandIn(): boolean;
+  /** Call it before closing connections, whose clients then ask other listeners where to go. */
+  withdraw(): Promise<void>;
+}
+
 /** Connections above the limit that are open long enough to be told so. */
 const REFUSED_MAX = 256;
 /** The time without a command that shows that clients have moved. */
@@ -40,7 +50,7 @@ const KEEPALIVE_MS = 60_000;
 /** The Redis port of a node or router. It serves plain and TLS connections. */
 export class RedisPort {
   /** Set once a node is in its cluster, if other machines can reach this port. */
-  gossip: ListenerGossip | undefined;
+  gossip: OtherListeners | undefined;
   /** Set once something has asked for `/readyz`, so that there may be a load balancer. */
   isChecked = false;
   readonly #parts: RedisPortParts;

@@ -3,9 +3,9 @@ import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { KvError } from '../../core/errors.js';
 import { timeFault, type CertificateFault } from '../../core/security/certificate-times.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { Metrics } from '../../env/metrics.js';
-import type { EventSink } from '../../node/services.js';
 import { errorCode } from '../../stdx/as-error.js';
 import type { VerifiedCertificate } from './certificate.js';
 import {

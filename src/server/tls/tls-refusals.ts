@@ -1,7 +1,7 @@
+import type { EventSink } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter } from '../../env/metrics.js';
-import type { EventSink } from '../../node/services.js';
 
 type Listener = 'client' | 'peer' | 'http' | 'redis';
 

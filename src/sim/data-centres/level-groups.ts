@@ -1,7 +1,7 @@
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
-import type { ClusterView } from '../../node/services.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import type { EndedOperation } from './ended-operation.js';
 

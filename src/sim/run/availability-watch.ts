@@ -1,7 +1,7 @@
 import { isLocal } from '../../client/policies/route-policy.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ClusterView } from '../../node/services.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { EndedOperation } from '../data-centres/ended-operation.js';
 import { groupsOf, place } from '../data-centres/level-groups.js';
 import { endOf, machinesOf } from '../faults/fault-parts.js';

@@ -1,8 +1,8 @@
 import type { MetaReply } from '../../core/messages.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { Member } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { Transport } from '../../env/transport.js';
-import type { ClusterView } from '../../node/services.js';
 import type { NodeRun } from '../node-run.js';
 import type { SimProcess } from '../sim-process.js';
 import type { Findings } from './findings.js';

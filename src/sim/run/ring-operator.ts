@@ -1,9 +1,9 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { isUrgent, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { TopologyChange, TopologyChangeRequest } from '../../core/rebalance/topology-views.js';
 import type { Random } from '../../env/random.js';
-import type { ClusterView } from '../../node/services.js';
 import { dcOf, namesOf } from '../faults/machine-list.js';
 import { newestViewOf } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';

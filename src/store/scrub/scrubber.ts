@@ -8,6 +8,7 @@ import {
   decodeDataKey,
   type DataKey,
 } from '../../core/version/data-key.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { ScrubView } from '../../core/views/storage-views.js';
 import type { NodeEnv } from '../../env/env.js';
@@ -16,7 +17,6 @@ import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Disk, LogUpkeep } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
-import type { EventSink } from '../../node/services.js';
 import { toHex } from '../../stdx/bytes.js';
 import { midSentence } from '../../stdx/wording.js';
 import { BackgroundLoop } from '../background-loop.js';

@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
+import type { EventSink } from '../../core/views/event-views.js';
 import type {
   StorageJobKind,
   StorageJobRequest,
@@ -7,7 +8,6 @@ import type {
 } from '../../core/views/storage-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter } from '../../env/metrics.js';
-import type { EventSink } from '../../node/services.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { countOf } from '../../stdx/wording.js';
 import type { KeyCounts } from '../key-counts.js';

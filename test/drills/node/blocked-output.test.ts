@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, constants, existsSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { ReadyFacts } from '../../../src/server/process/ready-file.js';
+import type { ReadyFacts } from '../../../src/node/io/ready-facts.js';
 import {
   nodeArguments,
   readyFile,

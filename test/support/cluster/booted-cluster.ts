@@ -1,10 +1,10 @@
 import { KvError } from '../../../src/core/errors.js';
 import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../../src/core/metadata/cluster-view.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import type { Version } from '../../../src/core/version/version.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import type { ClusterView } from '../../../src/node/services.js';
 import type { NodeRun } from '../../../src/sim/node-run.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimCluster } from '../../../src/sim/sim-cluster.js';

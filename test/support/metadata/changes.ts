@@ -1,6 +1,6 @@
 import { KvError } from '../../../src/core/errors.js';
 import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata.js';
-import type { ClusterView } from '../../../src/node/services.js';
+import type { ClusterView } from '../../../src/core/metadata/cluster-view.js';
 import { assert } from '../../../src/stdx/assert.js';
 
 /** Returns the KvError that the promise rejects with. */

@@ -1,5 +1,5 @@
+import type { ClusterView } from '../../../src/core/metadata/cluster-view.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import type { ClusterView } from '../../../src/node/services.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SimNetwork } from '../../../src/sim/network.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

@@ -4,6 +4,7 @@ import {
   METADATA_FORMAT,
   type NodeDescriptor,
 } from '../../../src/core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../../src/core/metadata/cluster-view.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { PeerHandler, Transport } from '../../../src/env/transport.js';
 import { countBoot, type Boot } from '../../../src/node/identity/boot-counter.js';
@@ -17,7 +18,6 @@ import { initCluster } from '../../../src/node/metadata/init-cluster.js';
 import { joinCluster } from '../../../src/node/metadata/join-cluster.js';
 import { LogService } from '../../../src/node/metadata/metadata-service.js';
 import { loadMetadata } from '../../../src/node/metadata/metadata-store.js';
-import type { ClusterView } from '../../../src/node/services.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import type { SimNetwork } from '../../../src/sim/network.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';

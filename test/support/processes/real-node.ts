@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, rmSync, watch } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Endpoint } from '../../../src/client/transport.js';
-import type { ReadyFacts } from '../../../src/server/process/ready-file.js';
+import type { ReadyFacts } from '../../../src/node/io/ready-facts.js';
 import type { Stage } from './stage.js';
 import type { StagedProcess } from './staged-process.js';
 

@@ -4,8 +4,9 @@ import type {
   MetadataChange,
   NodeId,
 } from '../../../src/core/metadata/cluster-metadata.js';
-import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
+import { clusterViewOf, type ClusterView } from '../../../src/core/metadata/cluster-view.js';
 import type { RepairRequest } from '../../../src/core/repair/repair-messages.js';
+import type { HlcService } from '../../../src/core/version/hlc.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { DirtySlots } from '../../../src/node/hints/dirty-slots.js';
 import { DirtySlotRepair } from '../../../src/node/repair/dirty-slot-repair.js';
@@ -17,13 +18,7 @@ import { driverOf, repairGroups } from '../../../src/node/repair/repair-groups.j
 import { repairMetrics } from '../../../src/node/repair/repair-metrics.js';
 import { RepairReplica } from '../../../src/node/repair/repair-replica.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';
-import type {
-  ClusterView,
-  HlcService,
-  LivenessService,
-  MetadataService,
-  PeerDirectory,
-} from '../../../src/node/services.js';
+import type { LivenessService, MetadataService, PeerDirectory } from '../../../src/node/services.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { after, clusterOfSize } from '../metadata/states.js';

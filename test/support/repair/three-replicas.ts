@@ -1,5 +1,5 @@
 import { LEAF_COUNT, leafOf } from '../../../src/core/hash-tree/leaf.js';
-import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
+import { clusterViewOf, type ClusterView } from '../../../src/core/metadata/cluster-view.js';
 import { REPAIR_LIMITS } from '../../../src/core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../../src/core/repair/repair-messages.js';
 import type { SlotRun } from '../../../src/core/repair/slot-map.js';
@@ -12,7 +12,6 @@ import type { RangeRepairResult } from '../../../src/node/repair/range-result.js
 import type { RepairPartner } from '../../../src/node/repair/repair-partner.js';
 import { RepairReplica } from '../../../src/node/repair/repair-replica.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';
-import type { ClusterView } from '../../../src/node/services.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';

@@ -7,12 +7,13 @@ import type { ClientRequest, ClientResult } from '../../../src/core/operations.j
 import type { PeerAddress } from '../../../src/env/transport.js';
 import { PeerService } from '../../../src/generated/kv/peer/v1/peer.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
+import type { ClientFacade } from '../../../src/node/io/grpc/client-facade.js';
 import {
   GrpcClientServer,
   type ClientServerEnv,
 } from '../../../src/node/io/grpc/grpc-client-server.js';
 import { GrpcTransport } from '../../../src/node/io/grpc/grpc-transport.js';
-import type { CallContext, ClientFacade } from '../../../src/server/grpc/data-facade.js';
+import type { CallContext } from '../../../src/server/grpc/data-facade.js';
 import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
 import { rawMethod } from '../../../src/server/grpc/raw-method.js';
 import type { FrameServerCall } from '../../../src/server/grpc/serving-stream.js';

@@ -5,17 +5,16 @@ import { KvError } from '../../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import { isStrictName } from '../../../core/metadata/names.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
-import { isWildcard, parsePort, type HostPort } from '../../../host/host-port.js';
-import { redisConfig, type RedisConfig } from '../../../server/redis/redis-settings.js';
+import { isWildcard, type HostPort } from '../../../host/host-port.js';
+import { redisConfig } from '../../../server/redis/redis-settings.js';
 import type { RawSettings } from '../../../server/settings/gather-settings.js';
-import type { NodeSettingName } from '../../../server/settings/node-settings.js';
-import { type LogLevel, type SettingValue } from '../../../server/settings/setting-values.js';
+import { DEFAULT_LISTEN, httpListenOf, offsetListen, type ServerConfig } from '../../../server/settings/server-config.js';
+import type { SettingValue } from '../../../server/settings/setting-values.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
 
 /** The validated configuration of `kv node start`. */
-export interface NodeConfig {
+export interface NodeConfig extends ServerConfig {
   readonly init: boolean;
-  readonly join: readonly HostPort[];
   /** If undefined, a cluster keeps the number that it has, and a new one waits for no node. */
   readonly initialNodes: number | undefined;
   /** If undefined, the name stored in the data directory is used. */
@@ -27,14 +26,9 @@ export interface NodeConfig {
    */
   readonly clusterName: string | undefined;
   readonly dataDir: string;
-  readonly listen: HostPort;
   readonly peerListen: HostPort;
-  readonly httpListen: HostPort;
-  readonly redis: RedisConfig;
   /** The host that peers and clients use to reach this node. */
   readonly advertise: string;
-  /** If undefined, the node looks in its data directory; see `tlsDirOf`. */
-  readonly tlsDir: string | undefined;
   readonly metricsAccess: 'auto' | 'open' | 'certificate';
   readonly host: string;
   readonly rack: string;
@@ -52,14 +46,9 @@ export interface NodeConfig {
   readonly hintBytes: number | undefined;
   readonly scrubCycleMs: number;
   readonly gossipIntervalMs: number;
-  readonly readyFile: string | undefined;
-  readonly logLevel: LogLevel;
-  readonly logFormat: 'auto' | 'json' | 'pretty';
 }
 
-export const DEFAULT_LISTEN: HostPort = { host: '127.0.0.1', port: 7400 };
 const PEER_OFFSET = 1000;
-const HTTP_OFFSET = 2000;
 
 /**
  * Fills in defaults, some of which depend on other settings.
@@ -78,7 +67,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     clusterName: raw['cluster-name']?.value,
     dataDir: namedTilde(raw) ?? raw['data-dir']?.value ?? `./kv-data/${name ?? defaultName}`,
     listen,
-    peerListen: raw['peer-listen']?.value ?? offset(listen, PEER_OFFSET, 'peer-listen'),
+    peerListen: raw['peer-listen']?.value ?? offsetListen(listen, PEER_OFFSET, 'peer-listen'),
     httpListen: httpListenOf(raw),
     redis: redisConfig(raw),
     advertise: raw.advertise?.value ?? defaultAdvertise(listen),
@@ -102,11 +91,6 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
   };
 }
 
-/** Returns the address of `/metrics` and the probes. @throws KvError KV_CONFIG_INVALID */
-export function httpListenOf(raw: Pick<RawSettings, 'listen' | 'http-listen'>): HostPort {
-  const listen = raw.listen?.value ?? DEFAULT_LISTEN;
-  return raw['http-listen']?.value ?? offset(listen, HTTP_OFFSET, 'http-listen');
-}
 
 /** The default lets a running node find certificates without a restart. */
 export function tlsDirOf({ tlsDir, dataDir }: NodeConfig): string {
@@ -125,19 +109,6 @@ export function namedTilde(raw: RawSettings): string | undefined {
   return !hasNode(given.value) && hasNode(named) ? named : undefined;
 }
 
-/**
- * Derives another listener's address from the client address. Port 0 gives all three listeners free
- * ports.
- */
-function offset(listen: HostPort, by: number, name: NodeSettingName): HostPort {
-  if (listen.port === 0) return listen;
-  const port = parsePort(String(listen.port + by));
-  if (port === undefined)
-    throw invalid(
-      `--listen ${listen.port} leaves no port for --${name} (+${by}): set --${name} too`,
-    );
-  return { host: listen.host, port };
-}
 
 function hostLabel(): string {
   const label = hostname().split('.')[0] ?? '';

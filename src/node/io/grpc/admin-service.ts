@@ -12,13 +12,13 @@ import {
 } from '../../../generated/kv/v1/admin.js';
 import { ADMIN_METHODS, type AdminMethod, type ServeContext } from '../../../rpc/admin-methods.js';
 import { errorToMessage } from '../../../rpc/wire/error-message.js';
-import type { ClientServiceEnv } from '../../../server/grpc/data-service-env.js';
 import { methodKey } from '../../../server/grpc/forwarded-call.js';
 import { prepareResponse, withPreparedResponses } from '../../../server/grpc/large-responses.js';
 import { HANDLER_SHARE, unary } from '../../../server/grpc/unary-handler.js';
 import { Watches } from '../../../server/grpc/watch-serving.js';
 import { unreachable } from '../../../stdx/unreachable.js';
 import type { Forwarded } from '../../reports/admin-forwarder.js';
+import type { ClientServiceEnv } from './client-facade.js';
 
 /** Serves kv.v1.Admin on the listener. */
 export function addAdminService(env: ClientServiceEnv): Watches {

@@ -6,8 +6,6 @@ import type { Clock } from '../../../env/clock.js';
 import { pause } from '../../../env/pause.js';
 import { AccessGate } from '../../../server/grpc/access-gate.js';
 import type { CallObserver } from '../../../server/grpc/call-observer.js';
-import type { ClientFacade } from '../../../server/grpc/data-facade.js';
-import type { ClientServiceEnv } from '../../../server/grpc/data-service-env.js';
 import {
   GrpcListener,
   type ListenAddress,
@@ -23,6 +21,7 @@ import { Passwords } from '../../../server/login/passwords.js';
 import type { Inbound } from '../../../server/tls/tls-inbound.js';
 import type { HandleAdminCall } from '../../services.js';
 import { addAdminService, serveForwarded } from './admin-service.js';
+import type { ClientFacade, ClientServiceEnv } from './client-facade.js';
 import { addLoginsService } from './logins-service.js';
 import { addRestoreService } from './restore-service.js';
 import { addSecurityService } from './security-service.js';

@@ -7,11 +7,11 @@ import { securityOf } from '../../../core/security/security-state.js';
 import { LoginsService, type LoginsServer } from '../../../generated/kv/v1/logins.js';
 import { VIEW } from '../../../rpc/access-rule.js';
 import { rightsToMessage } from '../../../rpc/login-calls.js';
-import type { ClientServiceEnv } from '../../../server/grpc/data-service-env.js';
 import type { RequestedCall } from '../../../server/grpc/forwarded-call.js';
 import { unary } from '../../../server/grpc/unary-handler.js';
 import type { Authenticator } from '../../../server/login/authenticator.js';
 import { noteRouter } from '../../security/io/connected-routers.js';
+import type { ClientServiceEnv } from './client-facade.js';
 
 interface LoginsParts {
   readonly authenticator: Authenticator;

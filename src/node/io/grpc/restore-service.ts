@@ -1,8 +1,8 @@
 import { KvError } from '../../../core/errors.js';
 import { RestoreService, type RestoreServer } from '../../../generated/kv/v1/restore.js';
 import { versionFromBytes } from '../../../rpc/wire/version-bytes.js';
-import type { ClientServiceEnv } from '../../../server/grpc/data-service-env.js';
 import { unary } from '../../../server/grpc/unary-handler.js';
+import type { ClientServiceEnv } from './client-facade.js';
 
 /** Adds kv.v1.Restore to the client port. */
 export function addRestoreService(env: ClientServiceEnv): void {

@@ -7,9 +7,9 @@ import {
   type RevokeRouterRequest,
   type SetStageRequest,
 } from '../../../generated/kv/v1/security.js';
-import type { ClientServiceEnv } from '../../../server/grpc/data-service-env.js';
 import { unary } from '../../../server/grpc/unary-handler.js';
 import type { SecurityAdmin } from '../../security/security-admin.js';
+import type { ClientServiceEnv } from './client-facade.js';
 
 /** Serves kv.v1.Security on the listener. `admin` throws while the node is starting. */
 export function addSecurityService(env: ClientServiceEnv, admin: () => SecurityAdmin): void {

@@ -8,10 +8,10 @@ import {
   type ChangeUserRequest,
   type UsersServer,
 } from '../../../generated/kv/v1/users.js';
-import type { ClientServiceEnv } from '../../../server/grpc/data-service-env.js';
 import { unary } from '../../../server/grpc/unary-handler.js';
 import type { Passwords } from '../../../server/login/passwords.js';
 import type { UserAdmin } from '../../admin/user-admin.js';
+import type { ClientServiceEnv } from './client-facade.js';
 
 /** Serves kv.v1.Users on the listener. */
 export function addUsersService(env: ClientServiceEnv, passwords: Passwords): void {

@@ -1,5 +1,6 @@
 import { isLoopback, isWildcard, parseAddress, type HostPort } from '../../../host/host-port.js';
 import type { ListenerPeers } from '../../../redis/server/listener.js';
+import type { OtherListeners } from '../../../server/redis/redis-port.js';
 import { formatAddress } from '../../../stdx/address.js';
 import { FACT } from '../../membership/fact-names.js';
 import type { KvNode } from '../../node.js';
@@ -17,7 +18,7 @@ export function advertisedListener(
 }
 
 /** Tells the members about a node's Redis listener, and finds those that can stand in for it. */
-export class ListenerGossip {
+export class ListenerGossip implements OtherListeners {
   readonly #node: KvNode;
   readonly #own: HostPort;
   readonly #prefix: string;
@@ -34,13 +35,11 @@ export class ListenerGossip {
     follow();
   }
 
-  /** Answers a client in cluster mode. */
   peers(): ListenerPeers {
     void this.#node.peers.announce(FACT.redisCluster, 'used', ANNOUNCE_MS);
     return { own: this.#own, ready: this.#ready() };
   }
 
-  /** Whether there are clients in cluster mode, and a ready listener for them. */
   hasStandIn(): boolean {
     return this.#isClusterModeUsed() && this.#ready().length > 0;
   }
@@ -57,7 +56,6 @@ export class ListenerGossip {
       .filter((address) => 'port' in address);
   }
 
-  /** Call it before closing connections, whose clients then ask other listeners where to go. */
   withdraw(): Promise<void> {
     this.#unsubscribe();
     return this.#announce(false);

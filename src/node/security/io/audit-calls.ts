@@ -1,5 +1,6 @@
 import type { ServedAdminCalls } from '../../../core/admin-calls.js';
 import { KvError } from '../../../core/errors.js';
+import type { ClusterView } from '../../../core/metadata/cluster-view.js';
 import {
   AUDITED_DATA,
   AUDITED_KEYS,
@@ -8,7 +9,7 @@ import {
 import type { Random } from '../../../env/random.js';
 import type { AuditLog } from '../../../server/audit/audit-log.js';
 import { toHex } from '../../../stdx/bytes.js';
-import type { ClusterView, MetadataService } from '../../services.js';
+import type { MetadataService } from '../../services.js';
 
 /** The server side of `Admin.Audit` and `Admin.ChangeAudit`. */
 export type AuditCalls = Pick<ServedAdminCalls, 'audit' | 'changeAudit'>;

@@ -1,6 +1,7 @@
 import type { Validity } from '../../../core/security/certificate-times.js';
 import { mergeClients, mergeRouters } from '../../../core/security/security-summary.js';
 import type { TlsReport } from '../../../core/security/security-views.js';
+import type { EventSink } from '../../../core/views/event-views.js';
 import type { Timer } from '../../../env/clock.js';
 import type { NodeEnv } from '../../../env/env.js';
 import type { LinkOptions, NodeTls, ReplaceableLink, TlsOwner } from '../../../env/tls.js';
@@ -18,7 +19,6 @@ import type { Inbound } from '../../../server/tls/tls-inbound.js';
 import { Refusals } from '../../../server/tls/tls-refusals.js';
 import { formatAddress } from '../../../stdx/address.js';
 import { assert } from '../../../stdx/assert.js';
-import type { EventSink } from '../../services.js';
 import { routersOn } from './connected-routers.js';
 import { PeerGate } from './peer-gate.js';
 

@@ -3,9 +3,8 @@ import type {
   MetadataChange,
   Namespace,
 } from '../../../../src/core/metadata/cluster-metadata.js';
-import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
+import { clusterViewOf, type ClusterView } from '../../../../src/core/metadata/cluster-view.js';
 import { RING_SIZE } from '../../../../src/core/ring/token.js';
-import type { ClusterView } from '../../../../src/node/services.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { after, initOf, nodeOf } from '../../../support/metadata/states.js';
 

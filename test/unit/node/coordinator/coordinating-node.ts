@@ -2,23 +2,16 @@ import { KvError } from '../../../../src/core/errors.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { DataReply, DataRequest, Hello } from '../../../../src/core/messages.js';
 import type { ClusterMetadata } from '../../../../src/core/metadata/cluster-metadata.js';
-import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
+import { clusterViewOf, type ClusterView } from '../../../../src/core/metadata/cluster-view.js';
 import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
-import { Hlc } from '../../../../src/core/version/hlc.js';
+import { Hlc, type HlcService } from '../../../../src/core/version/hlc.js';
 import type { Stamp, Version } from '../../../../src/core/version/version.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
 import type { PeerLink } from '../../../../src/env/transport.js';
 import { ByteBudget } from '../../../../src/node/admission/byte-budget.js';
 import { Coordinator } from '../../../../src/node/coordinator/coordinator.js';
 import { Replica } from '../../../../src/node/replica/replica-service.js';
-import type {
-  ClusterView,
-  HlcService,
-  MetadataService,
-  MissedWrite,
-  Readiness,
-  ReplicaService,
-} from '../../../../src/node/services.js';
+import type { MetadataService, MissedWrite, Readiness, ReplicaService } from '../../../../src/node/services.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import type { SimNetwork } from '../../../../src/sim/network.js';
 import { LogRecorder, MetricsRecorder } from '../../../../src/sim/recorders.js';

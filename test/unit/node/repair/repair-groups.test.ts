@@ -2,14 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { leavesIn } from '../../../../src/core/hash-tree/leaf-runs.js';
 import { LEAF_COUNT } from '../../../../src/core/hash-tree/leaf.js';
 import type { MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
-import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
+import { clusterViewOf, type ClusterView } from '../../../../src/core/metadata/cluster-view.js';
 import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
 import {
   driverOf,
   repairGroups,
   type RepairGroup,
 } from '../../../../src/node/repair/repair-groups.js';
-import type { ClusterView } from '../../../../src/node/services.js';
 import { after, clusterOfSize, idOf, nodeOf } from '../../../support/metadata/states.js';
 
 function groupsOf(node: number, nodes: number): readonly RepairGroup[] {
