@@ -12,8 +12,6 @@ import type { PeerLink } from '../env/transport.js';
  * `wiring/`. Through them, a service can also call one in a higher layer.
  */
 
-
-
 /** The authoritative cluster state, up to the epoch that this node has applied (node/metadata). */
 export interface MetadataService {
   /** Undefined until the node belongs to a cluster. */
@@ -88,7 +86,6 @@ export interface PeerDirectory {
   nameOf(nodeId: NodeId): string;
 }
 
-
 /** Handles data requests from peers and from the local coordinator (node/replica). */
 export interface ReplicaService {
   /** `done` is called exactly once, possibly before this returns. */
@@ -119,7 +116,6 @@ export interface HintSink {
  * @throws KvError the same errors as a direct client call
  */
 export type HandleAdminCall = (call: AdminCall, remainingMs: number) => Promise<Uint8Array>;
-
 
 /** Reports whether the node may serve, and if not, why. */
 export interface Readiness {

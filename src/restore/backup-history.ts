@@ -1,11 +1,19 @@
 import { LIMITS } from '../core/limits.js';
 import { LEAD_RATE } from '../core/version/version-time.js';
 import { equalBytes } from '../stdx/bytes.js';
-import { decodeLeadMark, LEAD_MARK_MS, type LeadMark } from '../store/lead-mark.js';
-import { frameEntries, type FrameOperation } from '../store/log/frame.js';
-import { decodeSegments, SEGMENTS_KEY, WHOLE_KEY } from '../store/log/own-keys.js';
-import type { SegmentTable } from '../store/log/segment-table.js';
-import { LEAD_KEY, LOSS_KEY } from '../store/system-keys.js';
+import {
+  decodeLeadMark,
+  decodeSegments,
+  frameEntries,
+  LEAD_KEY,
+  LEAD_MARK_MS,
+  LOSS_KEY,
+  SEGMENTS_KEY,
+  WHOLE_KEY,
+  type FrameOperation,
+  type LeadMark,
+  type SegmentTable,
+} from '../store/api/format.js';
 import { framesOf, type BackupLog, type SegmentName } from './backup-log.js';
 import { ceilingOf } from './log-reader.js';
 

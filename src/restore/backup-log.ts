@@ -1,8 +1,6 @@
 import { KvError } from '../core/errors.js';
 import type { ClusterMetadata, NodeId } from '../core/metadata/cluster-metadata.js';
-import type { Frame } from '../store/log/frame.js';
-import { SegmentReader } from '../store/log/segment-reader.js';
-import { SEGMENT_HEADER, type SegmentId } from '../store/log/segment.js';
+import { SEGMENT_HEADER, SegmentReader, type Frame, type SegmentId } from '../store/api/format.js';
 
 /** A sealed log segment in a backup. */
 export interface SegmentName extends SegmentId {

@@ -18,17 +18,21 @@ import {
 import { decodeRecord, RECORD_OVERHEAD, versionOfRecord } from '../core/version/record-codec.js';
 import { equalBytes } from '../stdx/bytes.js';
 import {
+  CEILING_KEY,
   FRAME_HEADER,
   frameEntries,
+  headOf,
+  isDataKey,
+  namespaceOfKey,
+  unsealRuns,
+  unsealU48,
+  WATERMARKS,
   type Frame,
   type FrameOperation,
   type Origin,
-} from '../store/log/frame.js';
-import { headOf, type Place } from '../store/log/index-entry.js';
-import { isDataKey } from '../store/log/record-keys.js';
-import type { SegmentReader } from '../store/log/segment-reader.js';
-import { unsealRuns } from '../store/sealed-runs.js';
-import { CEILING_KEY, WATERMARKS, namespaceOfKey, unsealU48 } from '../store/system-keys.js';
+  type Place,
+  type SegmentReader,
+} from '../store/api/format.js';
 import type { SegmentName } from './backup-log.js';
 import type { ExternalSort } from './external-sort.js';
 import { encodeKeyEvent, encodeSubject, encodeVote, type KeyEvent } from './log-events.js';

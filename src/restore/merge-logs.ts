@@ -18,7 +18,7 @@ import type { StoredRecord } from '../core/version/record.js';
 import { assert } from '../stdx/assert.js';
 import { byteText } from '../stdx/byte-text.js';
 import { equalBytes, fromHex, toHex } from '../stdx/bytes.js';
-import type { Origin } from '../store/log/frame.js';
+import type { Origin } from '../store/api/format.js';
 import { damagedPart, type BackupLogs } from './backup-log.js';
 import { BackupOwners } from './backup-owners.js';
 import { ExternalSort } from './external-sort.js';

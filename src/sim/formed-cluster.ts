@@ -13,10 +13,8 @@ import { changesBetween } from '../node/metadata/metadata-store.js';
 import { META_FOLDER } from '../node/wiring/open-directory.js';
 import { assert } from '../stdx/assert.js';
 import { toHex } from '../stdx/bytes.js';
-import { checkFormat } from '../store/format.js';
-import { recoverShard } from '../store/shard-recovery.js';
-import { STORE_OPTIONS } from '../store/store-options.js';
-import { SHARD_FOLDER } from '../store/store.js';
+import { checkFormat, STORE_OPTIONS } from '../store/api/format.js';
+import { recoverShard, SHARD_FOLDER } from '../store/api/open.js';
 import type { SimMachine } from './sim-machine.js';
 
 /** The parts of a simulated cluster that has no nodes yet. */

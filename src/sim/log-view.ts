@@ -1,10 +1,12 @@
 import type { Disk, KeyRange, Storage } from '../env/storage.js';
-import { decodeIndexEntry, encodeIndexEntry } from '../store/log/index-entry.js';
-import { LOG_FOLDER } from '../store/log/log-disk.js';
-import { isOwnKey } from '../store/log/own-keys.js';
-import { isRecordKey } from '../store/log/record-keys.js';
-import { segmentName } from '../store/log/segment.js';
-import { SHARD_FOLDER } from '../store/store.js';
+import {
+  decodeIndexEntry,
+  encodeIndexEntry,
+  isOwnKey,
+  isRecordKey,
+  segmentName,
+} from '../store/api/format.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../store/api/open.js';
 import type { FolderView, MemoryDisk } from './memory-disk.js';
 import { MemoryTable } from './memory-table.js';
 import { replacing } from './run/replacing.js';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { errorMessage } from '../../stdx/as-error.js';
-import { LevelDisk } from '../../store/io/level/level-disk.js';
+import { LevelDisk } from '../../store/io/api.js';
 import { callSupervisor, serveControl, type ControlRequest } from './control-socket.js';
 import { DEV_ROUTER, nodePaths, type DevPaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';

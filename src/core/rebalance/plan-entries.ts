@@ -2,7 +2,14 @@ import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
-import type { ChangeOf, ClusterMetadata, EndedPlan, Member, NodeId, PlanEnd } from '../metadata/cluster-metadata.js';
+import type {
+  ChangeOf,
+  ClusterMetadata,
+  EndedPlan,
+  Member,
+  NodeId,
+  PlanEnd,
+} from '../metadata/cluster-metadata.js';
 import { checkTokens } from '../metadata/member-rules.js';
 import { checkHome, checkReplication } from '../metadata/namespaces.js';
 import { ringMembers } from '../metadata/replication.js';
@@ -11,7 +18,14 @@ import { describePlanned } from './describe-plan.js';
 import { forgottenBy } from './forgotten.js';
 import { adaptChanges, afterStaged, lackOfReplicas } from './later-changes.js';
 import { stateAfter } from './planned-state.js';
-import { healingPlan, isUrgent, jobOf, type PlannedChange, type PlanStep, type TopologyPlan } from './topology-plan.js';
+import {
+  healingPlan,
+  isUrgent,
+  jobOf,
+  type PlannedChange,
+  type PlanStep,
+  type TopologyPlan,
+} from './topology-plan.js';
 
 /**
  * Stages a join. The caller must have validated the new member.

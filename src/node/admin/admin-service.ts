@@ -32,7 +32,7 @@ import { inBatches, nextTurn } from '../../env/incremental.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
 import { memoize } from '../../stdx/memoize.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import { DATA_FORMAT_NUMBER } from '../../store/format.js';
+import { DATA_FORMAT_NUMBER } from '../../store/api/format.js';
 import type { Inspection } from '../coordinator/inspect.js';
 import type { HotKeys } from '../hot/hot-keys.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
@@ -40,7 +40,12 @@ import { joinedView } from '../joined-view.js';
 import { withProgress } from '../rebalance/planned-views.js';
 import type { TopologyAdmin } from '../rebalance/topology-admin.js';
 import type { RepairJobs } from '../repair/repair-jobs.js';
-import { ClusterReports, isLargeCluster, type ReportsQuery, reportsIn } from '../reports/cluster-reports.js';
+import {
+  ClusterReports,
+  isLargeCluster,
+  type ReportsQuery,
+  reportsIn,
+} from '../reports/cluster-reports.js';
 import type { RouterTable } from '../reports/router-table.js';
 import { nameOf, presentMembers, viewContext, type ViewContext } from '../reports/view-context.js';
 import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';

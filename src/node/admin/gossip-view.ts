@@ -12,7 +12,13 @@ import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { mapped } from '../../env/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { Steps } from '../../stdx/steps.js';
-import { agreement, nameOf, presentMembers, shownState, type ViewContext } from '../reports/view-context.js';
+import {
+  agreement,
+  nameOf,
+  presentMembers,
+  shownState,
+  type ViewContext,
+} from '../reports/view-context.js';
 import { brokenLinks } from './broken-links.js';
 
 /** Distinct views that are packed in one turn of the event loop. */

@@ -7,7 +7,7 @@ import type { ClientReport, NodeReport, OperationView } from '../../core/views/n
 import type { AuditSink } from '../../env/audit.js';
 import type { Clock } from '../../env/clock.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
-import type { Store, StoreEngine } from '../../store/store.js';
+import type { Store, StoreEngine } from '../../store/api/access.js';
 import type { NameClaims } from '../metadata/name-claims.js';
 import { localUsage } from '../reports/usage-view.js';
 import type { LivenessService, MetadataService } from '../services.js';

@@ -12,7 +12,12 @@ import type { RangesView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { Incremental } from '../../env/incremental.js';
 import type { Steps } from '../../stdx/steps.js';
-import { isServing, presentMembers, unavailableNodes, type ViewContext } from '../reports/view-context.js';
+import {
+  isServing,
+  presentMembers,
+  unavailableNodes,
+  type ViewContext,
+} from '../reports/view-context.js';
 
 /** Ordered from worst to best. */
 const COPIES = ['noQuorum', 'degraded', 'full'] as const;

@@ -6,7 +6,13 @@ import type {
 } from '../../core/views/ring-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Steps } from '../../stdx/steps.js';
-import { agreement, nameOf, presentMembers, shownState, type ViewContext } from '../reports/view-context.js';
+import {
+  agreement,
+  nameOf,
+  presentMembers,
+  shownState,
+  type ViewContext,
+} from '../reports/view-context.js';
 import { defaultNamespace, sharesOf } from './shares.js';
 
 /** Returns ring ownership, its balance, and the distribution of replicas over racks and hosts. */

@@ -3,13 +3,14 @@ import { DATA_KEYS } from '../../core/version/data-key.js';
 import type { LogFigures } from '../../core/views/log-views.js';
 import type { ShardView, StorageView } from '../../core/views/storage-views.js';
 import type { StorageFigures } from '../../env/storage.js';
-import type { DiskReserve } from '../../store/disk-reserve.js';
-import type { HashTree } from '../../store/hash-tree/hash-tree.js';
-import { TOMBSTONE_ENTRIES } from '../../store/indexes/index-keys.js';
-import type { PinnedSpaceWatch } from '../../store/pinned-space.js';
-import type { Scrubber } from '../../store/scrub/scrubber.js';
-import { SHARD_FOLDER, type Store } from '../../store/store.js';
-import type { StorageJobs } from '../../store/upkeep/storage-jobs.js';
+import type { DiskReserve, HashTree, Store } from '../../store/api/access.js';
+import { TOMBSTONE_ENTRIES } from '../../store/api/format.js';
+import {
+  SHARD_FOLDER,
+  type PinnedSpaceWatch,
+  type Scrubber,
+  type StorageJobs,
+} from '../../store/api/open.js';
 
 export interface StorageViewParts {
   readonly node: string;

@@ -11,9 +11,11 @@ import type {
 } from '../../core/views/storage-views.js';
 import type { Clock } from '../../env/clock.js';
 import { Pacer } from '../../env/pacer.js';
-import type { BackgroundStore } from '../../store/background-store.js';
-import type { PurgeWatermarks } from '../../store/purge-watermarks.js';
-import { countTombstones } from '../../store/tombstones/count-tombstones.js';
+import {
+  countTombstones,
+  type BackgroundStore,
+  type PurgeWatermarks,
+} from '../../store/api/access.js';
 import { repairGroups, type RepairGroup } from '../repair/repair-groups.js';
 import type { LivenessService } from '../services.js';
 

@@ -7,10 +7,13 @@ import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter } from '../../env/metrics.js';
 import { Pacer } from '../../env/pacer.js';
-import { BackgroundLoop } from '../../store/background-loop.js';
-import { takeHeads, type BackgroundStore } from '../../store/background-store.js';
-import { removeData } from '../../store/clear/remove-data.js';
-import { dataBound } from '../../store/data-range.js';
+import {
+  BackgroundLoop,
+  dataBound,
+  removeData,
+  takeHeads,
+  type BackgroundStore,
+} from '../../store/api/access.js';
 
 const WHOLE_RING = { from: 0, to: SLOT_COUNT };
 

@@ -4,8 +4,7 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE, type Token } from '../../core/ring/token.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Pacer } from '../../env/pacer.js';
-import { takeEntries, type BackgroundStore } from '../../store/background-store.js';
-import { dataBound } from '../../store/data-range.js';
+import { dataBound, takeEntries, type BackgroundStore } from '../../store/api/access.js';
 
 /** Disk lookups per throttled step. */
 const LOOKUPS_PER_STEP = 16;

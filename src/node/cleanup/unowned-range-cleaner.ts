@@ -9,12 +9,17 @@ import type { Counter, Metrics } from '../../env/metrics.js';
 import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import { Semaphore } from '../../stdx/semaphore.js';
-import { takeEntries, type BackgroundStore } from '../../store/background-store.js';
-import { endWhenCutOff } from '../../store/clear/cut-off.js';
-import { removeData, type RemovalRequest, type RemovalParts } from '../../store/clear/remove-data.js';
-import { dataOfSlots } from '../../store/data-range.js';
-import type { PurgeWatermarks } from '../../store/purge-watermarks.js';
-import type { ShardSiblings } from '../../store/siblings/shard-siblings.js';
+import {
+  dataOfSlots,
+  endWhenCutOff,
+  removeData,
+  takeEntries,
+  type BackgroundStore,
+  type PurgeWatermarks,
+  type RemovalParts,
+  type RemovalRequest,
+  type ShardSiblings,
+} from '../../store/api/access.js';
 import type { MetadataService } from '../services.js';
 import { findUnownedRanges } from './find-unowned-ranges.js';
 

@@ -23,7 +23,7 @@ import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
 import { OperationStats } from '../../env/operation-stats.js';
 import { assert } from '../../stdx/assert.js';
-import type { ExpiryClock } from '../../store/expiry-clock.js';
+import type { ExpiryClock } from '../../store/api/access.js';
 import type { ByteBudget } from '../admission/byte-budget.js';
 import { holderOf, OperationAdmission } from '../admission/operation-admission.js';
 import { RateLimiter } from '../admission/rate-limiter.js';
@@ -38,7 +38,14 @@ import { neededIn } from '../routing/requirement.js';
 import { TraceRecorder } from '../routing/trace-recorder.js';
 import { WriteFanouts } from '../routing/write-fanout.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
-import type { HintSink, LivenessService, MetadataService, PeerDirectory, Readiness, ReplicaService } from '../services.js';
+import type {
+  HintSink,
+  LivenessService,
+  MetadataService,
+  PeerDirectory,
+  Readiness,
+  ReplicaService,
+} from '../services.js';
 import { CorruptHealer } from './corrupt-healer.js';
 import { HintedHandoff } from './hinted-handoff.js';
 import { inspectCopies, type Inspection } from './inspect.js';

@@ -17,7 +17,7 @@ import { highestOf, type HlcService } from '../../core/version/hlc.js';
 import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
 import type { Clock } from '../../env/clock.js';
 import { formatDuration } from '../../stdx/duration.js';
-import type { ExpiryClock } from '../../store/expiry-clock.js';
+import type { ExpiryClock } from '../../store/api/access.js';
 import { REQUEST_OVERHEAD_BYTES } from '../admission/byte-budget.js';
 import { notJoined } from '../joined-view.js';
 import type { LivenessService, MetadataService, PeerDirectory, Readiness } from '../services.js';

@@ -11,7 +11,7 @@ import { formatVersion, type Version } from '../../core/version/version.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { hash64 } from '../../stdx/hash64.js';
-import { MERGE_ADVICE, SIBLING_LIMITS } from '../../store/siblings/set-changes.js';
+import { MERGE_ADVICE, SIBLING_LIMITS } from '../../store/api/access.js';
 import { describeReports } from '../routing/explain.js';
 import type { Waiter } from '../routing/hedging.js';
 import {

@@ -2,7 +2,11 @@ import { KvError, type ErrorCode, type Outcome } from '../../core/errors.js';
 import type { Version } from '../../core/version/version.js';
 import { describeNeed, describeReports } from '../routing/explain.js';
 import { levelHints, type UnmetLevel } from '../routing/level-advice.js';
-import { provesNotApplied, reportOutcomes, type ReplicaOutcome } from '../routing/replica-outcome.js';
+import {
+  provesNotApplied,
+  reportOutcomes,
+  type ReplicaOutcome,
+} from '../routing/replica-outcome.js';
 import type { QuorumGroup, Requirement } from '../routing/requirement.js';
 import {
   countIn,

@@ -5,7 +5,7 @@ import type { Clock, Timer } from '../../env/clock.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import { readU32be, writeU32be } from '../../stdx/bytes.js';
-import { sealU48 } from '../../store/system-keys.js';
+import { sealU48 } from '../../store/api/format.js';
 import type { SystemStore } from './system-store.js';
 
 export interface DirtySlotsParts {

@@ -11,7 +11,13 @@ import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { assert } from '../../stdx/assert.js';
-import type { HintSink, LivenessService, MetadataService, MissedWrite, PeerDirectory } from '../services.js';
+import type {
+  HintSink,
+  LivenessService,
+  MetadataService,
+  MissedWrite,
+  PeerDirectory,
+} from '../services.js';
 import { DirtySlots } from './dirty-slots.js';
 import { boundsOf, windowLeftMs, type HintBounds } from './hint-bounds.js';
 import { HintDelivery, type CorruptTarget, type DeliveryParts } from './hint-delivery.js';

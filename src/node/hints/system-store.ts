@@ -1,6 +1,5 @@
 import type { HeadEntry, KeyRange, StorageEntry } from '../../env/storage.js';
-import type { ApplyOutcome, SystemWrite } from '../../store/mutation.js';
-import type { Raw } from '../../store/read-many.js';
+import type { ApplyOutcome, Raw, SystemWrite } from '../../store/api/access.js';
 
 /** The store operations needed to persist hints and dirty slots alongside records. */
 export interface SystemStore {

@@ -6,9 +6,8 @@ import { reloadAtHangup, runDaemon, type DaemonEnd } from '../../server/process/
 import { tuneHeap } from '../../server/process/heap.js';
 import { processLog } from '../../server/process/process-log.js';
 import type { RawSettings } from '../../server/settings/gather-settings.js';
-import { LevelDisk } from '../../store/io/level/level-disk.js';
-import { loadNativeSnappy } from '../../store/io/native-snappy.js';
-import { LateTableDamage } from '../../store/loss/late-damage.js';
+import { LateTableDamage } from '../../store/api/open.js';
+import { LevelDisk, loadNativeSnappy } from '../../store/io/api.js';
 import { highestBootIn } from '../identity/hello-validation.js';
 import { readIdentity } from '../identity/identity-file.js';
 import { namedTilde, nodeConfig } from './config/node-config.js';

@@ -9,11 +9,7 @@ import type { Caller } from '../../core/security/caller.js';
 import { admittedCaller } from '../../core/security/requester.js';
 import { VersionIssuer } from '../../core/version/version-issuer.js';
 import type { CallerAccess } from '../../env/caller-access.js';
-import {
-  LocalOperation,
-  retryRead,
-  type LocalContext,
-} from '../../env/local-operation.js';
+import { LocalOperation, retryRead, type LocalContext } from '../../env/local-operation.js';
 import type { Random } from '../../env/random.js';
 import type { Readiness } from '../services.js';
 import { FirstNamespaces, type FirstNamespacesParts } from './first-namespaces.js';

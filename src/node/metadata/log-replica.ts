@@ -6,7 +6,12 @@ import type {
   MetadataEntry,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
-import { clusterViewOf, placeRings, servingView, type ClusterView } from '../../core/metadata/cluster-view.js';
+import {
+  clusterViewOf,
+  placeRings,
+  servingView,
+  type ClusterView,
+} from '../../core/metadata/cluster-view.js';
 import { missingNodes } from '../../core/metadata/initial-nodes.js';
 import { snapshotOf } from '../../core/metadata/metadata-codec.js';
 import {

@@ -9,7 +9,7 @@ import { compareHeads } from '../../core/version/reconcile.js';
 import { isSetRecord, valueBytesOf } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import { compareBytes, readU32be } from '../../stdx/bytes.js';
-import { decodeHead } from '../../store/read-many.js';
+import { decodeHead } from '../../store/api/access.js';
 import { isBelow, lower } from './scan-range.js';
 
 /** A key's record, or only its head. */

@@ -7,12 +7,14 @@ import { DATA_KEY_HEADER, decodeDataKey, type DataKey } from '../../core/version
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import { writeU32be } from '../../stdx/bytes.js';
-import { readCopy } from '../../store/background-store.js';
-import { dataOfSlots } from '../../store/data-range.js';
-import { HEAD_BYTES, headOf } from '../../store/log/index-entry.js';
-import { decodeHead } from '../../store/read-many.js';
-import { newerFormat } from '../../store/store-refusals.js';
-import type { Store } from '../../store/store.js';
+import {
+  dataOfSlots,
+  decodeHead,
+  newerFormat,
+  readCopy,
+  type Store,
+} from '../../store/api/access.js';
+import { HEAD_BYTES, headOf } from '../../store/api/format.js';
 import { higher, intersect, isBelow, lower, type DataRange } from './scan-range.js';
 
 export interface PageReadParts {

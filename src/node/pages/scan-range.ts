@@ -8,7 +8,7 @@ import {
   tokenOfData,
 } from '../../core/version/data-key.js';
 import { compareBytes } from '../../stdx/bytes.js';
-import { dataBound } from '../../store/data-range.js';
+import { dataBound } from '../../store/api/access.js';
 
 /** The data keys in [gte, lt). */
 export interface DataRange {

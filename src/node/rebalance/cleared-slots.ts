@@ -1,8 +1,7 @@
 import { SlotMap, type SlotRun } from '../../core/repair/slot-map.js';
 import type { Clock } from '../../env/clock.js';
-import { takeEntries, writeWithRetry, type BackgroundStore } from '../../store/background-store.js';
-import { sealRuns, unsealRuns } from '../../store/sealed-runs.js';
-import { clearedSlotsKey } from '../../store/system-keys.js';
+import { takeEntries, writeWithRetry, type BackgroundStore } from '../../store/api/access.js';
+import { clearedSlotsKey, sealRuns, unsealRuns } from '../../store/api/format.js';
 
 export interface ClearedSlotsParts {
   readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;

@@ -11,8 +11,8 @@ import { pause } from '../../env/pause.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { safeSum } from '../../stdx/size.js';
 import { allSteps } from '../../stdx/steps.js';
-import { takeEntries, writeWithRetry, type BackgroundStore } from '../../store/background-store.js';
-import { PLAN_PROGRESS_KEY as KEY, seal, unseal } from '../../store/system-keys.js';
+import { takeEntries, writeWithRetry, type BackgroundStore } from '../../store/api/access.js';
+import { PLAN_PROGRESS_KEY as KEY, seal, unseal } from '../../store/api/format.js';
 import type { LivenessService, MetadataService } from '../services.js';
 import { gainedBytes, type PlanInputs } from './plan-preview.js';
 

@@ -54,7 +54,6 @@ export function plannedViews(
   };
 }
 
-
 function changeView(state: ClusterMetadata, change: PlannedChange): PlannedChangeView {
   const nameOf = (nodeId: NodeId): string => {
     const member = state.members.find((one) => one.nodeId === nodeId);

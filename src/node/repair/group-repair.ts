@@ -14,7 +14,7 @@ import type { HlcService } from '../../core/version/hlc.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
-import type { PurgeWatermarks } from '../../store/purge-watermarks.js';
+import type { PurgeWatermarks } from '../../store/api/access.js';
 import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
 import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { RangeRepair, type Begun, type RangeRepairParts } from './range-repair.js';

@@ -5,8 +5,7 @@ import type { ValuedRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
 import type { Clock } from '../../env/clock.js';
 import { Pacer } from '../../env/pacer.js';
-import type { ReadLimit } from '../../store/read-limit.js';
-import { purgeTombstones } from '../../store/tombstones/purge-tombstones.js';
+import { purgeTombstones, type ReadLimit } from '../../store/api/access.js';
 import type { RepairStore } from './repair-store.js';
 
 /** The slots to purge with their watermarks, in ascending order, and the key to resume from. */

@@ -3,14 +3,14 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { BatchOperation } from '../../env/storage.js';
-import { writeSystemKeys, type BackgroundStore } from '../../store/background-store.js';
+import { writeSystemKeys, type BackgroundStore } from '../../store/api/access.js';
 import {
   numberOfRepairJob,
   REPAIR_JOBS,
   repairJobKey,
   seal,
   unseal,
-} from '../../store/system-keys.js';
+} from '../../store/api/format.js';
 import { decodeRepairJob, encodeRepairJob, type RepairJobRecord } from './repair-job-record.js';
 
 export interface RepairJobStoreParts {

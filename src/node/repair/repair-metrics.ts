@@ -1,7 +1,7 @@
 import { PACE } from '../../core/pace-limits.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
-import type { ReadLimit } from '../../store/read-limit.js';
+import type { ReadLimit } from '../../store/api/access.js';
 import type { PaceOfNode } from './repair-pace.js';
 
 /** Counters for the repairs that this node drives. */

@@ -20,9 +20,7 @@ import type { HlcService } from '../../core/version/hlc.js';
 import { versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
-import { swapCopy } from '../../store/background-store.js';
-import type { HashTree } from '../../store/hash-tree/hash-tree.js';
-import type { ApplyOutcome } from '../../store/mutation.js';
+import { swapCopy, type ApplyOutcome, type HashTree } from '../../store/api/access.js';
 import type { MetadataService } from '../services.js';
 import type { PurgeEnd, PurgeRequest, PurgeRuns } from './purge-run.js';
 import type { RepairStore } from './repair-store.js';
@@ -62,7 +60,8 @@ export interface RepairReplicaParts {
   /** Whether this node is serving clients, and whether they are delayed. */
   readonly clients: () => ClientLoad;
   /** Serves the pages of clients' scans, which are fenced like repairs. */
-  readonly scans?: { handle(request: PageRequest, remainingMs: number): Promise<PageReply> } | undefined;
+  readonly scans?:
+    { handle(request: PageRequest, remainingMs: number): Promise<PageReply> } | undefined;
   /** Schedules a repair of the slots and returns when they were last repaired. */
   readonly requestRepair: (
     namespace: number,

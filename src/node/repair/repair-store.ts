@@ -1,9 +1,12 @@
-import type { BackgroundStore } from '../../store/background-store.js';
-import type { CorruptRecords } from '../../store/corrupt-records.js';
-import type { KeyCounts } from '../../store/key-counts.js';
-import type { DroppedFrames } from '../../store/loss/dropped-frames.js';
-import type { ApplyOutcome, Mutation } from '../../store/mutation.js';
-import type { PurgeWatermarks } from '../../store/purge-watermarks.js';
+import type {
+  ApplyOutcome,
+  BackgroundStore,
+  CorruptRecords,
+  DroppedFrames,
+  KeyCounts,
+  Mutation,
+  PurgeWatermarks,
+} from '../../store/api/access.js';
 
 /** The store operations that repair needs. */
 export interface RepairStore extends BackgroundStore {

@@ -4,13 +4,14 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { BatchOperation } from '../../env/storage.js';
+import { writeSystemKeys, writeWithRetry, type BackgroundStore } from '../../store/api/access.js';
 import {
-  writeSystemKeys,
-  writeWithRetry,
-  type BackgroundStore,
-} from '../../store/background-store.js';
-import { sealRuns, unsealRuns } from '../../store/sealed-runs.js';
-import { namespaceOfKey, REPAIR_TIMES, repairTimesKey } from '../../store/system-keys.js';
+  namespaceOfKey,
+  REPAIR_TIMES,
+  repairTimesKey,
+  sealRuns,
+  unsealRuns,
+} from '../../store/api/format.js';
 
 export interface RepairTimesParts {
   readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;

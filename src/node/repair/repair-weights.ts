@@ -1,7 +1,7 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { storedBytes } from '../../core/ring/bytes-of-ring.js';
-import type { KeyCounts } from '../../store/key-counts.js';
+import type { KeyCounts } from '../../store/api/access.js';
 import type { RepairGroup } from './repair-groups.js';
 
 /** Estimates the bytes in one replica of a group. It is at least 1. */

@@ -6,7 +6,7 @@ import { differingParts, type PartRun } from '../../core/repair/slot-parts.js';
 import { namespaceOfData } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
 import { compareBytes, equalBytes } from '../../stdx/bytes.js';
-import { dataOfSlots } from '../../store/data-range.js';
+import { dataOfSlots } from '../../store/api/access.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
 
 /** Where a slot differs. With neither `parts` nor `ranges`, the whole slot is listed. */

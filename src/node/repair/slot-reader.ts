@@ -18,14 +18,17 @@ import { digestOf, decodeRecord, type DecodedHead } from '../../core/version/rec
 import type { Clock } from '../../env/clock.js';
 import { compareBytes, concatBytes, utf8Encode, writeU32be } from '../../stdx/bytes.js';
 import { hash64, type Hash64 } from '../../stdx/hash64.js';
-import { keyAfter, readCopy } from '../../store/background-store.js';
-import { dataOfSlots } from '../../store/data-range.js';
-import type { HashTree } from '../../store/hash-tree/hash-tree.js';
-import type { HashedHead } from '../../store/hash-tree/range-scan.js';
-import type { SlotState } from '../../store/hash-tree/slot-check.js';
-import { slotIdOf } from '../../store/hash-tree/tree-keys.js';
-import type { ReadOutcome } from '../../store/mutation.js';
-import type { ReadCost } from '../../store/read-limit.js';
+import {
+  dataOfSlots,
+  keyAfter,
+  readCopy,
+  type HashedHead,
+  type HashTree,
+  type ReadCost,
+  type ReadOutcome,
+  type SlotState,
+} from '../../store/api/access.js';
+import { slotIdOf } from '../../store/api/format.js';
 import type { RepairStore } from './repair-store.js';
 
 type Reply<K extends RepairReply['kind']> = Extract<RepairReply, { readonly kind: K }>;

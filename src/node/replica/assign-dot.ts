@@ -5,10 +5,15 @@ import { decodeSiblingWrite } from '../../core/siblings/set-codec.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import { assert } from '../../stdx/assert.js';
-import type { ExpiryClock } from '../../store/expiry-clock.js';
-import type { ApplyOutcome, ReadOutcome, RecordQuery, Update } from '../../store/mutation.js';
-import { DotAssignment } from '../../store/siblings/set-changes.js';
-import type { ShardSiblings } from '../../store/siblings/shard-siblings.js';
+import {
+  DotAssignment,
+  type ApplyOutcome,
+  type ExpiryClock,
+  type ReadOutcome,
+  type RecordQuery,
+  type ShardSiblings,
+  type Update,
+} from '../../store/api/access.js';
 
 /** The store operations that assigning a dot needs. */
 export interface AssigningStore {

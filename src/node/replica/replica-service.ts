@@ -25,14 +25,14 @@ import {
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
-import type { ExpiryClock } from '../../store/expiry-clock.js';
 import type {
   ApplyOutcome,
+  ExpiryClock,
   Mutation,
   ReadOutcome,
   RecordQuery,
   Swap,
-} from '../../store/mutation.js';
+} from '../../store/api/access.js';
 import { notJoined } from '../joined-view.js';
 import type { MetadataService, ReplicaService } from '../services.js';
 import { assignDot, type AssigningStore } from './assign-dot.js';

@@ -4,7 +4,7 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import type { UsageView } from '../../core/views/usage-views.js';
 import type { Metrics } from '../../env/metrics.js';
 import { safeSum } from '../../stdx/size.js';
-import type { KeyCounts } from '../../store/key-counts.js';
+import type { KeyCounts } from '../../store/api/access.js';
 
 /** Returns what this node stores of each namespace, or undefined if it has counted none. */
 export function localUsage(

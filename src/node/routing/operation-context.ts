@@ -3,7 +3,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
-import type { ExpiryClock } from '../../store/expiry-clock.js';
+import type { ExpiryClock } from '../../store/api/access.js';
 import type { RateLimiter } from '../admission/rate-limiter.js';
 import type { MetadataService } from '../services.js';
 import type { CoordinatorMetrics } from './coordinator-metrics.js';

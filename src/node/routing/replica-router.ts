@@ -5,7 +5,12 @@ import { oversizedReply } from '../../core/siblings/oversized-set.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { Clock } from '../../env/clock.js';
 import { mapped } from '../../stdx/filled.js';
-import type { LivenessService, MetadataService, PeerDirectory, ReplicaService } from '../services.js';
+import type {
+  LivenessService,
+  MetadataService,
+  PeerDirectory,
+  ReplicaService,
+} from '../services.js';
 import { ReplicaMonitor, type RequestKind } from './replica-monitor.js';
 import type { ReplicaLiveness } from './replica-outcome.js';
 import type { ReplicaPlan } from './replica-plan.js';

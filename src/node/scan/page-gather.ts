@@ -8,7 +8,7 @@ import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { within } from '../../env/within.js';
 import { assert } from '../../stdx/assert.js';
-import { dataBound } from '../../store/data-range.js';
+import { dataBound } from '../../store/api/access.js';
 import { pageOf, type Page } from '../pages/merge-pages.js';
 import { isBelow, lower, slotsOf, startOfToken } from '../pages/scan-range.js';
 import type { RepairReplica } from '../repair/repair-replica.js';

@@ -23,7 +23,7 @@ import { decodeDataKey, encodeDataKey, tokenOfData } from '../../core/version/da
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { pause } from '../../env/pause.js';
 import { Semaphore } from '../../stdx/semaphore.js';
-import { dataBound } from '../../store/data-range.js';
+import { dataBound } from '../../store/api/access.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
 import { uncomparedExpiryMs } from '../coordinator/uncompared-expiry.js';
 import { notJoined } from '../joined-view.js';

@@ -8,9 +8,7 @@ import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/sc
 import { encodeDataKey } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
 import { compareBytes } from '../../stdx/bytes.js';
-import { dataBound, dataOfSlots } from '../../store/data-range.js';
-import type { ExpiryClock } from '../../store/expiry-clock.js';
-import type { Store } from '../../store/store.js';
+import { dataBound, dataOfSlots, type ExpiryClock, type Store } from '../../store/api/access.js';
 import { PageRead, type LocalPage, type PageReadParts } from '../pages/page-read.js';
 import { higher, isBelow, lower } from '../pages/scan-range.js';
 import type { Recovery } from '../repair/recovery.js';
@@ -26,7 +24,6 @@ export interface ScanReplicaParts extends Pick<PageReadParts, 'heal'> {
   readonly recovery: () => Pick<Recovery, 'hasLost'>;
   readonly clients: () => ClientLoad;
 }
-
 
 /** The replica side of a scan. It keeps no snapshot or iterator between pages. */
 export class ScanReplica {

@@ -6,7 +6,7 @@ import { DATA_KEY_HEADER, decodeDataKey, tokenOfData } from '../../core/version/
 import { compareVersions } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
-import { dataBound } from '../../store/data-range.js';
+import { dataBound } from '../../store/api/access.js';
 import { coveredBy, mergeCopies, pageOf, type Copy, type Page } from '../pages/merge-pages.js';
 import { higher, intersect, isBelow, lower } from '../pages/scan-range.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';

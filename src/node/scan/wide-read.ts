@@ -11,7 +11,7 @@ import { inBatches } from '../../env/incremental.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import type { Steps } from '../../stdx/steps.js';
-import { dataBound } from '../../store/data-range.js';
+import { dataBound } from '../../store/api/access.js';
 import { higher, isBelow, lower, slotsOf, startOfToken } from '../pages/scan-range.js';
 import { findUnavailable } from '../routing/explain.js';
 import { endOfRange, quorumsOf, type PagePlanOptions } from './page-plan.js';

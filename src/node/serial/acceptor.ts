@@ -43,10 +43,14 @@ import type { Clock } from '../../env/clock.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
-import { takeEntries } from '../../store/background-store.js';
-import type { DiskReserve, SpaceUse } from '../../store/disk-reserve.js';
-import type { DecidedRecord, SystemWrite } from '../../store/mutation.js';
-import type { Store } from '../../store/store.js';
+import {
+  takeEntries,
+  type DecidedRecord,
+  type DiskReserve,
+  type SpaceUse,
+  type Store,
+  type SystemWrite,
+} from '../../store/api/access.js';
 import type { BallotGate } from './ballot-gate.js';
 import type { Lane, Lanes } from './lanes.js';
 import type { ReceiptFilter } from './receipt-filter.js';

@@ -5,8 +5,7 @@ import { ballotAt } from '../../core/serial/paxos-rules.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Version } from '../../core/version/version.js';
 import { formatDuration } from '../../stdx/duration.js';
-import type { DurableHlc } from '../../store/hlc-service.js';
-import type { Store } from '../../store/store.js';
+import type { DurableHlc, Store } from '../../store/api/access.js';
 
 export interface BallotGateParts {
   readonly hlc: DurableHlc;

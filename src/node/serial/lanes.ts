@@ -9,7 +9,7 @@ import {
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Version } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
-import type { DecidedRecord } from '../../store/mutation.js';
+import type { DecidedRecord } from '../../store/api/access.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
 /** Returns a partition's key in a map. */

@@ -1,11 +1,7 @@
 import type { SerialReplyBody } from '../../core/serial/serial-messages.js';
 import type { OnWriteReply } from '../routing/forwarded-write.js';
 import type { Waiter } from '../routing/hedging.js';
-import type {
-  AttemptProgress,
-  OperationContext,
-  Replied,
-} from '../routing/operation-context.js';
+import type { AttemptProgress, OperationContext, Replied } from '../routing/operation-context.js';
 import { OperationTimer, type Timed } from '../routing/operation-timers.js';
 import type { RequestKind } from '../routing/replica-monitor.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';

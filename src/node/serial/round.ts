@@ -25,14 +25,10 @@ import {
   quorumStateOf,
   type QuorumState,
 } from '../../core/serial/paxos-rules.js';
-import type { DurableHlc } from '../../store/hlc-service.js';
+import type { DurableHlc } from '../../store/api/access.js';
 import { findUnavailable, unavailable, type OperationKind } from '../routing/explain.js';
 import type { OnWriteReply } from '../routing/forwarded-write.js';
-import {
-  noteWithPath,
-  observeReply,
-  type OperationContext,
-} from '../routing/operation-context.js';
+import { noteWithPath, observeReply, type OperationContext } from '../routing/operation-context.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import type { WriteFanout } from '../routing/write-fanout.js';
 import type { HintSink, PeerDirectory } from '../services.js';

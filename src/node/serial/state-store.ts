@@ -8,11 +8,15 @@ import { decodeRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { KeyRange } from '../../env/storage.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
-import { keyAfter } from '../../store/background-store.js';
-import type { DecidedRecord, ReadOutcome, SystemWrite } from '../../store/mutation.js';
-import type { Raw } from '../../store/read-many.js';
-import { garbled } from '../../store/store-refusals.js';
-import type { Store } from '../../store/store.js';
+import {
+  garbled,
+  keyAfter,
+  type DecidedRecord,
+  type Raw,
+  type ReadOutcome,
+  type Store,
+  type SystemWrite,
+} from '../../store/api/access.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
 interface PendingRead {

@@ -4,12 +4,14 @@ import type { ClientReport, RedisReport } from '../../core/views/node-views.js';
 import type { BackupFiles } from '../../env/backup-files.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { MeasurePinnedFiles } from '../../env/pinned-files.js';
-import type { ClockLead } from '../../store/clock-lead.js';
-import type { DiskReserve } from '../../store/disk-reserve.js';
-import type { ExpiryClock } from '../../store/expiry-clock.js';
-import type { HashTree } from '../../store/hash-tree/hash-tree.js';
-import type { DurableHlc } from '../../store/hlc-service.js';
-import type { Store } from '../../store/store.js';
+import type {
+  DiskReserve,
+  DurableHlc,
+  ExpiryClock,
+  HashTree,
+  Store,
+} from '../../store/api/access.js';
+import type { ClockLead } from '../../store/api/open.js';
 import type { EventLog } from '../admin/event-log.js';
 import type { NodeReadiness } from '../admin/node-readiness.js';
 import type { HandleAdminCall } from '../services.js';

@@ -3,14 +3,15 @@ import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { rebuiltText } from '../../core/views/log-views.js';
 import { midSentence } from '../../stdx/wording.js';
-import { ClockLead } from '../../store/clock-lead.js';
-import { DiskReserve } from '../../store/disk-reserve.js';
-import { ExpiryClock } from '../../store/expiry-clock.js';
-import { DurableHlc } from '../../store/hlc-service.js';
-import { noteLateDamage } from '../../store/loss/late-damage.js';
-import { openStore } from '../../store/open-store.js';
-import { stallText, StallWatch } from '../../store/stall-watch.js';
-import { STORE_OPTIONS } from '../../store/store-options.js';
+import { DiskReserve, DurableHlc, ExpiryClock } from '../../store/api/access.js';
+import { STORE_OPTIONS } from '../../store/api/format.js';
+import {
+  ClockLead,
+  noteLateDamage,
+  openStore,
+  stallText,
+  StallWatch,
+} from '../../store/api/open.js';
 import { EventLog } from '../admin/event-log.js';
 import { NodeReadiness } from '../admin/node-readiness.js';
 import type { Membership } from '../membership/membership.js';

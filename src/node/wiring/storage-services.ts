@@ -4,12 +4,14 @@ import { decodeDataKey } from '../../core/version/data-key.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
 import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeEnv } from '../../env/env.js';
-import type { DiskReserve } from '../../store/disk-reserve.js';
-import type { HashTree } from '../../store/hash-tree/hash-tree.js';
-import { PinnedSpaceWatch, type PinnedSpaceParts } from '../../store/pinned-space.js';
-import { Scrubber, type ScrubberParts } from '../../store/scrub/scrubber.js';
-import type { Store } from '../../store/store.js';
-import { StorageJobs } from '../../store/upkeep/storage-jobs.js';
+import type { DiskReserve, HashTree, Store } from '../../store/api/access.js';
+import {
+  PinnedSpaceWatch,
+  Scrubber,
+  StorageJobs,
+  type PinnedSpaceParts,
+  type ScrubberParts,
+} from '../../store/api/open.js';
 import { StorageAdmin } from '../admin/storage-admin.js';
 import { UnownedRangeCleaner } from '../cleanup/unowned-range-cleaner.js';
 import { localUsage, usageMetrics } from '../reports/usage-view.js';

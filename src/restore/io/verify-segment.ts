@@ -1,10 +1,13 @@
 import type { BackupSegment } from '../../core/backup/manifest.js';
 import { UncachedFile } from '../../host/backup/uncached-file.js';
 import { fileFailure, isMissing, systemCode } from '../../host/file-errors.js';
-import { frameEntries } from '../../store/log/frame.js';
-import { isWholeValue } from '../../store/log/record-keys.js';
-import { SegmentReader } from '../../store/log/segment-reader.js';
-import { decodeSegmentHeader, SEGMENT_HEADER } from '../../store/log/segment.js';
+import {
+  decodeSegmentHeader,
+  frameEntries,
+  isWholeValue,
+  SEGMENT_HEADER,
+  SegmentReader,
+} from '../../store/api/format.js';
 
 /**
  * Checks a segment's header, frames and values, whose checksums cover every byte. Returns the first

@@ -1,11 +1,7 @@
 import { asKvError, KvError } from '../../core/errors.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
 import type { LogIn, CallerAccess } from '../../env/caller-access.js';
-import {
-  LocalOperation,
-  retryRead,
-  type LocalContext,
-} from '../../env/local-operation.js';
+import { LocalOperation, retryRead, type LocalContext } from '../../env/local-operation.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import type { Router } from '../router.js';

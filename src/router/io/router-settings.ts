@@ -10,7 +10,11 @@ import {
   type SettingSources,
 } from '../../server/settings/gather-settings.js';
 import { ROUTER_PREFIX, type Setting } from '../../server/settings/node-settings.js';
-import { DEFAULT_LISTEN, httpListenOf, type ServerConfig } from '../../server/settings/server-config.js';
+import {
+  DEFAULT_LISTEN,
+  httpListenOf,
+  type ServerConfig,
+} from '../../server/settings/server-config.js';
 import {
   isWrong,
   parseSetting,

@@ -26,4 +26,3 @@ export interface DataFacade {
   /** Only on a router: its data centre. */
   readonly router?: { readonly dc: () => string };
 }
-

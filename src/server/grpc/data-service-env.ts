@@ -15,4 +15,3 @@ export interface DataServiceEnv {
   /** Returns the caller, who has already passed the method's access rule. */
   readonly identify: (call: Call) => AdmittedCaller;
 }
-

@@ -2,9 +2,6 @@ import { accessSync, constants, renameSync, rmSync, writeFileSync } from 'node:f
 import { dirname } from 'node:path';
 import { asKvError, KvError } from '../../core/errors.js';
 
-
-
-
 /**
  * Deletes a stale ready file and checks that a new one can be written, so that the command cannot
  * fail on it after creating a cluster. Call it only after binding the ports, or an accidental

@@ -35,7 +35,8 @@ export function offsetListen(listen: HostPort, by: number, name: NodeSettingName
   if (listen.port === 0) return listen;
   const port = parsePort(String(listen.port + by));
   if (port === undefined)
-    throw new KvError('KV_CONFIG_INVALID',
+    throw new KvError(
+      'KV_CONFIG_INVALID',
       `--listen ${listen.port} leaves no port for --${name} (+${by}): set --${name} too`,
     );
   return { host: listen.host, port };

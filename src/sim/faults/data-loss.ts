@@ -1,7 +1,10 @@
-import { FRAME_HEADER, readFrameHeader } from '../../store/log/frame.js';
-import { LOG_FOLDER } from '../../store/log/log-disk.js';
-import { SEGMENT_HEADER, segmentName } from '../../store/log/segment.js';
-import { SHARD_FOLDER } from '../../store/store.js';
+import {
+  FRAME_HEADER,
+  readFrameHeader,
+  SEGMENT_HEADER,
+  segmentName,
+} from '../../store/api/format.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../store/api/open.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { FilePart } from '../memory-files.js';
 

@@ -1,8 +1,7 @@
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
 import { utf8Decode } from '../../stdx/bytes.js';
-import { LOG_FOLDER } from '../../store/log/log-disk.js';
-import { SHARD_FOLDER } from '../../store/store.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../store/api/open.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { DiskStep } from '../memory-storage.js';
 import type { NodeRun } from '../node-run.js';

@@ -6,9 +6,9 @@ import {
   readTombstoneKey,
   stampValue,
   tombstoneKey,
-} from '../../store/indexes/index-keys.js';
-import { valueExpiresAtMs } from '../../store/indexes/record-indexes.js';
-import { SHARD_FOLDER } from '../../store/store.js';
+  valueExpiresAtMs,
+} from '../../store/api/format.js';
+import { SHARD_FOLDER } from '../../store/api/open.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { NodeRun } from '../node-run.js';
 import type { Findings } from './findings.js';

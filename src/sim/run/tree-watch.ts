@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import type { TreeVerdict } from '../../store/hash-tree/tree-verifier.js';
+import type { TreeVerdict } from '../../store/api/open.js';
 import type { NodeRun } from '../node-run.js';
 import type { Findings } from './findings.js';
 import type { World } from './world.js';

@@ -1,9 +1,8 @@
 import { SlotMap } from '../../core/repair/slot-map.js';
 import { slotOf } from '../../core/ring/token.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
-import { unsealRuns } from '../../store/sealed-runs.js';
-import { SHARD_FOLDER } from '../../store/store.js';
-import { watermarkKey } from '../../store/system-keys.js';
+import { unsealRuns, watermarkKey } from '../../store/api/format.js';
+import { SHARD_FOLDER } from '../../store/api/open.js';
 import type { MemoryDisk } from '../memory-disk.js';
 
 /**

@@ -18,7 +18,11 @@ import { driverOf, repairGroups } from '../../../src/node/repair/repair-groups.j
 import { repairMetrics } from '../../../src/node/repair/repair-metrics.js';
 import { RepairReplica } from '../../../src/node/repair/repair-replica.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../../../src/node/services.js';
+import type {
+  LivenessService,
+  MetadataService,
+  PeerDirectory,
+} from '../../../src/node/services.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { after, clusterOfSize } from '../metadata/states.js';

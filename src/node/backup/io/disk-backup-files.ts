@@ -36,9 +36,8 @@ import { nextTurn } from '../../../host/turn.js';
 import { volumeOf } from '../../../host/volume.js';
 import { toHex } from '../../../stdx/bytes.js';
 import { formatSize } from '../../../stdx/size.js';
-import { LOG_FOLDER } from '../../../store/log/log-disk.js';
-import { LOG_LIMITS } from '../../../store/log/log-limits.js';
-import { segmentName } from '../../../store/log/segment.js';
+import { LOG_LIMITS, segmentName } from '../../../store/api/format.js';
+import { LOG_FOLDER } from '../../../store/api/open.js';
 import { copySegment } from './copy-segment.js';
 import { pruneBackups } from './prune-backups.js';
 

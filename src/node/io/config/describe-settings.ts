@@ -5,7 +5,7 @@ import { NODE_SETTINGS, type NodeSettingName } from '../../../server/settings/no
 import { formatAddress } from '../../../stdx/address.js';
 import { formatDuration } from '../../../stdx/duration.js';
 import { formatSize } from '../../../stdx/size.js';
-import { LevelDisk } from '../../../store/io/level/level-disk.js';
+import { LevelDisk } from '../../../store/io/api.js';
 import { readIdentity } from '../../identity/identity-file.js';
 import { nodeConfig, tlsDirOf } from './node-config.js';
 import { describeSizes, sizeNode, type DescribedSize } from './size-node.js';

@@ -8,7 +8,12 @@ import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { isWildcard, type HostPort } from '../../../host/host-port.js';
 import { redisConfig } from '../../../server/redis/redis-settings.js';
 import type { RawSettings } from '../../../server/settings/gather-settings.js';
-import { DEFAULT_LISTEN, httpListenOf, offsetListen, type ServerConfig } from '../../../server/settings/server-config.js';
+import {
+  DEFAULT_LISTEN,
+  httpListenOf,
+  offsetListen,
+  type ServerConfig,
+} from '../../../server/settings/server-config.js';
 import type { SettingValue } from '../../../server/settings/setting-values.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
 
@@ -91,7 +96,6 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
   };
 }
 
-
 /** The default lets a running node find certificates without a restart. */
 export function tlsDirOf({ tlsDir, dataDir }: NodeConfig): string {
   return tlsDir ?? join(dataDir, 'tls');
@@ -108,7 +112,6 @@ export function namedTilde(raw: RawSettings): string | undefined {
   const named = `./${given.text}`;
   return !hasNode(given.value) && hasNode(named) ? named : undefined;
 }
-
 
 function hostLabel(): string {
   const label = hostname().split('.')[0] ?? '';

@@ -2,7 +2,7 @@ import { LIMITS } from '../../../core/limits.js';
 import { DEFAULT_SETTINGS } from '../../../core/settings.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import type { StorageOptions } from '../../../env/storage.js';
-import { STORE_OPTIONS } from '../../../store/store-options.js';
+import { STORE_OPTIONS } from '../../../store/api/format.js';
 import type { NodeConfig } from './node-config.js';
 
 const MIB = 1024 * 1024;

@@ -3,7 +3,11 @@ import { describe, expect, it } from 'vitest';
 import type { WriteResult } from '../../../../src/client/client.js';
 import { KvError } from '../../../../src/core/errors.js';
 import { LIMITS } from '../../../../src/core/limits.js';
-import { compareVersions, formatVersion, type Version } from '../../../../src/core/version/version.js';
+import {
+  compareVersions,
+  formatVersion,
+  type Version,
+} from '../../../../src/core/version/version.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import {

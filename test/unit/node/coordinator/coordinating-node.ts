@@ -11,7 +11,12 @@ import type { PeerLink } from '../../../../src/env/transport.js';
 import { ByteBudget } from '../../../../src/node/admission/byte-budget.js';
 import { Coordinator } from '../../../../src/node/coordinator/coordinator.js';
 import { Replica } from '../../../../src/node/replica/replica-service.js';
-import type { MetadataService, MissedWrite, Readiness, ReplicaService } from '../../../../src/node/services.js';
+import type {
+  MetadataService,
+  MissedWrite,
+  Readiness,
+  ReplicaService,
+} from '../../../../src/node/services.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import type { SimNetwork } from '../../../../src/sim/network.js';
 import { LogRecorder, MetricsRecorder } from '../../../../src/sim/recorders.js';

@@ -1,10 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { eachTurn } from '../../../../src/host/turn.js';
-import {
-  OperationTimer,
-  OperationTimers,
-} from '../../../../src/node/routing/operation-timers.js';
+import { OperationTimer, OperationTimers } from '../../../../src/node/routing/operation-timers.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 

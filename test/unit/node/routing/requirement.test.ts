@@ -5,10 +5,7 @@ import {
   type CountedLevel,
 } from '../../../../src/core/consistency-level.js';
 import { KvError } from '../../../../src/core/errors.js';
-import {
-  makeReplicaPlan,
-  type ReplicaPlan,
-} from '../../../../src/node/routing/replica-plan.js';
+import { makeReplicaPlan, type ReplicaPlan } from '../../../../src/node/routing/replica-plan.js';
 import {
   neededIn,
   requirementOf,
