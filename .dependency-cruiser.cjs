@@ -2,8 +2,8 @@
  * Layer rules: which layers may import each other, and where each package may be used. See
  * docs/internals/architecture.md.
  *
- * Imports go one way: stdx < core < env < procedures (the node services) < {io, sim, restore} <
- * {cli, commands}. The host, client and tui layers are independent of the node.
+ * Imports go one way: stdx < core < env < {store, server, client} < {node, router, restore} < sim <
+ * {cli, commands}.
  */
 const layers = {
   stdx: '^src/stdx/',
@@ -11,10 +11,13 @@ const layers = {
   env: '^src/env/',
   rpc: '^src/rpc/',
   host: '^src/host/',
-  procedures: '^src/node/(?!(io|backup/io|security/io)/)',
+  store: '^src/store/(?!io/)',
+  storeIo: '^src/store/io/',
+  server: '^src/server/',
   client: '^src/client/(?!grpc/)',
   clientGrpc: '^src/client/grpc/',
-  io: '^src/node/(io|backup/io|security/io)/',
+  node: '^src/node/(?!(io|backup/io|security/io)/)',
+  nodeIo: '^src/node/(io|backup/io|security/io)/',
   restore: '^src/restore/(?!io/)',
   restoreIo: '^src/restore/io/',
   redis: '^src/redis/(?!io/)',
@@ -28,66 +31,35 @@ const layers = {
   commands: '^src/commands/',
 };
 
+const base = ['env', 'core', 'stdx'];
+const serving = ['server', 'redis', 'redisIo', 'host', 'rpc', 'generated', ...base];
+const programs = ['client', 'clientGrpc', 'tui', 'restoreIo', 'routerIo', 'nodeIo', 'sim'];
+
 /** The other layers that each layer may import. */
 const allowed = {
   stdx: [],
   core: ['stdx'],
   env: ['core', 'stdx'],
-  rpc: ['generated', 'env', 'core', 'stdx'],
-  host: ['env', 'core', 'stdx'],
-  procedures: ['env', 'core', 'stdx'],
-  client: ['clientGrpc', 'env', 'core', 'stdx'],
-  clientGrpc: ['client', 'rpc', 'generated', 'env', 'core', 'stdx'],
-  io: ['procedures', 'redis', 'redisIo', 'host', 'rpc', 'generated', 'env', 'core', 'stdx'],
-  restore: ['procedures', 'env', 'core', 'stdx'],
-  restoreIo: ['restore', 'io', 'procedures', 'host', 'env', 'core', 'stdx'],
-  redis: ['env', 'core', 'stdx'],
-  redisIo: ['redis', 'host', 'env', 'core', 'stdx'],
-  router: ['client', 'env', 'core', 'stdx'],
-  routerIo: [
-    'router',
-    'redis',
-    'redisIo',
-    'client',
-    'clientGrpc',
-    'io',
-    'procedures',
-    'host',
-    'rpc',
-    'generated',
-    'env',
-    'core',
-    'stdx',
-  ],
-  sim: ['procedures', 'client', 'router', 'redis', 'env', 'core', 'stdx'],
+  rpc: ['generated', ...base],
+  host: base,
+  store: base,
+  storeIo: ['store', 'host', ...base],
+  server: serving,
+  client: ['clientGrpc', ...base],
+  clientGrpc: ['client', 'rpc', 'generated', ...base],
+  node: ['store', ...base],
+  nodeIo: ['node', 'store', 'storeIo', ...serving],
+  restore: ['store', ...base],
+  restoreIo: ['restore', 'store', 'host', ...base],
+  redis: base,
+  redisIo: ['redis', 'host', ...base],
+  router: ['client', ...base],
+  routerIo: ['router', 'client', 'clientGrpc', ...serving],
+  sim: ['node', 'store', 'client', 'router', 'redis', ...base],
   generated: [],
-  tui: ['client', 'clientGrpc', 'host', 'env', 'core', 'stdx'],
-  cli: [
-    'client',
-    'clientGrpc',
-    'tui',
-    'restoreIo',
-    'routerIo',
-    'io',
-    'host',
-    'sim',
-    'env',
-    'core',
-    'stdx',
-  ],
-  commands: [
-    'cli',
-    'client',
-    'clientGrpc',
-    'tui',
-    'restoreIo',
-    'routerIo',
-    'io',
-    'host',
-    'sim',
-    'core',
-    'stdx',
-  ],
+  tui: ['client', 'clientGrpc', 'host', 'core', 'stdx'],
+  cli: [...programs, 'server', 'storeIo', 'host', ...base],
+  commands: ['cli', ...programs, 'server', 'host', 'core', 'stdx'],
 };
 
 const why = {
@@ -96,22 +68,26 @@ const why = {
   env: 'env defines the interfaces to the outside world in terms of core.',
   rpc: 'rpc serves both ends of a connection, so it depends on neither.',
   host: 'host holds what both a node and the CLI need from the machine, so it depends on neither.',
-  procedures: 'node services do all I/O through env, so they also run in the simulator.',
+  store: 'the storage engine can be read and tested without the database around it.',
+  storeIo: 'store/io gives the storage engine real files, and knows no more than the engine.',
+  server: 'server holds what nodes and routers share, so it depends on neither.',
+  node: 'node services do all I/O through env, so they also run in the simulator.',
   client: 'the client library uses the types in core and does not depend on node internals.',
   clientGrpc: 'the gRPC client depends on the client transport interface and the wire format.',
-  io: 'io holds the real I/O adapters of a node and does not depend on the user interfaces.',
+  nodeIo:
+    'node/io holds the real I/O adapters of a node and does not depend on the user interfaces.',
   restore:
     'restore merges the logs of a backup through injected files, so it runs in the simulator.',
-  restoreIo: 'restore/io gives the merge real files, and does not depend on the user interfaces.',
+  restoreIo: 'restore/io gives the merge real files, and does not depend on a node.',
   redis:
     'redis reaches the data through a CallerAccess, so it serves a node, a router and the simulator.',
   redisIo: 'redis/io holds sockets and Lua, and depends on neither a node nor a router.',
   router: 'a router is a client with a listener, and runs in the simulator.',
-  routerIo: 'router/io reuses the listeners of a node, and does not depend on the user interfaces.',
+  routerIo: 'router/io takes its listeners from server, and does not depend on a node.',
   sim: 'sim drives nodes and clients in memory; it never opens a socket or a file.',
   generated: 'generated code imports only its runtime.',
   tui: 'the dashboard is an ordinary client.',
-  cli: 'cli serves the commands; it uses the client, and starts nodes through io.',
+  cli: 'cli serves the commands; it uses the client, and starts nodes through node/io.',
   commands:
     'a command parses flags and calls a service; it may import only cli and the layers cli uses.',
 };
@@ -124,17 +100,42 @@ const layerRules = Object.entries(allowed).map(([layer, others]) => ({
   to: { path: '^src/', pathNot: [layer, ...others].map((name) => layers[name]) },
 }));
 
+/**
+ * The folders and files of src/node/, lowest first. Each imports only earlier ones, so a new one
+ * needs a place here. The io/ folders are above them all.
+ */
+const nodeOrder = [
+  ...['services', 'joined-view', 'metadata', 'membership', 'identity'],
+  ...['admission', 'routing', 'pages', 'serial', 'coordinator', 'replica'],
+  ...['hints', 'repair', 'scan', 'cleanup', 'reports', 'rebalance'],
+  ...['backup', 'hot', 'security', 'admin', 'login'],
+  ...['wiring', 'node', 'node-admin-calls'],
+];
+
+const inNode = (names) => `^src/node/(${names.join('|')})[/.]`;
+
+const nodeRules = nodeOrder.map((name, index) => ({
+  name: 'node-order',
+  comment: 'The folders of a node form layers. Move the shared part down, or pass it in wiring/.',
+  severity: 'error',
+  from: { path: inNode([name]), pathNot: layers.nodeIo },
+  to: { path: layers.node, pathNot: inNode(nodeOrder.slice(0, index + 1)) },
+}));
+
 const deterministic = [
   'stdx',
   'core',
   'env',
-  'procedures',
+  'store',
+  'node',
   'restore',
   'client',
   'router',
   'redis',
   'sim',
 ].map((l) => layers[l]);
+
+const grpcFolders = ['^src/(node/io|router/io|server|client)/grpc/', layers.rpc, layers.generated];
 
 /** Forbids importing a package from outside the paths in `from`. */
 const packageRule = (name, comment, [packages, from]) => ({
@@ -146,14 +147,13 @@ const packageRule = (name, comment, [packages, from]) => ({
 });
 
 const packageRules = [
-  packageRule(
-    'leveldb-in-io-level',
-    'Only one folder uses the storage engine, so it can be replaced.',
-    ['classic-level', ['^src/store/io/level/']],
-  ),
+  packageRule('leveldb-in-io-level', 'Only one folder uses LevelDB, so it can be replaced.', [
+    'classic-level',
+    ['^src/store/io/level/'],
+  ]),
   packageRule('grpc-in-grpc', 'Only the server, the client and their shared framing use gRPC.', [
     '@grpc',
-    ['^src/(node|router)/io/grpc/', layers.clientGrpc, layers.rpc, layers.generated],
+    grpcFolders,
   ]),
   packageRule('oclif-in-cli', 'A node does not depend on the program that starts it.', [
     '@oclif',
@@ -167,6 +167,21 @@ const packageRules = [
 ];
 
 const otherRules = [
+  {
+    name: 'store-through-api',
+    comment: 'The rest of the store is private. Import from store/api/ or store/io/api.ts.',
+    severity: 'error',
+    from: { path: '^src/', pathNot: '^src/store/' },
+    to: { path: '^src/store/', pathNot: '^src/store/(io/)?api[/.]' },
+  },
+  {
+    name: 'store-tests-need-no-node',
+    comment:
+      "The store's own tests run without a node. Put this test in the folder of its feature.",
+    severity: 'error',
+    from: { path: '^test/(unit|property|conformance|support)/store/' },
+    to: { path: '^src/(node|server)/', reachable: true },
+  },
   {
     name: 'nothing-but-source',
     comment:
@@ -182,7 +197,7 @@ const otherRules = [
     severity: 'error',
     from: {
       path: '^src/',
-      pathNot: ['^src/(node|router)/io/grpc/', layers.clientGrpc, layers.rpc, layers.generated],
+      pathNot: grpcFolders,
     },
     to: { path: layers.generated },
   },
@@ -192,7 +207,7 @@ const otherRules = [
     severity: 'error',
     from: { path: layers.sim },
     to: {
-      path: [layers.clientGrpc, layers.rpc, layers.io, layers.host, layers.generated],
+      path: [layers.clientGrpc, layers.rpc, '/io/', layers.server, layers.host, layers.generated],
       reachable: true,
     },
   },
@@ -245,7 +260,7 @@ const otherRules = [
 
 /** @type {import('dependency-cruiser').IConfiguration} */
 module.exports = {
-  forbidden: [...layerRules, ...packageRules, ...otherRules],
+  forbidden: [...layerRules, ...nodeRules, ...packageRules, ...otherRules],
   options: {
     doNotFollow: { path: 'node_modules' },
     // A package of its own, which only `npm run test:redis` installs.

@@ -7,8 +7,8 @@ import tseslint from 'typescript-eslint';
  * imports; this file checks their use of globals.
  */
 const deterministic = {
-  files: ['src/{stdx,core,env,node,restore,sim,client,router,redis}/**'],
-  ignores: ['src/{node,restore,router,redis}/**/io/**', 'src/client/grpc/**'],
+  files: ['src/{stdx,core,env,store,node,restore,sim,client,router,redis}/**'],
+  ignores: ['src/{store,node,restore,router,redis}/**/io/**', 'src/client/grpc/**'],
 };
 
 const collected = 'Garbage collection is nondeterministic: release resources explicitly.';
@@ -181,8 +181,8 @@ export default defineConfig(
     rules: { '@typescript-eslint/no-unnecessary-type-parameters': 'off' },
   },
   {
-    // The package entry re-exports the public API. Internal code imports from the defining file.
-    files: ['src/client/package-entry.ts'],
+    // These list what the library and the store offer. Code inside them imports from the defining file.
+    files: ['src/client/package-entry.ts', 'src/store/api/*.ts', 'src/store/io/api.ts'],
     rules: { 'no-restricted-syntax': 'off' },
   },
   {

@@ -44,27 +44,46 @@ type Breach = readonly [path: string, imports: string, rule: string];
 const breaches: readonly Breach[] = [
   ['src/stdx/a.ts', '../core/target.js', 'layer-stdx'],
   ['src/core/a.ts', '../env/target.js', 'layer-core'],
-  ['src/env/a.ts', '../node/store/target.js', 'layer-env'],
+  ['src/env/a.ts', '../node/replica/target.js', 'layer-env'],
   ['src/rpc/a.ts', '../client/target.js', 'layer-rpc'],
-  ['src/node/io/m.ts', '../../client/grpc/target.js', 'layer-io'],
-  ['src/node/store/e.ts', '../../rpc/target.js', 'layer-procedures'],
-  ['src/node/store/a.ts', '../io/target.js', 'layer-procedures'],
-  ['src/node/a.ts', './io/target.js', 'layer-procedures'],
-  ['src/node/store/b.ts', '../../client/target.js', 'layer-procedures'],
-  ['src/node/store/c.ts', '../../sim/target.js', 'layer-procedures'],
-  ['src/client/a.ts', '../node/store/target.js', 'layer-client'],
+  ['src/node/io/m.ts', '../../client/grpc/target.js', 'layer-nodeIo'],
+  ['src/node/replica/e.ts', '../../rpc/target.js', 'layer-node'],
+  ['src/node/replica/a.ts', '../io/target.js', 'layer-node'],
+  ['src/node/a.ts', './io/target.js', 'layer-node'],
+  ['src/node/replica/b.ts', '../../client/target.js', 'layer-node'],
+  ['src/node/replica/c.ts', '../../sim/target.js', 'layer-node'],
+  ['src/client/a.ts', '../node/replica/target.js', 'layer-client'],
   ['src/client/grpc/a.ts', '../../node/io/target.js', 'layer-clientGrpc'],
-  ['src/node/io/a.ts', '../../cli/target.js', 'layer-io'],
-  ['src/node/io/b.ts', '../../sim/target.js', 'layer-io'],
-  ['src/node/backup/a.ts', './io/target.js', 'layer-procedures'],
-  ['src/node/backup/b.ts', '../../host/target.js', 'layer-procedures'],
-  ['src/node/security/io/a.ts', '../../../cli/target.js', 'layer-io'],
-  ['src/node/io/n.ts', '../../restore/target.js', 'layer-io'],
+  ['src/node/io/a.ts', '../../cli/target.js', 'layer-nodeIo'],
+  ['src/node/io/b.ts', '../../sim/target.js', 'layer-nodeIo'],
+  ['src/node/backup/a.ts', './io/target.js', 'layer-node'],
+  ['src/node/backup/b.ts', '../../host/target.js', 'layer-node'],
+  ['src/node/security/io/a.ts', '../../../cli/target.js', 'layer-nodeIo'],
+  ['src/node/io/n.ts', '../../restore/target.js', 'layer-nodeIo'],
+  ['src/node/replica/f.ts', '../../server/target.js', 'layer-node'],
+  ['src/node/replica/g.ts', '../../store/io/api.js', 'layer-node'],
+  ['src/node/coordinator/a.ts', '../replica/target.js', 'node-order'],
+  ['src/node/admin/a.ts', '../node.js', 'node-order'],
+  ['src/node/wiring/a.ts', '../unlisted/target.js', 'node-order'],
+  ['src/store/a.ts', '../node/replica/target.js', 'layer-store'],
+  ['src/store/b.ts', './io/target.js', 'layer-store'],
+  ['src/store/c.ts', 'node:fs', 'nothing-but-source'],
+  ['src/store/io/a.ts', '../../server/target.js', 'layer-storeIo'],
+  ['src/store/io/b.ts', '../../node/io/target.js', 'layer-storeIo'],
+  ['src/node/replica/h.ts', '../../store/target.js', 'store-through-api'],
+  ['src/cli/e.ts', '../store/io/target.js', 'store-through-api'],
+  ['test/unit/store/a.ts', '../../../src/sim/ok.js', 'store-tests-need-no-node'],
+  ['src/server/a.ts', '../node/io/target.js', 'layer-server'],
+  ['src/server/b.ts', '@grpc/grpc-js', 'grpc-in-grpc'],
+  ['src/router/io/b.ts', '../../node/io/target.js', 'layer-routerIo'],
+  ['src/restore/c.ts', '../node/replica/target.js', 'layer-restore'],
+  ['src/restore/io/b.ts', '../../node/io/target.js', 'layer-restoreIo'],
+  ['src/host/b.ts', '../store/io/api.js', 'layer-host'],
   ['src/host/a.ts', '../node/io/target.js', 'layer-host'],
-  ['src/redis/a.ts', '../node/store/target.js', 'layer-redis'],
+  ['src/redis/a.ts', '../node/replica/target.js', 'layer-redis'],
   ['src/redis/b.ts', 'node:net', 'nothing-but-source'],
   ['src/redis/io/a.ts', '../../node/io/target.js', 'layer-redisIo'],
-  ['src/router/a.ts', '../node/store/target.js', 'layer-router'],
+  ['src/router/a.ts', '../node/replica/target.js', 'layer-router'],
   ['src/router/io/a.ts', '../../cli/target.js', 'layer-routerIo'],
   ['src/restore/a.ts', './io/target.js', 'layer-restore'],
   ['src/restore/b.ts', 'node:fs', 'nothing-but-source'],
@@ -74,7 +93,7 @@ const breaches: readonly Breach[] = [
   ['src/generated/a.ts', '../stdx/target.js', 'layer-generated'],
   ['src/tui/a.ts', '../cli/target.js', 'layer-tui'],
   ['src/cli/a.ts', '../commands/target.js', 'layer-cli'],
-  ['src/commands/a.ts', '../node/store/target.js', 'layer-commands'],
+  ['src/commands/a.ts', '../node/replica/target.js', 'layer-commands'],
   ['src/node/io/c.ts', 'classic-level', 'leveldb-in-io-level'],
   ['src/node/io/d.ts', '@grpc/grpc-js', 'grpc-in-grpc'],
   ['src/cli/b.ts', '@grpc/grpc-js', 'grpc-in-grpc'],
@@ -84,7 +103,7 @@ const breaches: readonly Breach[] = [
   ['src/stdx/b.ts', 'node:fs', 'nothing-but-source'],
   ['src/core/b.ts', 'zod', 'nothing-but-source'],
   ['src/env/b.ts', 'node:timers', 'nothing-but-source'],
-  ['src/node/store/d.ts', 'node:crypto', 'nothing-but-source'],
+  ['src/node/replica/d.ts', 'node:crypto', 'nothing-but-source'],
   ['src/client/b.ts', 'zod', 'nothing-but-source'],
   ['src/sim/b.ts', 'node:perf_hooks', 'nothing-but-source'],
   ['src/node/io/f.ts', '../../generated/target.js', 'generated-in-grpc'],
@@ -102,14 +121,20 @@ const breaches: readonly Breach[] = [
 
 /** Imports that look like breaches but are allowed. */
 const allowed: readonly (readonly [path: string, imports: string])[] = [
-  ['src/node/io/level/ok.ts', 'classic-level'],
+  ['src/store/io/level/ok.ts', 'classic-level'],
   ['src/node/io/grpc/ok.ts', '@grpc/grpc-js'],
   ['src/client/grpc/ok.ts', '../../generated/target.js'],
   ['src/node/backup/io/ok.ts', 'node:fs'],
+  ['src/node/hints/ok.ts', '../replica/target.js'],
+  ['src/node/security/io/ok.ts', '../../node.js'],
+  ['src/restore/ok.ts', '../store/api/target.js'],
+  ['src/cli/ok.ts', '../store/io/api.js'],
+  ['src/router/io/ok.ts', '../../server/target.js'],
+  ['src/server/grpc/ok.ts', '@grpc/grpc-js'],
   ['src/commands/ok.ts', '@oclif/core'],
   ['src/tui/ok.ts', 'ink'],
-  ['src/node/store/ok.ts', '../../env/target.js'],
-  ['src/sim/ok.ts', '../node/store/target.js'],
+  ['src/node/replica/ok.ts', '../../env/target.js'],
+  ['src/sim/ok.ts', '../node/replica/target.js'],
   ['test/unit/cli/ok.ts', '../target.js'],
   ['test/e2e/ok.ts', '../support/target.js'],
 ];
@@ -133,13 +158,10 @@ async function plant(folder: string): Promise<void> {
     await write(`node_modules/${name}/index.js`, '');
   }
 
-  const layers = ['stdx', 'core', 'env', 'rpc', 'node/store', 'node/io', 'client', 'client/grpc'];
-  const features = ['host', 'node/backup/io', 'restore', 'restore/io'];
-  for (const layer of [...layers, ...features, 'sim', 'generated', 'tui', 'cli', 'commands']) {
-    await write(`src/${layer}/target.ts`, 'export const target = 1;\n');
-  }
-  for (const suite of ['unit', 'support'])
-    await write(`test/${suite}/target.ts`, 'export const target = 1;\n');
+  // Every imported file exists, and is empty unless it is written below.
+  for (const [path, imports, rule] of [...breaches, ...allowed])
+    if (imports.startsWith('.') && rule !== 'resolvable')
+      await write(join(dirname(path), imports.replace(/js$/, 'ts')), '');
   await write(
     'src/client/through.ts',
     "export type T = typeof import('./grpc/target.js').target;\n",

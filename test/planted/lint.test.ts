@@ -67,6 +67,7 @@ describe('lint rules', () => {
     'src/stdx/assert.ts',
     'src/core/limits.ts',
     'src/env/clock.ts',
+    'src/store/store.ts',
     'src/node/node.ts',
     'src/node/backup/backup-job.ts',
     'src/restore/spool.ts',
@@ -77,13 +78,15 @@ describe('lint rules', () => {
     expect(await lint(path, loop)).toEqual(['2 no-restricted-syntax']);
   });
 
-  it.each(['src/node/io/seeds.ts', 'src/restore/io/open-backup.ts', 'src/host/turn.ts'])(
-    'let %s read clocks and paths',
-    async (path) => {
-      const text = 'export const now = Date.now();\nexport const here = import.meta.url;\n';
-      expect(await lint(path, text)).toEqual([]);
-    },
-  );
+  it.each([
+    'src/node/io/seeds.ts',
+    'src/store/io/native-snappy.ts',
+    'src/restore/io/open-backup.ts',
+    'src/host/turn.ts',
+  ])('let %s read clocks and paths', async (path) => {
+    const text = 'export const now = Date.now();\nexport const here = import.meta.url;\n';
+    expect(await lint(path, text)).toEqual([]);
+  });
 
   it.each<readonly [what: string, rule: string, text: string]>([
     [
