@@ -57,13 +57,22 @@ describe('the documentation', () => {
     expect(missing).toEqual([]);
   });
 
-  it('describes every folder of the core, the node and the CLI', () => {
+  it('describes every folder of the core, the store, the server, the node and the CLI', () => {
     const page = textOf('docs/internals/architecture.md');
-    const folders = PATHS.filter((path) => /^src\/(?:(?:core|node|cli)\/)?[\w-]+$/.test(path));
+    const folders = PATHS.filter((path) =>
+      /^src\/(?:(?:core|store|server|node|cli)\/)?[\w-]+$/.test(path),
+    );
     const isNamed = (folder: string): boolean =>
+      page.includes(`| \`${folder}/`) ||
       page.includes(`\`${folder}/\``) ||
       (folder.startsWith('src/cli/') && page.includes(`\`${posix.basename(folder)}/\``));
     expect(folders.filter((folder) => !isNamed(folder))).toEqual([]);
+  });
+
+  it('names every limits file', () => {
+    const page = textOf('docs/internals/architecture.md');
+    const files = PATHS.filter((path) => /^src\/.*limits\.ts$/.test(path));
+    expect(files.filter((file) => !page.includes(file))).toEqual([]);
   });
 
   it('lists every decision record in the index', () => {
