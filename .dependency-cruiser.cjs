@@ -57,7 +57,7 @@ const allowed = {
   routerIo: ['router', 'client', 'clientGrpc', ...serving],
   sim: ['node', 'store', 'client', 'router', 'redis', ...base],
   generated: [],
-  tui: ['client', 'clientGrpc', 'host', 'core', 'stdx'],
+  tui: ['client', 'clientGrpc', 'host', ...base],
   cli: [...programs, 'server', 'storeIo', 'host', ...base],
   commands: ['cli', ...programs, 'server', 'host', 'core', 'stdx'],
 };
