@@ -33,7 +33,7 @@ import { SimProcess } from '../../src/sim/sim-process.js';
 import { assert } from '../../src/stdx/assert.js';
 import { crc32c } from '../../src/stdx/crc32c.js';
 import { allSteps } from '../../src/stdx/steps.js';
-import { LOG_FOLDER } from '../../src/store/log/log-disk.js';
+import { LOG_FOLDER } from '../../src/store/format.js';
 import { segmentName } from '../../src/store/log/segment.js';
 import { largeCluster } from './large-cluster.js';
 import type { SizeRow } from './size-row.js';

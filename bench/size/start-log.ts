@@ -5,10 +5,9 @@ import { encodeRecord } from '../../src/core/version/record-codec.js';
 import { concatBytes, utf8Encode } from '../../src/stdx/bytes.js';
 import { murmur3_x86_32 } from '../../src/stdx/murmur3.js';
 import { transientBytes } from '../../src/stdx/transient-bytes.js';
-import { DATA_FORMAT_NUMBER, FORMAT_FILE } from '../../src/store/format.js';
+import { DATA_FORMAT_NUMBER, FORMAT_FILE, LOG_FOLDER } from '../../src/store/format.js';
 import { FrameWriter } from '../../src/store/log/frame-writer.js';
 import { headOfFrame, NOTHING_REPLACED, type FrameOperation } from '../../src/store/log/frame.js';
-import { LOG_FOLDER } from '../../src/store/log/log-disk.js';
 import { SEGMENTS_KEY, WHOLE_KEY } from '../../src/store/log/own-keys.js';
 import { SegmentTable } from '../../src/store/log/segment-table.js';
 import {

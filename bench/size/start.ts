@@ -5,9 +5,9 @@ import type { LogFolder, Storage, StorageOptions, TableCheck } from '../../src/e
 import { SystemClock } from '../../src/host/system-clock.js';
 import { LogRecorder } from '../../src/sim/recorders.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
+import { SHARD_FOLDER } from '../../src/store/format.js';
 import { LevelDisk } from '../../src/store/io/level/level-disk.js';
 import { LogDisk } from '../../src/store/log/log-disk.js';
-import { SHARD_FOLDER } from '../../src/store/store.js';
 import type { SizeRow } from './size-row.js';
 import { recordOf, writeLog } from './start-log.js';
 

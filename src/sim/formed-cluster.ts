@@ -13,8 +13,8 @@ import { changesBetween } from '../node/metadata/metadata-store.js';
 import { META_FOLDER } from '../node/wiring/open-directory.js';
 import { assert } from '../stdx/assert.js';
 import { toHex } from '../stdx/bytes.js';
-import { checkFormat, STORE_OPTIONS } from '../store/api/format.js';
-import { recoverShard, SHARD_FOLDER } from '../store/api/open.js';
+import { checkFormat, SHARD_FOLDER, STORE_OPTIONS } from '../store/api/format.js';
+import { recoverShard } from '../store/api/open.js';
 import type { SimMachine } from './sim-machine.js';
 
 /** The parts of a simulated cluster that has no nodes yet. */

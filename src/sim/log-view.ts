@@ -4,9 +4,10 @@ import {
   encodeIndexEntry,
   isOwnKey,
   isRecordKey,
+  LOG_FOLDER,
   segmentName,
+  SHARD_FOLDER,
 } from '../store/api/format.js';
-import { LOG_FOLDER, SHARD_FOLDER } from '../store/api/open.js';
 import type { FolderView, MemoryDisk } from './memory-disk.js';
 import { MemoryTable } from './memory-table.js';
 import { replacing } from './run/replacing.js';

@@ -3,6 +3,11 @@ import { wayBackNotice } from '../core/releases.js';
 import type { Disk } from '../env/storage.js';
 import { utf8Decode, utf8Encode } from '../stdx/bytes.js';
 
+/** The folder of the first shard in a data directory. */
+export const SHARD_FOLDER = 'shard-0';
+/** The folder of the first shard's record log. */
+export const LOG_FOLDER = 'log-0';
+
 /** The file that names the format of a data directory. */
 export const FORMAT_FILE = 'FORMAT';
 /** The current format, described in docs/internals/storage-format.md. */

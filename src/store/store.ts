@@ -11,6 +11,7 @@ import { transientBytes } from '../stdx/transient-bytes.js';
 import { writeWithRetry } from './background-store.js';
 import { CorruptRecords } from './corrupt-records.js';
 import type { SpaceUse } from './disk-reserve.js';
+import { SHARD_FOLDER } from './format.js';
 import { RECORD_INDEXES } from './indexes/record-indexes.js';
 import { KeyCounts } from './key-counts.js';
 import { DroppedFrames } from './loss/dropped-frames.js';
@@ -40,9 +41,6 @@ import { StoreReader } from './store-reader.js';
 import { closing, damagedIndex, garbled, newerFormat } from './store-refusals.js';
 import { sizeOf, StoreWriter } from './store-writer.js';
 import type { BatchRules } from './write-batch.js';
-
-/** The folder of the first shard in a data directory. */
-export const SHARD_FOLDER = 'shard-0';
 
 export interface StoreParts {
   readonly env: PacerEnv & Pick<NodeEnv, 'random' | 'disk' | 'metrics' | 'log' | 'buggify'>;

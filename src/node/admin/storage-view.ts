@@ -4,13 +4,8 @@ import type { LogFigures } from '../../core/views/log-views.js';
 import type { ShardView, StorageView } from '../../core/views/storage-views.js';
 import type { StorageFigures } from '../../env/storage.js';
 import type { DiskReserve, HashTree, Store } from '../../store/api/access.js';
-import { TOMBSTONE_ENTRIES } from '../../store/api/format.js';
-import {
-  SHARD_FOLDER,
-  type PinnedSpaceWatch,
-  type Scrubber,
-  type StorageJobs,
-} from '../../store/api/open.js';
+import { SHARD_FOLDER, TOMBSTONE_ENTRIES } from '../../store/api/format.js';
+import type { PinnedSpaceWatch, Scrubber, StorageJobs } from '../../store/api/open.js';
 
 export interface StorageViewParts {
   readonly node: string;

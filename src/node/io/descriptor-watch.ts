@@ -4,7 +4,7 @@ import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
 import { descriptorShortages } from '../../host/descriptors.js';
 import { descriptorLimit } from '../../host/machine-limits.js';
-import { LOG_FOLDER, SHARD_FOLDER } from '../../store/api/open.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../store/api/format.js';
 import type { EventLog } from '../admin/event-log.js';
 import { descriptorsFor } from './config/node-sizes.js';
 

@@ -5,7 +5,7 @@ import { setOf } from '../../core/siblings/set-codec.js';
 import { covers } from '../../core/siblings/sibling-set.js';
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
-import { SHARD_FOLDER } from '../../store/api/open.js';
+import { SHARD_FOLDER } from '../../store/api/format.js';
 import { dcOf } from '../faults/machine-list.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import { newestViewOf } from '../newest-view.js';

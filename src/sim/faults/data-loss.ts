@@ -1,10 +1,11 @@
 import {
   FRAME_HEADER,
+  LOG_FOLDER,
   readFrameHeader,
   SEGMENT_HEADER,
   segmentName,
+  SHARD_FOLDER,
 } from '../../store/api/format.js';
-import { LOG_FOLDER, SHARD_FOLDER } from '../../store/api/open.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { FilePart } from '../memory-files.js';
 

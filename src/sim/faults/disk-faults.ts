@@ -1,7 +1,7 @@
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
 import { utf8Decode } from '../../stdx/bytes.js';
-import { LOG_FOLDER, SHARD_FOLDER } from '../../store/api/open.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../store/api/format.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { DiskStep } from '../memory-storage.js';
 import type { NodeRun } from '../node-run.js';

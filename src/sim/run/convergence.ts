@@ -3,7 +3,7 @@ import { encodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import { compareVersions } from '../../core/version/version.js';
 import { equalBytes, utf8Encode } from '../../stdx/bytes.js';
-import { SHARD_FOLDER } from '../../store/api/open.js';
+import { SHARD_FOLDER } from '../../store/api/format.js';
 import { newestViewOf } from '../newest-view.js';
 import type { SimCluster } from '../sim-cluster.js';
 import type { SimClient } from '../workload/sim-client.js';

@@ -10,7 +10,7 @@ import type { BatchOperation, Storage } from '../../env/storage.js';
 import { encodeMarkKey } from '../../node/hints/dirty-slots.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { equalBytes, utf8Decode } from '../../stdx/bytes.js';
-import { SHARD_FOLDER } from '../../store/api/open.js';
+import { SHARD_FOLDER } from '../../store/api/format.js';
 import { newestViewOf, ownersOfData } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';
 import type { SimCluster } from '../sim-cluster.js';

@@ -4,11 +4,11 @@ import { equalBytes, toHex } from '../../stdx/bytes.js';
 import {
   expiryKey,
   readTombstoneKey,
+  SHARD_FOLDER,
   stampValue,
   tombstoneKey,
   valueExpiresAtMs,
 } from '../../store/api/format.js';
-import { SHARD_FOLDER } from '../../store/api/open.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { NodeRun } from '../node-run.js';
 import type { Findings } from './findings.js';

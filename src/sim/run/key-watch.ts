@@ -7,7 +7,7 @@ import { formatVersion } from '../../core/version/version.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { utf8Decode, utf8Encode, equalBytes } from '../../stdx/bytes.js';
-import { SHARD_FOLDER } from '../../store/api/open.js';
+import { SHARD_FOLDER } from '../../store/api/format.js';
 import type { NodeRun } from '../node-run.js';
 import { delegating, withHandler } from './handler-tap.js';
 import { replacing } from './replacing.js';

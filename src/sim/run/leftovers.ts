@@ -1,6 +1,6 @@
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import { utf8Decode } from '../../stdx/bytes.js';
-import { SHARD_FOLDER } from '../../store/api/open.js';
+import { SHARD_FOLDER } from '../../store/api/format.js';
 import { ownersOfData } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';
 import type { Findings } from './findings.js';

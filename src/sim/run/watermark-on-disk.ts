@@ -1,8 +1,7 @@
 import { SlotMap } from '../../core/repair/slot-map.js';
 import { slotOf } from '../../core/ring/token.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
-import { unsealRuns, watermarkKey } from '../../store/api/format.js';
-import { SHARD_FOLDER } from '../../store/api/open.js';
+import { SHARD_FOLDER, unsealRuns, watermarkKey } from '../../store/api/format.js';
 import type { MemoryDisk } from '../memory-disk.js';
 
 /**

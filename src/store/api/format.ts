@@ -1,6 +1,6 @@
-/** The store's keys, frames and segments. It loads neither the writer nor LevelDB. */
+/** The store's folders, keys, frames and segments. It loads neither the writer nor LevelDB. */
 
-export { checkFormat, DATA_FORMAT_NUMBER } from '../format.js';
+export { checkFormat, DATA_FORMAT_NUMBER, LOG_FOLDER, SHARD_FOLDER } from '../format.js';
 export { slotIdOf } from '../hash-tree/tree-keys.js';
 export {
   expiryKey,

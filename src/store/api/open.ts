@@ -3,7 +3,7 @@
 export { ClockLead } from '../clock-lead.js';
 export { Sweeper } from '../expiry-sweeper.js';
 export type { TreeVerdict } from '../hash-tree/tree-verifier.js';
-export { LOG_FOLDER, LogDisk } from '../log/log-disk.js';
+export { LogDisk } from '../log/log-disk.js';
 export { refuseUnreadable } from '../loss/check-tables.js';
 export { LateTableDamage, noteLateDamage } from '../loss/late-damage.js';
 export { openStore } from '../open-store.js';
@@ -11,5 +11,4 @@ export { PinnedSpaceWatch, type PinnedSpaceParts } from '../pinned-space.js';
 export { Scrubber, type ScrubberParts } from '../scrub/scrubber.js';
 export { recoverShard } from '../shard-recovery.js';
 export { stallText, StallWatch } from '../stall-watch.js';
-export { SHARD_FOLDER } from '../store.js';
 export { StorageJobs } from '../upkeep/storage-jobs.js';

@@ -1,10 +1,9 @@
 import type { NodeEnv } from '../../env/env.js';
 import type { Disk, Storage, StorageOptions, TableCheck } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
-import { hasRecordLog, noteRecordLog } from '../format.js';
+import { hasRecordLog, LOG_FOLDER, noteRecordLog, SHARD_FOLDER } from '../format.js';
 import { checkBeforeOpen, TableDamage } from '../loss/check-tables.js';
 import { NOT_CHECKED, noteRun, readRun } from '../loss/run-note.js';
-import { SHARD_FOLDER } from '../store.js';
 import type { LogLimits } from './log-limits.js';
 import type { LogStorage } from './log-storage.js';
 import {
@@ -14,9 +13,6 @@ import {
   type OpenLogParts,
 } from './open-log-storage.js';
 import type { ProgressEnv } from './rebuild/progress.js';
-
-/** The folder of the first shard's record log. */
-export const LOG_FOLDER = 'log-0';
 
 type LogDiskEnv = Pick<NodeEnv, 'disk' | 'random'> &
   ProgressEnv &

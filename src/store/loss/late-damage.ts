@@ -1,8 +1,8 @@
 import { KvError } from '../../core/errors.js';
 import type { Disk } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
+import { SHARD_FOLDER } from '../format.js';
 import { IndexDamage } from '../log/open-log-storage.js';
-import { SHARD_FOLDER } from '../store.js';
 import { noteFirstDamage } from './run-note.js';
 
 /** A start met a damaged table that its check had not reached. The next start repairs the index. */

@@ -5,7 +5,7 @@ import { connect } from '../../../src/cli/connect.js';
 import type { KvClient } from '../../../src/client/client.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { startNode, type RealNode } from '../../support/processes/real-node.js';
 import { Stage } from '../../support/processes/stage.js';
 

@@ -7,11 +7,11 @@ import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import type { BatchOperation, DamageCut, Storage } from '../../../src/env/storage.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
 import { compareBytes, toHex } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import { LogDisk } from '../../../src/store/log/log-disk.js';
 import { noteLateDamage } from '../../../src/store/loss/late-damage.js';
 import { advised } from '../../../src/store/loss/open-shard.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { seal } from '../../../src/store/system-keys.js';
 import { storeEnv } from '../../support/store/store-env.js';
 

@@ -4,10 +4,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Disk } from '../../../src/env/storage.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import { LogDisk } from '../../../src/store/log/log-disk.js';
 import type { OpenedStore } from '../../../src/store/open-store.js';
-import { SHARD_FOLDER, type Store } from '../../../src/store/store.js';
+import type { Store } from '../../../src/store/store.js';
 import { openSmallWithTree, storeEnv } from '../../support/store/store-env.js';
 import { mutation } from '../../support/store/store-harness.js';
 

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import { Scrubber } from '../../../src/store/scrub/scrubber.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { openSmallWithTree, storeEnv } from '../../support/store/store-env.js';
 import { mutation } from '../../support/store/store-harness.js';
 

@@ -4,7 +4,7 @@ import { encodeManifest } from '../../../src/core/backup/manifest.js';
 import { manifestPath, segmentPath, segmentsFolder } from '../../../src/host/backup/layout.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
-import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';
+import { LOG_FOLDER } from '../../../src/store/format.js';
 import { segmentName } from '../../../src/store/log/segment.js';
 import { BackupCluster, SPEC } from '../../support/backup/backup-cluster.js';
 import { BackupDir } from '../../support/restore/backup-dir.js';

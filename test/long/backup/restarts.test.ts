@@ -1,7 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../../src/store/format.js';
 import {
   backUp,
   BackupCluster,

@@ -4,7 +4,7 @@ import { tokenOf } from '../../../src/core/ring/token.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { createNamespace } from '../../../src/sim/serial/serial-calls.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 
 const NOW = { commit: true, checks: 'enabled' } as const;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { toHex } from '../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { MOVE_MS } from '../../support/cluster/changing-cluster.js';
 import { momentsOf, type Moment } from '../../support/rebalance/crash-moments.js';
 import { DECOMMISSION, JOIN } from '../../support/rebalance/crashed-plans.js';

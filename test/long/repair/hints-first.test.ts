@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 
 const KEYS = 40;

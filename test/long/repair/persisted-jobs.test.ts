@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { REPAIR_LIMITS } from '../../../src/core/repair/repair-limits.js';
 import type { RepairJobView } from '../../../src/core/repair/repair-views.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { MARKERS, REPAIR_JOBS } from '../../../src/store/system-keys.js';
 import { HeldRepairs, KEPT_MS } from './held-repairs.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { expected } from '../../../src/core/errors.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
 import { keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 

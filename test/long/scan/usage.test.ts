@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { NamespaceUsage } from '../../../src/core/views/usage-views.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const counting = (size: number): Promise<ScanCluster> =>

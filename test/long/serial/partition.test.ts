@@ -4,7 +4,7 @@ import type { ClientResult } from '../../../src/core/operations.js';
 import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { acceptedByTwo, ADD, GET, put } from '../../support/serial/scenarios.js';
 import { A, B, C, D, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 

@@ -14,8 +14,8 @@ import { watermarkOnDisk } from '../../../src/sim/run/watermark-on-disk.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { STATE_KEY } from '../../../src/store/hash-tree/tree-keys.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
 

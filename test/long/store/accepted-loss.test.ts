@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { DATA_KEYS, decodeDataKey } from '../../../src/core/version/data-key.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { DELTAS, STATE_KEY } from '../../../src/store/hash-tree/tree-keys.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { MARKERS } from '../../../src/store/system-keys.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 

@@ -6,9 +6,9 @@ import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { compareBytes } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { itemHash } from '../../../src/store/hash-tree/item-hash.js';
 import * as keys from '../../../src/store/hash-tree/tree-keys.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { dataKeyOf } from '../../support/store/store-harness.js';
 import { TreeUnderTest } from '../../support/store/tree-harness.js';
 

@@ -4,8 +4,8 @@ import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { DELTAS } from '../../../src/store/hash-tree/tree-keys.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { LOSS_KEY, MARKERS } from '../../../src/store/system-keys.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 

@@ -5,8 +5,8 @@ import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import type { TreeVerdict } from '../../../src/store/hash-tree/tree-verifier.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import {
   coordinates,
   dataKeyOf,

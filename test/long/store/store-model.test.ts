@@ -4,8 +4,8 @@ import { compareRecords, reconcile } from '../../../src/core/version/reconcile.j
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import type { StoredRecord } from '../../../src/core/version/record.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import type { ApplyOutcome, ReadOutcome } from '../../../src/store/mutation.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import {
   dataKeyOf,
   mutation,

@@ -3,7 +3,7 @@ import { tokenOf } from '../../../src/core/ring/token.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 
 const NODES = ['n1', 'n2', 'n3'];

@@ -3,7 +3,7 @@ import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import {
   backUp,
   BackupCluster,

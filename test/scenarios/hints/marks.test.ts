@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { REPAIR_MARKS } from '../../../src/node/hints/dirty-slots.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 
 let cluster: BootedCluster;

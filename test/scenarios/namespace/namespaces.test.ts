@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { decodeDataKey, DATA_KEYS } from '../../../src/core/version/data-key.js';
 import type { NamespaceChange, NamespaceChanged } from '../../../src/core/views/namespace-views.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster, text, type NodeOperation } from '../../support/cluster/booted-cluster.js';
 
 const ORDERS = {

@@ -3,7 +3,7 @@ import { tokenOf } from '../../../src/core/ring/token.js';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { PACE } from '../../../src/core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../../src/core/repair/repair-limits.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
 

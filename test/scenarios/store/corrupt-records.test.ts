@@ -3,7 +3,7 @@ import { expected } from '../../../src/core/errors.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 
 const KEY = 'k';

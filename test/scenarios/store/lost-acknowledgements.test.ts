@@ -6,8 +6,7 @@ import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { createNamespace } from '../../../src/sim/serial/serial-calls.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
-import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../../src/store/format.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { defined } from '../../support/defined.js';
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { acceptedByTwo, ADD, GET } from '../../support/serial/scenarios.js';
 import { A, B, C, D, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 

@@ -4,7 +4,7 @@ import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
 import { encodeReceipt, STATE_KIND, stateKey } from '../../../src/core/serial/state-format.js';
 import { encodeId, encodeResult } from '../../../src/node/serial/receipts.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { ADD } from '../../support/serial/scenarios.js';
 import { A, SerialCluster, X } from '../../support/serial/serial-cluster.js';
 

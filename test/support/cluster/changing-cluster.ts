@@ -10,7 +10,7 @@ import type { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
 /** The keys written to every cluster before its ring changes. */

@@ -7,8 +7,8 @@ import { Pacer } from '../../../src/env/pacer.js';
 import { clearRanges } from '../../../src/node/cleanup/unowned-range-cleaner.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import type { ApplyOutcome } from '../../../src/store/mutation.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { TreeUnderTest } from '../store/tree-harness.js';
 
 /** A record at a chosen token, regardless of its key's hash. */

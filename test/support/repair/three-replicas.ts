@@ -16,9 +16,9 @@ import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { readCopy } from '../../../src/store/background-store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import type { SpanLimits } from '../../../src/store/hash-tree/span-table.js';
 import type { ApplyOutcome } from '../../../src/store/mutation.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { clusterOfSize, idOf } from '../metadata/states.js';
 import { TreeUnderTest } from '../store/tree-harness.js';
 

@@ -42,7 +42,7 @@ import { Scheduler } from '../../../src/sim/scheduler.js';
 import type { ClusterObserver } from '../../../src/sim/sim-cluster.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
-import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';
+import { LOG_FOLDER } from '../../../src/store/format.js';
 import { decodeSegmentHeader, SEGMENT_HEADER } from '../../../src/store/log/segment.js';
 import type { BootedCluster } from '../cluster/booted-cluster.js';
 import { ChangingCluster } from '../cluster/changing-cluster.js';

@@ -11,7 +11,7 @@ import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls
 import type { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { compareBytes, utf8Encode } from '../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { ChangingCluster } from '../cluster/changing-cluster.js';
 
 /** An empty cluster whose replicas can be made to differ, and which records its scan traffic. */

@@ -23,8 +23,7 @@ import {
 } from '../../../src/sim/serial/serial-calls.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { LOG_FOLDER } from '../../../src/store/log/log-disk.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster } from '../cluster/booted-cluster.js';
 
 /** A, B and C own the partition, and D is the spare node in dc1. X and Y, in dc2, only coordinate. */

@@ -1,8 +1,8 @@
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import { toHex } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { expiryKey, stampValue, tombstoneKey } from '../../../src/store/indexes/index-keys.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import type { StoreUnderTest } from './store-harness.js';
 
 const X_KEYS = { gte: Uint8Array.of(0x78), lt: Uint8Array.of(0x79) };

@@ -4,10 +4,10 @@ import { DATA_KEYS, decodeDataKey } from '../../../src/core/version/data-key.js'
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import { assert } from '../../../src/stdx/assert.js';
 import type { Hash64 } from '../../../src/stdx/hash64.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { HashTree } from '../../../src/store/hash-tree/hash-tree.js';
 import { itemHash } from '../../../src/store/hash-tree/item-hash.js';
 import type { SpanLimits } from '../../../src/store/hash-tree/span-table.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { StoreUnderTest } from './store-harness.js';
 
 /** The whole ring. */

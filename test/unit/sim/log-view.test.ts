@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { followedLog } from '../../../src/sim/log-view.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 
 const OPTIONS = { cacheBytes: 1, writeBufferBytes: 1, maxFileBytes: 1 };
 

@@ -3,10 +3,10 @@ import { KvError } from '../../../src/core/errors.js';
 import type { RecordHead } from '../../../src/core/version/record.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { dropEntry } from '../../../src/store/background-store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { stampValue, tombstoneKey } from '../../../src/store/indexes/index-keys.js';
 import type { ApplyOutcome, SystemWrite } from '../../../src/store/mutation.js';
 import type { RecordChange } from '../../../src/store/record-change.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { coordinates, dataKeyOf, StoreUnderTest, turn } from '../../support/store/store-harness.js';
 
 const WRITTEN = { kind: 'written' };

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { CorruptRecords } from '../../../src/store/corrupt-records.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { dataKeyOf, StoreUnderTest } from '../../support/store/store-harness.js';
 
 const HOUR_MS = 3_600_000;

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { expiryKey } from '../../../src/store/indexes/index-keys.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { indexEntries, wantedEntries } from '../../support/store/index-contents.js';
 import { dataKeyOf, type StoreUnderTest } from '../../support/store/store-harness.js';
 import { MARGIN_MS, SweptStore, SWEPT_MS } from './sweeper-harness.js';

@@ -2,8 +2,8 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { compareVersions, type Version } from '../../../src/core/version/version.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { DurableHlc } from '../../../src/store/hlc-service.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { StoreUnderTest, turn } from '../../support/store/store-harness.js';
 
 const { clockSkewMaxMs } = DEFAULT_SETTINGS;

@@ -2,8 +2,8 @@ import { beforeEach, expect, it } from 'vitest';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { Prng } from '../../../src/stdx/prng.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { STORE_OPTIONS } from '../../../src/store/store-options.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { KEY_COUNTS, markerKey, sealU48 } from '../../../src/store/system-keys.js';
 import {
   coordinates,

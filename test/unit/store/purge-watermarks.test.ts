@@ -3,8 +3,8 @@ import { slotOf } from '../../../src/core/ring/token.js';
 import { decodeDataKey } from '../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import type { ApplyOutcome } from '../../../src/store/mutation.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { dataKeyOf, StoreUnderTest, turn } from '../../support/store/store-harness.js';
 
 const WRITTEN = { kind: 'written' };

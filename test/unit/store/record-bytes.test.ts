@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { STORE_OPTIONS } from '../../../src/store/store-options.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import { SIZE_KEY } from '../../../src/store/system-keys.js';
 import { StoreUnderTest } from '../../support/store/store-harness.js';
 

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { CEILING_KEY, markerKey, sealU48, WRITER_KEY } from '../../../src/store/system-keys.js';
 import { StoreUnderTest } from '../../support/store/store-harness.js';
 

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { StoreUnderTest, turn } from '../../support/store/store-harness.js';
 
 let under: StoreUnderTest;

@@ -2,8 +2,8 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { crc32c } from '../../../src/stdx/crc32c.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import type { ApplyOutcome } from '../../../src/store/mutation.js';
-import { SHARD_FOLDER } from '../../../src/store/store.js';
 import {
   coordinates,
   dataKeyOf,

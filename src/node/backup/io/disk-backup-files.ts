@@ -36,8 +36,7 @@ import { nextTurn } from '../../../host/turn.js';
 import { volumeOf } from '../../../host/volume.js';
 import { toHex } from '../../../stdx/bytes.js';
 import { formatSize } from '../../../stdx/size.js';
-import { LOG_LIMITS, segmentName } from '../../../store/api/format.js';
-import { LOG_FOLDER } from '../../../store/api/open.js';
+import { LOG_FOLDER, LOG_LIMITS, segmentName } from '../../../store/api/format.js';
 import { copySegment } from './copy-segment.js';
 import { pruneBackups } from './prune-backups.js';
 

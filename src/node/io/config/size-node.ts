@@ -5,7 +5,7 @@ import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { descriptorLimit, machineMemoryBytes, poolThreads } from '../../../host/machine-limits.js';
 import { volumeFor } from '../../../host/volume.js';
 import { formatSize } from '../../../stdx/size.js';
-import { SHARD_FOLDER } from '../../../store/api/open.js';
+import { SHARD_FOLDER } from '../../../store/api/format.js';
 import type { NodeConfig } from './node-config.js';
 import {
   clientsFor,

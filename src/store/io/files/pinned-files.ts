@@ -6,9 +6,8 @@ import type { MeasurePinnedFiles } from '../../../env/pinned-files.js';
 import { knownBackupDirs } from '../../../host/backup/known-dirs.js';
 import { nodeFolder, segmentsFolder } from '../../../host/backup/layout.js';
 import { systemCode } from '../../../host/file-errors.js';
-import { LOG_FOLDER } from '../../log/log-disk.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../format.js';
 import { segmentName } from '../../log/segment.js';
-import { SHARD_FOLDER } from '../../store.js';
 
 /** The most neighbours of the data directory that are searched for backups. */
 const NEIGHBOURS = 256;

@@ -6,8 +6,8 @@ import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../../../src/core/ve
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import { DroppedCleaner } from '../../../../src/node/cleanup/dropped-cleaner.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import type { ApplyOutcome } from '../../../../src/store/mutation.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
 import { after, clusterOfSize } from '../../../support/metadata/states.js';
 import { coordinates, StoreUnderTest } from '../../../support/store/store-harness.js';
 

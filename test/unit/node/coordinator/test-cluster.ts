@@ -18,7 +18,7 @@ import { SimNetwork } from '../../../../src/sim/network.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { addressOf, CoordinatingNode, type TestWorld } from './coordinating-node.js';
 
 export interface TestClusterOptions {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { DirtySlots, REPAIR_MARKS } from '../../../../src/node/hints/dirty-slots.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';
 
 let under: StoreUnderTest;

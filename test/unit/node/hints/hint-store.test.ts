@@ -10,7 +10,7 @@ import {
 } from '../../../../src/node/hints/hint-store.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { StoreUnderTest, turn } from '../../../support/store/store-harness.js';
 
 const N2 = '00000000000000a2';

@@ -6,7 +6,7 @@ import {
 } from '../../../../src/node/repair/repair-job-record.js';
 import { RepairJobStore } from '../../../../src/node/repair/repair-job-store.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { REPAIR_JOBS, repairJobKey } from '../../../../src/store/system-keys.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';
 

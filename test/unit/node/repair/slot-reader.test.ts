@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { slotOf } from '../../../../src/core/ring/token.js';
 import { SlotReader } from '../../../../src/node/repair/slot-reader.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { idOf } from '../../../support/metadata/states.js';
 import { coordinates, dataKeyOf } from '../../../support/store/store-harness.js';
 import { TreeUnderTest } from '../../../support/store/tree-harness.js';

@@ -14,7 +14,7 @@ import type { Version } from '../../../../src/core/version/version.js';
 import { Replica } from '../../../../src/node/replica/replica-service.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { version } from '../../../support/coordinator/requests.js';
 import type { CoordinatingNode } from '../coordinator/coordinating-node.js';
 import { TestCluster } from '../coordinator/test-cluster.js';

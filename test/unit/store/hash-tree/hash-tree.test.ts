@@ -7,9 +7,9 @@ import {
 } from '../../../../src/core/hash-tree/leaf-hashes.js';
 import { leafRunsOf, splitRuns } from '../../../../src/core/hash-tree/leaf-runs.js';
 import { LEAF_COUNT, leafOf, PAGE_LEAVES } from '../../../../src/core/hash-tree/leaf.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { itemHash } from '../../../../src/store/hash-tree/item-hash.js';
 import * as keys from '../../../../src/store/hash-tree/tree-keys.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
 import {
   copyOf,
   coordinates,

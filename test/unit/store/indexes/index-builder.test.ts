@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { Pacer } from '../../../../src/env/pacer.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { buildIndexes } from '../../../../src/store/indexes/index-builder.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
 import { INDEXED_KEY } from '../../../../src/store/system-keys.js';
 import { indexEntries, wantedEntries } from '../../../support/store/index-contents.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { compareBytes, toHex } from '../../../../src/stdx/bytes.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import {
   expiryBound,
   expiryKey,
@@ -9,7 +10,6 @@ import {
   stampValue,
   tombstoneKey,
 } from '../../../../src/store/indexes/index-keys.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
 import { indexEntries, wantedEntries } from '../../../support/store/index-contents.js';
 import { dataKeyOf, StoreUnderTest } from '../../../support/store/store-harness.js';
 

@@ -3,13 +3,14 @@ import type { Disk, Storage } from '../../../../src/env/storage.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { Deferred } from '../../../../src/stdx/deferred.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../../../src/store/format.js';
 import { HashTree } from '../../../../src/store/hash-tree/hash-tree.js';
-import { LOG_FOLDER, LogDisk } from '../../../../src/store/log/log-disk.js';
+import { LogDisk } from '../../../../src/store/log/log-disk.js';
 import { LOG_LIMITS } from '../../../../src/store/log/log-limits.js';
 import { CHECKPOINT_KEY } from '../../../../src/store/log/own-keys.js';
 import { RecordLog } from '../../../../src/store/log/record-log.js';
 import { openShard } from '../../../../src/store/loss/open-shard.js';
-import { SHARD_FOLDER, Store } from '../../../../src/store/store.js';
+import { Store } from '../../../../src/store/store.js';
 import {
   changeInLog,
   contentOf,

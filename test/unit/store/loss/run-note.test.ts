@@ -4,11 +4,11 @@ import type { Storage, TableCheck } from '../../../../src/env/storage.js';
 import { StoreDamage } from '../../../../src/env/store-damage.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { LogDisk } from '../../../../src/store/log/log-disk.js';
 import { checkBeforeOpen } from '../../../../src/store/loss/check-tables.js';
 import { noteRun, readRun } from '../../../../src/store/loss/run-note.js';
 import { Scrubber } from '../../../../src/store/scrub/scrubber.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
 import { dataKeyOf, mutation, StoreUnderTest } from '../../../support/store/store-harness.js';
 
 const REASON = /^The file shard-0\/.* has 1 unreadable key$/;

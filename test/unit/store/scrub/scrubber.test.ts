@@ -7,8 +7,8 @@ import { StoreDamage } from '../../../../src/env/store-damage.js';
 import { compareBytes, utf8Decode } from '../../../../src/stdx/bytes.js';
 import type { BackgroundStore } from '../../../../src/store/background-store.js';
 import { dataBound } from '../../../../src/store/data-range.js';
+import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { Scrubber } from '../../../../src/store/scrub/scrubber.js';
-import { SHARD_FOLDER } from '../../../../src/store/store.js';
 import {
   coordinates,
   copyOf,
