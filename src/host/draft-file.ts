@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { renameSync, writeFileSync } from 'node:fs';
 import { link, open, rename, rm, type FileHandle } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemCode } from './file-errors.js';
@@ -51,6 +52,12 @@ export async function writeViaDraft<T>(
     await file.close().finally(() => (isReused ? undefined : rm(draft, { force: true })));
     throw error;
   }
+}
+
+/** Replaces a small JSON file before it returns, atomically but without a sync. */
+export function replaceJsonNow(path: string, value: object, draft = `${path}.new`): void {
+  writeFileSync(draft, `${JSON.stringify(value, null, 2)}\n`);
+  renameSync(draft, path);
 }
 
 /** A temporary name beside `path` that no other writer uses. */

@@ -1,4 +1,4 @@
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { errorCode } from '../../stdx/as-error.js';
 
 export type DevNodeState = 'starting' | 'running' | 'paused' | 'stopped' | 'killed' | 'exited';
@@ -47,12 +47,6 @@ export function readDevState(file: string): DevState | undefined {
     // The file is torn. The next supervisor rewrites it.
     return undefined;
   }
-}
-
-export function writeDevState(file: string, state: DevState): void {
-  const temporary = `${file}.new`;
-  writeFileSync(temporary, `${JSON.stringify(state, null, 2)}\n`);
-  renameSync(temporary, file);
 }
 
 /** Whether a process with this id exists, regardless of its owner. */

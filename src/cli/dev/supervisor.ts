@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { replaceJsonNow } from '../../host/draft-file.js';
 import { machineMemoryBytes } from '../../host/machine-limits.js';
 import { sharedMemoryBytes } from '../../node/io/config/node-sizes.js';
 import { shellQuote } from '../../stdx/shell-words.js';
@@ -20,7 +21,7 @@ import {
 } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
 import { DevProcess } from './dev-process.js';
-import { readDevState, writeDevState, type DevNode, type DevState } from './dev-state.js';
+import { readDevState, type DevNode, type DevState } from './dev-state.js';
 import {
   defaultPorts,
   freePorts,
@@ -407,6 +408,6 @@ export class Supervisor {
   }
 
   #record(): void {
-    writeDevState(this.#paths.stateFile, this.state());
+    replaceJsonNow(this.#paths.stateFile, this.state());
   }
 }

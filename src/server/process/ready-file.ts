@@ -1,6 +1,7 @@
-import { accessSync, constants, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { asKvError, KvError } from '../../core/errors.js';
+import { replaceJsonNow } from '../../host/draft-file.js';
 
 /**
  * Deletes a stale ready file and checks that a new one can be written, so that the command cannot
@@ -30,10 +31,8 @@ function unwritable(file: string, cause: unknown): KvError {
  * @throws KvError KV_CONFIG_INVALID
  */
 export function writeReadyFile(file: string, ready: { readonly pid: number }): void {
-  const temporary = `${file}.${ready.pid}`;
   try {
-    writeFileSync(temporary, `${JSON.stringify(ready, null, 2)}\n`);
-    renameSync(temporary, file);
+    replaceJsonNow(file, ready, `${file}.${ready.pid}`);
   } catch (error) {
     throw unwritable(file, error);
   }
