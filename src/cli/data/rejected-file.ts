@@ -27,7 +27,8 @@ export interface RejectedOptions {
  *
  * The file must stay plain CSV or JSON, so the proof is a seal outside its content: the microseconds
  * of its modification time come from its hash. A copy or a file system that loses them only makes
- * the file look edited.
+ * the file look edited. The journal cannot hold this proof: a pipe has none, a finished import
+ * removes its own, and a crash leaves rows that no checkpoint covers.
  */
 export class RejectedFile {
   readonly #options: RejectedOptions;
