@@ -7,8 +7,9 @@ import { clean, span, type Line } from '../line.js';
 import { eventId, eventRows, missedEvents } from '../rows.js';
 import { shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
+import { widest } from '../widgets/columns.js';
 import { rule } from '../widgets/rule.js';
-import { drawTable, widest, type Column } from '../widgets/table.js';
+import { drawTable, type Column } from '../widgets/table.js';
 import { severityMark } from './node-state.js';
 import { selectedIndex, windowOf, type Drawn, type View } from './view.js';
 
@@ -73,10 +74,7 @@ function headLine(state: State, shown: number): Line {
 
 function eventColumns(state: State): readonly Column<EventView>[] {
   const known = shownFacts(state).tick?.status.nodes ?? [];
-  const nodes = widest(
-    known.map(({ name }) => [span(name)]),
-    { min: 4, max: 16 },
-  );
+  const nodes = widest(known, ({ name }) => name, { min: 4, max: 16 });
   const time = ({ atMs }: EventView): string =>
     state.ages ? formatElapsed(Math.max(0, state.now.wallMs - atMs)) : formatClock(atMs);
   const column = (

@@ -5,7 +5,8 @@ import { formatAge, formatLatency, UNKNOWN } from '../../stdx/figures.js';
 import { clean, span, type Line, type Role } from '../line.js';
 import type { Glyphs } from '../theme.js';
 import { bar } from '../widgets/bar.js';
-import { widest, type Column } from '../widgets/table.js';
+import { figureColumn, nameColumn, widest } from '../widgets/columns.js';
+import type { Column } from '../widgets/table.js';
 import { stateRole, stateSpan } from './node-state.js';
 
 export interface GossipColumnContext {
@@ -24,25 +25,9 @@ type GossipColumn = Column<GossipNodeView>;
 /** Columns of the gossip table. */
 export function gossipColumns(context: GossipColumnContext): readonly GossipColumn[] {
   const { nodes, elapsedMs } = context;
-  const names = widest(
-    nodes.map(({ name }) => [span(name)]),
-    { min: 4, max: 16 },
-  );
-  const counts = widest(
-    nodes.map(({ askedIn }) => [span(`${askedIn}/${askedIn}`)]),
-    { min: 6, max: 9 },
-  );
+  const counts = widest(nodes, ({ askedIn }) => `${askedIn}/${askedIn}`, { min: 6, max: 9 });
   return [
-    {
-      id: 'node',
-      title: 'NODE',
-      align: 'left',
-      min: names,
-      max: names,
-      drop: 0,
-      cell: ({ name }) => [span(clean(name))],
-      sort: ({ name }) => name,
-    },
+    nameColumn(nodes, { id: 'node', text: ({ name }) => name }),
     {
       id: 'state',
       title: 'STATE',
@@ -53,12 +38,25 @@ export function gossipColumns(context: GossipColumnContext): readonly GossipColu
       cell: (node) => [stateSpan(node.state, node.forMs + elapsedMs)],
       sort: ({ state }) => state,
     },
-    figure({ id: 'boot', title: 'BOOT', drop: 5 }, 4, ({ boot }) => boot),
-    figure({ id: 'heartbeat', title: 'BEAT', drop: 2 }, 7, ({ heartbeat }) => heartbeat),
+    figureColumn({ id: 'boot', width: 4, drop: 5, value: ({ boot }) => boot, show: String }),
+    figureColumn({
+      id: 'heartbeat',
+      title: 'BEAT',
+      width: 7,
+      drop: 2,
+      value: ({ heartbeat }) => heartbeat,
+      show: String,
+    }),
     ageColumn(context),
     phiColumn(context),
     {
-      ...figure({ id: 'rtt', title: 'RTT', drop: 4 }, 5, ({ roundTripMs }) => roundTripMs),
+      ...figureColumn<GossipNodeView>({
+        id: 'rtt',
+        width: 5,
+        drop: 4,
+        value: ({ roundTripMs }) => roundTripMs,
+        show: formatLatency,
+      }),
       cell: ({ roundTripMs }) => [span(formatLatency(roundTripMs))],
     },
     {
@@ -75,21 +73,6 @@ export function gossipColumns(context: GossipColumnContext): readonly GossipColu
     },
     ...releaseColumn(nodes),
   ];
-}
-
-function figure(
-  column: Pick<GossipColumn, 'id' | 'title' | 'drop'>,
-  width: number,
-  value: (node: GossipNodeView) => number | undefined,
-): GossipColumn {
-  return {
-    ...column,
-    align: 'right',
-    min: width,
-    max: width,
-    cell: (node) => [span(String(value(node) ?? UNKNOWN))],
-    sort: value,
-  };
 }
 
 /** Age of the latest heartbeat, with a bar that fills at the down threshold. */
@@ -158,10 +141,7 @@ function liveRole(node: GossipNodeView): Role {
 /** The release column. A `!` flags releases other than the most common one. */
 function releaseColumn(nodes: readonly GossipNodeView[]): readonly GossipColumn[] {
   const commonest = mostCommon(nodes.map(({ release }) => release));
-  const width = widest(
-    nodes.map(({ release }) => [span(release)]),
-    { min: 4, max: 12 },
-  );
+  const width = widest(nodes, ({ release }) => release, { min: 4, max: 12 });
   return [
     {
       id: 'release',

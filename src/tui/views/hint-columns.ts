@@ -4,7 +4,8 @@ import { formatAge, formatCount, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { clean, span, type Line, type Role, type Span } from '../line.js';
-import { widest, type Column } from '../widgets/table.js';
+import { figureColumn, nameColumn } from '../widgets/columns.js';
+import type { Column } from '../widgets/table.js';
 import { stateSpan } from './node-state.js';
 
 /** Fields shared by target rows and holder rows. */
@@ -28,21 +29,8 @@ const REPLAY_ROLES: Readonly<Record<Kept['state'], Role>> = {
 /** Columns of the table of nodes that missed writes. */
 export function hintColumns(context: HintColumnContext): readonly Column<TargetHints>[] {
   const { rows, elapsedMs } = context;
-  const names = widest(
-    rows.map(({ target }) => [span(target)]),
-    { min: 4, max: 16 },
-  );
   return [
-    {
-      id: 'for',
-      title: 'FOR',
-      align: 'left',
-      min: names,
-      max: names,
-      drop: 0,
-      cell: ({ target }) => [span(clean(target))],
-      sort: ({ target }) => target,
-    },
+    nameColumn(rows, { id: 'for', text: ({ target }) => target }),
     {
       id: 'state',
       alias: 'is',
@@ -81,16 +69,16 @@ export function keptColumns<Row extends Kept>(
 function amountColumns<Row extends Kept>(elapsedMs: number): readonly Column<Row>[] {
   const left = ({ windowLeftMs }: Row): number => Math.max(0, windowLeftMs - elapsedMs);
   return [
-    figure('hints', 'HINTS', { width: 5, drop: 0, value: ({ count }) => count, show: formatCount }),
-    figure('size', 'SIZE', { width: 8, drop: 1, value: ({ bytes }) => bytes, show: formatSize }),
-    figure('oldest', 'OLDEST', {
-      width: 6,
+    figureColumn({ id: 'hints', width: 5, value: ({ count }) => count, show: formatCount }),
+    figureColumn({ id: 'size', width: 8, drop: 1, value: ({ bytes }) => bytes, show: formatSize }),
+    figureColumn({
+      id: 'oldest',
       drop: 2,
       value: ({ oldestAgeMs }) => oldestAgeMs + elapsedMs,
       show: formatAge,
     }),
     {
-      ...figure('left', 'LEFT', { width: 6, drop: 0, value: left, show: formatAge }),
+      ...figureColumn({ id: 'left', value: left, show: formatAge }),
       cell: (row) => [leftSpan(left(row))],
     },
     {
@@ -108,7 +96,8 @@ function amountColumns<Row extends Kept>(elapsedMs: number): readonly Column<Row
 
 function rateColumn<Row extends Kept>(): Column<Row> {
   return {
-    ...figure<Row>('rate', 'RATE', {
+    ...figureColumn<Row>({
+      id: 'rate',
       width: 10,
       drop: 2,
       value: ({ bytesPerSecond }) => bytesPerSecond,
@@ -131,26 +120,4 @@ function rateCell({ state, bytesPerSecond }: Kept): Line {
 function targetStateSpan({ nodeId, targetState }: TargetHints, context: HintColumnContext): Span {
   const node = context.nodes.find((one) => one.nodeId === nodeId);
   return stateSpan(targetState, (node?.forMs ?? 0) + context.elapsedMs);
-}
-
-function figure<Row>(
-  id: string,
-  title: string,
-  how: {
-    readonly width: number;
-    readonly drop: number;
-    readonly value: (row: Row) => number;
-    readonly show: (value: number) => string;
-  },
-): Column<Row> {
-  return {
-    id,
-    title,
-    align: 'right',
-    min: how.width,
-    max: how.width,
-    drop: how.drop,
-    cell: (row) => [span(how.show(how.value(row)))],
-    sort: how.value,
-  };
 }

@@ -14,8 +14,9 @@ import { clean, clip, joinFitting, span, type Line } from '../line.js';
 import { hintRows } from '../rows.js';
 import { elapsedMs, shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
+import { nameColumn } from '../widgets/columns.js';
 import { rule } from '../widgets/rule.js';
-import { drawTable, widest, type Column } from '../widgets/table.js';
+import { drawTable } from '../widgets/table.js';
 import { hintColumns, keptColumns } from './hint-columns.js';
 import { stateMark } from './node-state.js';
 import {
@@ -169,19 +170,7 @@ function holderLines(
   const more = subject.holders.length - visible;
   const title: Line = [span(`hints for ${clean(subject.target)}`, 'bold')];
   const note: Line | undefined = more > 0 ? [span(`${more} more`, 'warn')] : undefined;
-  const names = widest(
-    subject.holders.map(({ node }) => [span(node)]),
-    { min: 4, max: 16 },
-  );
-  const holder: Column<Holder> = {
-    id: 'node',
-    title: 'ON',
-    align: 'left',
-    min: names,
-    max: names,
-    drop: 0,
-    cell: ({ node }) => [span(clean(node))],
-  };
+  const holder = nameColumn(subject.holders, { id: 'on', text: ({ node }) => node });
   const table = drawTable<Holder>(
     {
       columns: [holder, ...keptColumns<Holder>(subject.holders, elapsedMs(state))],

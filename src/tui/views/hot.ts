@@ -15,7 +15,8 @@ import { bodyArea } from '../layout.js';
 import { clean, joinFitting, span, type Line } from '../line.js';
 import { matches } from '../rows.js';
 import { shownFacts, type HotFacts, type State } from '../state.js';
-import { drawTable, figureColumn, textColumn, type Column } from '../widgets/table.js';
+import { figureColumn, longTextColumn } from '../widgets/columns.js';
+import { drawTable, type Column } from '../widgets/table.js';
 import { ordered, selectedIndex, sortShown, sortsOf, windowOf, type View } from './view.js';
 
 interface Row extends HotKeyView {
@@ -109,23 +110,17 @@ function columnsOf({ peaks }: State, rows: readonly Row[]): readonly Column<Row>
     show: formatClock,
   });
   return [
-    textColumn(rows, { id: 'key', max: 60, text: ({ text }) => text }),
-    textColumn(rows, { id: 'namespace', max: 24, text: ({ namespace }) => namespace }),
+    longTextColumn(rows, { id: 'key', max: 60, text: ({ text }) => text }),
+    longTextColumn(rows, { id: 'namespace', max: 24, text: ({ namespace }) => namespace }),
     rate('reads', ({ readsPerSecond }) => readsPerSecond),
     rate('writes', ({ writesPerSecond }) => writesPerSecond),
-    {
-      ...figureColumn<Row>({
-        id: 'share',
-        title: 'SHARE',
-        value: ({ share }) => share,
-        show: formatShare,
-      }),
-      drop: 2,
-    },
-    {
-      ...textColumn(rows, { id: 'replicas', max: 40, text: ({ replicas }) => namesText(replicas) }),
+    figureColumn({ id: 'share', drop: 2, value: ({ share }) => share, show: formatShare }),
+    longTextColumn(rows, {
+      id: 'replicas',
+      max: 40,
       drop: 3,
-    },
+      text: ({ replicas }) => namesText(replicas),
+    }),
     { ...rate('limited', ({ limitedPerSecond }) => limitedPerSecond), drop: 1 },
     ...(rows.some(hasLargeValues)
       ? [{ ...rate('load', (row) => row.loadPerSecond), drop: 1 }]

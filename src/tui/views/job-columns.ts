@@ -4,10 +4,11 @@ import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import type { JobRow } from '../job-rows.js';
 import { MIN_WIDE_COLUMNS } from '../layout.js';
-import { clean, span, type Line, type Role, type Span } from '../line.js';
+import { span, type Line, type Role, type Span } from '../line.js';
 import type { Glyphs } from '../theme.js';
 import { bar } from '../widgets/bar.js';
-import { widest, type Column } from '../widgets/table.js';
+import { figureColumn, nameColumn, textColumn } from '../widgets/columns.js';
+import type { Column } from '../widgets/table.js';
 
 export interface JobColumnContext {
   readonly rows: readonly JobRow[];
@@ -43,40 +44,15 @@ export function jobColumns(context: JobColumnContext): readonly Column<JobRow>[]
 }
 
 function identityColumns({ rows }: JobColumnContext): readonly Column<JobRow>[] {
-  const width = (
-    texts: readonly string[],
-    [min, max]: readonly [number, number],
-  ): { min: number; max: number } => {
-    const cells = widest(
-      texts.map((one) => [span(one)]),
-      { min, max },
-    );
-    return { min: cells, max: cells };
-  };
   return [
+    nameColumn(rows, { id: 'job', min: 6, max: 12, text: ({ id }) => id }),
     {
-      ...text('job', 'JOB', ({ id }) => id),
-      ...width(
-        rows.map(({ id }) => id),
-        [6, 12],
-      ),
-      drop: 0,
-    },
-    {
-      id: 'state',
-      title: 'STATE',
-      align: 'left',
-      ...width(
-        rows.map(({ state }) => state),
-        // Keeps the layout stable when a running job is paused.
-        [7, 11],
-      ),
-      drop: 0,
+      // Keeps the layout stable when a running job is paused.
+      ...nameColumn(rows, { id: 'state', min: 7, max: 11, text: ({ state }) => state }),
       cell: (row) => [jobStateSpan(row)],
-      sort: ({ state }) => state,
     },
     // Fits the longest plan step, so the layout is stable between steps.
-    { ...text('step', 'STEP', ({ step }) => step || UNKNOWN), min: 10, max: 10, drop: 4 },
+    textColumn({ id: 'step', min: 10, max: 10, drop: 4, text: ({ step }) => step || UNKNOWN }),
   ];
 }
 
@@ -101,61 +77,28 @@ function progressColumns({ width, glyphs }: JobColumnContext): readonly Column<J
       sort: ({ share }) => share,
     },
     {
-      ...figure('moved', 'MOVED', ({ bytes, of }) =>
-        of.kind === 'staged' ? undefined : formatSize(bytes),
-      ),
-      min: 8,
-      max: 8,
-      drop: 3,
+      ...figureColumn<JobRow>({
+        id: 'moved',
+        width: 8,
+        drop: 3,
+        value: ({ bytes, of }) => (of.kind === 'staged' ? undefined : bytes),
+        show: formatSize,
+      }),
       sort: ({ bytes }) => bytes,
     },
-    {
-      ...figure('rate', 'RATE', ({ rate }) =>
-        rate === undefined ? undefined : `${formatSize(rate)}/s`,
-      ),
-      min: 10,
-      max: 10,
+    figureColumn({
+      id: 'rate',
+      width: 10,
       drop: 2,
-      sort: ({ rate }) => rate,
-    },
+      value: ({ rate }) => rate,
+      show: (rate) => `${formatSize(rate)}/s`,
+    }),
   ];
 }
 
 function endColumns({ rows }: JobColumnContext): readonly Column<JobRow>[] {
-  const names = widest(
-    rows.map(({ node }) => [span(node)]),
-    { min: 4, max: 12 },
-  );
   return [
-    { ...text('on', 'ON', ({ node }) => node || UNKNOWN), min: names, max: names, drop: 5 },
-    { ...text('what', 'WHAT', ({ about }) => about), min: 12, max: 60, drop: 0 },
+    nameColumn(rows, { id: 'on', max: 12, drop: 5, text: ({ node }) => node || UNKNOWN }),
+    textColumn({ id: 'what', min: 12, max: 60, text: ({ about }) => about }),
   ];
-}
-
-type Shown = Pick<Column<JobRow>, 'id' | 'title' | 'align' | 'cell' | 'sort'>;
-
-function text(id: string, title: string, value: (row: JobRow) => string): Shown {
-  return {
-    id,
-    title,
-    align: 'left',
-    cell: (row) => [span(clean(value(row)))],
-    sort: value,
-  };
-}
-
-function figure(
-  id: string,
-  title: string,
-  show: (row: JobRow) => string | undefined,
-): Omit<Shown, 'sort'> {
-  return {
-    id,
-    title,
-    align: 'right',
-    cell: (row) => {
-      const shown = show(row);
-      return shown === undefined ? [span(UNKNOWN, 'dim')] : [span(shown)];
-    },
-  };
 }

@@ -6,7 +6,8 @@ import { clean, span, type Line } from '../line.js';
 import { nodeRows, observerRows } from '../rows.js';
 import { shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
-import { drawTable, widest, type Column } from '../widgets/table.js';
+import { widest } from '../widgets/columns.js';
+import { drawTable, type Column } from '../widgets/table.js';
 import { livenessMark, stateMark } from './node-state.js';
 import { selectedIndex, windowOf, type Drawn } from './view.js';
 
@@ -36,14 +37,8 @@ export function drawMatrix(state: State, theme: Theme): Drawn {
   const ids = rows.map(({ node }) => node);
   const window = windowOf(place, ids, matrixRows(state));
   const subjects = matrixSubjects(state);
-  const cells = widest(
-    subjects.map((name) => [span(name)]),
-    { min: 2, max: NAME_CELLS },
-  );
-  const names = widest(
-    ids.map((name) => [span(name)]),
-    { min: TITLE.length, max: 16 },
-  );
+  const cells = widest(subjects, (name) => name, { min: 2, max: NAME_CELLS });
+  const names = widest(ids, (name) => name, { min: TITLE.length, max: 16 });
   const room = Math.max(1, Math.floor((area.width - 4 - names) / (cells + 2)));
   const left = Math.max(0, Math.min(state.matrixLeft, subjects.length - room));
   const shown = subjects.slice(left, left + room);

@@ -8,9 +8,10 @@ import { clean, clip, pad, span, type Line } from '../line.js';
 import { matches } from '../rows.js';
 import { elapsedMs, shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
+import { figureColumn, nameColumn, textColumn } from '../widgets/columns.js';
 import { rule } from '../widgets/rule.js';
 import { largestKnown, spark } from '../widgets/spark.js';
-import { drawTable, widest, type Column } from '../widgets/table.js';
+import { drawTable, type Column } from '../widgets/table.js';
 import {
   factLine,
   identityFacts,
@@ -162,52 +163,22 @@ function trendLines(state: State, node: NodeView, theme: Theme): readonly Line[]
 }
 
 function peerViewColumns(rows: readonly PeerView[], elapsed: number): readonly Column<PeerView>[] {
-  const names = widest(
-    rows.map(({ from }) => [span(from)]),
-    { min: 4, max: 16 },
-  );
-  const figure = (
-    column: Pick<Column<PeerView>, 'id' | 'title'>,
-    value: (row: PeerView) => number | undefined,
-    format: (value: number) => string,
-  ): Column<PeerView> => ({
-    ...column,
-    align: 'right',
-    min: 6,
-    max: 6,
-    drop: 2,
-    cell: (row) => {
-      const known = value(row);
-      return known === undefined ? [span(UNKNOWN, 'dim')] : [span(format(known))];
-    },
-    sort: value,
-  });
-  const text = (
-    column: Pick<Column<PeerView>, 'id' | 'title' | 'min' | 'max' | 'drop'>,
-    value: (row: PeerView) => string,
-  ): Column<PeerView> => ({
-    ...column,
-    align: 'left',
-    cell: (row) => [span(clean(value(row)))],
-    sort: value,
-  });
   return [
-    text({ id: 'from', title: 'FROM', min: names, max: names, drop: 0 }, ({ from }) => from),
-    text(
-      { id: 'sees', title: 'SEES', min: 7, max: 7, drop: 0 },
-      ({ liveness }) => liveness ?? UNKNOWN,
-    ),
-    figure(
-      { id: 'age', title: 'AGE' },
-      ({ ageMs }) => ageMs,
-      (ageMs) => formatAge(ageMs + elapsed),
-    ),
-    figure(
-      { id: 'phi', title: 'PHI' },
-      ({ phi }) => phi,
-      (phi) => phi.toFixed(2),
-    ),
-    figure({ id: 'rtt', title: 'RTT' }, ({ roundTripMs }) => roundTripMs, formatLatency),
-    text({ id: 'reason', title: 'REASON', min: 10, max: 80, drop: 3 }, ({ reason }) => reason),
+    nameColumn(rows, { id: 'from', text: ({ from }) => from }),
+    textColumn({ id: 'sees', min: 7, max: 7, text: ({ liveness }) => liveness ?? UNKNOWN }),
+    figureColumn({
+      id: 'age',
+      drop: 2,
+      value: ({ ageMs }) => ageMs,
+      show: (ageMs) => formatAge(ageMs + elapsed),
+    }),
+    figureColumn({ id: 'phi', drop: 2, value: ({ phi }) => phi, show: (phi) => phi.toFixed(2) }),
+    figureColumn({
+      id: 'rtt',
+      drop: 2,
+      value: ({ roundTripMs }) => roundTripMs,
+      show: formatLatency,
+    }),
+    textColumn({ id: 'reason', min: 10, max: 80, drop: 3, text: ({ reason }) => reason }),
   ];
 }

@@ -2,19 +2,14 @@ import { isRefusal } from '../../core/views/link-failures.js';
 import { sharesHosts } from '../../core/views/locations.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { padText } from '../../host/text-width.js';
-import {
-  formatCount,
-  formatElapsed,
-  formatLatency,
-  formatShare,
-  UNKNOWN,
-} from '../../stdx/figures.js';
+import { formatCount, formatElapsed, formatLatency, formatShare } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { formatRate } from '../format.js';
 import type { Trend } from '../history.js';
-import { clean, span, type Line } from '../line.js';
+import { span, type Line } from '../line.js';
+import { figureColumn, nameColumn, textColumn } from '../widgets/columns.js';
 import { spark, type Sample } from '../widgets/spark.js';
-import { widest, type Column } from '../widgets/table.js';
+import type { Column } from '../widgets/table.js';
 import { nodeStateSpan } from './node-state.js';
 
 export interface NodeColumnContext {
@@ -29,20 +24,9 @@ export interface NodeColumnContext {
 
 export function nodeColumns(context: NodeColumnContext): readonly Column<NodeView>[] {
   const { nodes, elapsedMs, isWide } = context;
-  const named = (value: (node: NodeView) => string, max: number): { min: number; max: number } => {
-    const width = widest(
-      nodes.map((node) => [span(value(node))]),
-      { min: 4, max },
-    );
-    return { min: width, max: width };
-  };
   const several = new Set(nodes.map(({ dc }) => dc)).size > 1;
   const columns: Column<NodeView>[] = [
-    {
-      ...text('node', 'NODE', ({ name }) => name),
-      ...named(({ name }) => name, 16),
-      drop: 0,
-    },
+    nameColumn(nodes, { id: 'node', text: ({ name }) => name }),
     {
       id: 'state',
       title: 'STATE',
@@ -54,22 +38,21 @@ export function nodeColumns(context: NodeColumnContext): readonly Column<NodeVie
       sort: ({ state }) => state,
     },
   ];
-  if (sharesHosts(nodes)) {
-    columns.push({
-      ...text('host', 'HOST', ({ host }) => host),
-      ...named(({ host }) => host, 16),
-      drop: 1,
-    });
-  }
-  if (several) {
-    columns.push({ ...text('dc', 'DC', ({ dc }) => dc), ...named(({ dc }) => dc, 12), drop: 0 });
-    const width = { width: 5, format: formatLatency };
-    columns.push(figure({ id: 'rtt', title: 'RTT', drop: 1 }, (node) => node.roundTripMs, width));
-  }
-  if (isWide) {
-    const rack = text('rack', 'RACK', (node: NodeView) => node.rack);
-    columns.push({ ...rack, ...named((node) => node.rack, 8), drop: 5 });
-  }
+  if (sharesHosts(nodes))
+    columns.push(nameColumn(nodes, { id: 'host', drop: 1, text: ({ host }) => host }));
+  if (several)
+    columns.push(
+      nameColumn(nodes, { id: 'dc', max: 12, text: ({ dc }) => dc }),
+      figureColumn({
+        id: 'rtt',
+        width: 5,
+        drop: 1,
+        value: ({ roundTripMs }) => roundTripMs,
+        show: formatLatency,
+      }),
+    );
+  if (isWide)
+    columns.push(nameColumn(nodes, { id: 'rack', max: 8, drop: 5, text: ({ rack }) => rack }));
   return [
     ...columns,
     ...shareColumns(),
@@ -80,47 +63,17 @@ export function nodeColumns(context: NodeColumnContext): readonly Column<NodeVie
   ];
 }
 
-type TextColumn = Pick<Column<NodeView>, 'id' | 'title' | 'align' | 'cell' | 'sort'>;
-
-function text(id: string, title: string, value: (node: NodeView) => string): TextColumn {
-  return {
-    id,
-    title,
-    align: 'left',
-    cell: (node) => [span(clean(value(node)))],
-    sort: value,
-  };
-}
-
-function figure(
-  column: Pick<Column<NodeView>, 'id' | 'title' | 'drop'>,
-  value: (node: NodeView) => number | undefined,
-  show: { readonly width: number; format(value: number): string },
-): Column<NodeView> {
-  return {
-    ...column,
-    align: 'right',
-    min: show.width,
-    max: show.width,
-    cell: (node) => {
-      const known = value(node);
-      return known === undefined ? [span(UNKNOWN, 'dim')] : [span(show.format(known))];
-    },
-    sort: value,
-  };
-}
-
 function shareColumns(): readonly Column<NodeView>[] {
   return [
-    figure({ id: 'load', title: 'LOAD', drop: 4 }, ({ report }) => report?.loadBytes, {
+    figureColumn({
+      id: 'load',
       width: 8,
-      format: formatSize,
+      drop: 4,
+      value: ({ report }) => report?.loadBytes,
+      show: formatSize,
     }),
-    figure({ id: 'holds', title: 'HOLDS', drop: 3 }, ({ holds }) => holds, {
-      width: 6,
-      format: formatShare,
-    }),
-    figure({ id: 'ops', title: 'OPS/s', drop: 2 }, operations, { width: 6, format: formatRate }),
+    figureColumn({ id: 'holds', drop: 3, value: ({ holds }) => holds, show: formatShare }),
+    figureColumn({ id: 'ops', title: 'OPS/s', drop: 2, value: operations, show: formatRate }),
   ];
 }
 
@@ -159,34 +112,26 @@ function operationColumns(context: NodeColumnContext): readonly Column<NodeView>
 function hintColumns({ hints }: NodeColumnContext): readonly Column<NodeView>[] {
   if (hints.size === 0) return [];
   const kept = ({ nodeId }: NodeView): number | undefined => hints.get(nodeId);
-  return [figure({ id: 'hint', title: 'HINT', drop: 2 }, kept, { width: 5, format: formatCount })];
+  return [figureColumn({ id: 'hint', width: 5, drop: 2, value: kept, show: formatCount })];
 }
 
 /** The number of keys with siblings on each node. Hidden unless a namespace has that mode. */
 function siblingColumns({ nodes }: NodeColumnContext): readonly Column<NodeView>[] {
   const keys = ({ report }: NodeView): number | undefined => report?.keysWithSiblings;
   if (nodes.every((node) => keys(node) === undefined)) return [];
-  return [
-    figure({ id: 'siblings', title: 'SIBLINGS', drop: 2 }, keys, { width: 8, format: formatCount }),
-  ];
+  return [figureColumn({ id: 'siblings', drop: 2, value: keys, show: formatCount })];
 }
 
 /** Columns for wide screens only. */
 function extraColumns(elapsedMs: number): readonly Column<NodeView>[] {
-  return [
-    {
-      ...figure({ id: 'up', title: 'UP', drop: 7 }, ({ report }) => report?.uptimeMs, {
-        width: 6,
-        format: (uptimeMs) => formatElapsed(uptimeMs + elapsedMs),
-      }),
-      from: 100,
-    },
-    {
-      ...text('address', 'ADDRESS', ({ address }) => address),
-      min: 15,
-      max: 21,
-      drop: 8,
-      from: 100,
-    },
+  const columns: Column<NodeView>[] = [
+    figureColumn({
+      id: 'up',
+      drop: 7,
+      value: ({ report }) => report?.uptimeMs,
+      show: (uptimeMs) => formatElapsed(uptimeMs + elapsedMs),
+    }),
+    textColumn({ id: 'address', min: 15, max: 21, drop: 8, text: ({ address }) => address }),
   ];
+  return columns.map((column) => ({ from: 100, ...column }));
 }

@@ -5,10 +5,11 @@ import type { ShownState } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import { clean, span, type Line } from '../line.js';
+import { span, type Line } from '../line.js';
 import { plannedNodes, type Planned } from '../planned.js';
 import { rateOf, trackOfNode, type Tracks } from '../tracks.js';
-import { widest, type Column } from '../widgets/table.js';
+import { nameColumn } from '../widgets/columns.js';
+import type { Column } from '../widgets/table.js';
 import { stateSpan } from './node-state.js';
 
 /** One node's part in a plan. */
@@ -62,26 +63,15 @@ export function planNodeColumns(
   rows: readonly PlanNodeRow[],
   isRunning: boolean,
 ): readonly Column<PlanNodeRow>[] {
-  const names = widest(
-    rows.map(({ name }) => [span(name)]),
-    { min: 4, max: 16 },
-  );
-  const left = { align: 'left', drop: 0 } as const;
   return [
+    { ...nameColumn(rows, { id: 'node', text: ({ name }) => name }), sort: undefined },
     {
-      ...left,
-      id: 'node',
-      title: 'NODE',
-      min: names,
-      max: names,
-      cell: ({ name }) => [span(clean(name))],
-    },
-    {
-      ...left,
       id: 'state',
       title: 'STATE',
+      align: 'left',
       min: 7,
       max: 8,
+      drop: 0,
       cell: ({ state }) => [span(state, stateSpan(state, 0).role)],
     },
     figure('HOLDS', 6, ({ holds, moves }) => formatShare(moves?.holds ?? holds)),

@@ -3,9 +3,10 @@ import type { RingNodeView } from '../../core/views/ring-views.js';
 import { padText } from '../../host/text-width.js';
 import { formatShare } from '../../stdx/figures.js';
 import { MIN_WIDE_COLUMNS } from '../layout.js';
-import { clean, span, type Line, type Role } from '../line.js';
+import { span, type Line, type Role } from '../line.js';
+import { figureColumn, nameColumn } from '../widgets/columns.js';
 import { largest, level } from '../widgets/spark.js';
-import { widest, type Column } from '../widgets/table.js';
+import type { Column } from '../widgets/table.js';
 import { stateSpan } from './node-state.js';
 import { afterSpan } from './plan-node-columns.js';
 
@@ -25,9 +26,9 @@ export function ringColumns(context: RingColumnContext): readonly Column<RingNod
   return [
     ...identityColumns(context, isWide),
     stripColumn(context, isWide),
-    shareColumn('vnodes', 'VNODES', String),
-    shareColumn('primary', 'PRIMARY', formatShare),
-    shareColumn('holds', 'HOLDS', formatShare),
+    figureColumn({ id: 'vnodes', drop: 5, value: ({ vnodes }) => vnodes, show: String }),
+    figureColumn({ id: 'primary', value: ({ primary }) => primary, show: formatShare }),
+    figureColumn({ id: 'holds', value: ({ holds }) => holds, show: formatShare }),
     ...afterColumns(context),
   ];
 }
@@ -36,14 +37,6 @@ function identityColumns(
   { nodes, letter, rank }: RingColumnContext,
   isWide: boolean,
 ): readonly Column<RingNodeView>[] {
-  const names = widest(
-    nodes.map(({ name }) => [span(name)]),
-    { min: 4, max: 16 },
-  );
-  const racks = widest(
-    nodes.map(({ rack }) => [span(rack)]),
-    { min: 4, max: 8 },
-  );
   const columns: Column<RingNodeView>[] = [
     {
       id: 'letter',
@@ -54,16 +47,7 @@ function identityColumns(
       drop: 0,
       cell: ({ name }) => [span(letter(name).letter, letter(name).role)],
     },
-    {
-      id: 'node',
-      title: 'NODE',
-      align: 'left',
-      min: names,
-      max: names,
-      drop: 0,
-      cell: ({ name }) => [span(clean(name))],
-      sort: ({ name }) => name,
-    },
+    nameColumn(nodes, { id: 'node', text: ({ name }) => name }),
     {
       id: 'state',
       title: 'STATE',
@@ -81,17 +65,7 @@ function identityColumns(
     },
   ];
   if (!isWide) return columns;
-  const rack: Column<RingNodeView> = {
-    id: 'rack',
-    title: 'RACK',
-    align: 'left',
-    min: racks,
-    max: racks,
-    drop: 3,
-    cell: (node) => [span(clean(node.rack))],
-    sort: (node) => node.rack,
-  };
-  return [...columns, rack];
+  return [...columns, nameColumn(nodes, { id: 'rack', max: 8, drop: 3, text: ({ rack }) => rack })];
 }
 
 /** Each node's share after the change. Shown only while a change is running or staged. */
@@ -148,21 +122,4 @@ function squeeze(strip: readonly number[], width: number): readonly number[] {
     const covered = strip.slice(from, to);
     return covered.reduce((sum, share) => sum + share, 0) / covered.length;
   });
-}
-
-function shareColumn(
-  id: 'vnodes' | 'primary' | 'holds',
-  title: string,
-  show: (value: number) => string,
-): Column<RingNodeView> {
-  return {
-    id,
-    title,
-    align: 'right',
-    min: Math.max(6, title.length),
-    max: Math.max(6, title.length),
-    drop: id === 'vnodes' ? 5 : 0,
-    cell: (node) => [span(show(node[id]))],
-    sort: (node) => node[id],
-  };
 }

@@ -24,7 +24,8 @@ import { bodyArea } from '../layout.js';
 import { clean, joinFitting, span, type Line } from '../line.js';
 import { matches } from '../rows.js';
 import { shownFacts, type State } from '../state.js';
-import { drawTable, figureColumn, textColumn, type Column } from '../widgets/table.js';
+import { figureColumn, longTextColumn } from '../widgets/columns.js';
+import { drawTable, type Column } from '../widgets/table.js';
 import { ordered, selectedIndex, sortShown, sortsOf, windowOf, type View } from './view.js';
 
 /** The summary and the titles. */
@@ -123,23 +124,20 @@ function figureOf([id, title, drop, pick, show]: Figure): Column<RouterView> {
   // The figures of a silent router are out of date.
   const value = ({ state, report }: RouterView): number | undefined =>
     state === 'silent' ? undefined : pick(report);
-  return { ...figureColumn({ id, title, value, show }), drop };
+  return figureColumn({ id, title, drop, value, show });
 }
 
 function columnsOf(rows: readonly RouterView[]): readonly Column<RouterView>[] {
-  const redis = textColumn(rows, {
+  const redis = longTextColumn(rows, {
     id: 'redis',
     max: 40,
     text: ({ report }) => report.redis?.address ?? UNKNOWN,
   });
   const hasRedis = rows.some(({ report }) => report.redis !== undefined);
   return [
-    textColumn(rows, { id: 'router', max: 40, text: ({ report }) => routerText(report) }),
-    textColumn(rows, { id: 'state', max: 12, text: routerStateText }),
-    {
-      ...textColumn(rows, { id: 'version', max: 12, text: ({ report }) => report.release }),
-      drop: 4,
-    },
+    longTextColumn(rows, { id: 'router', max: 40, text: ({ report }) => routerText(report) }),
+    longTextColumn(rows, { id: 'state', max: 12, text: routerStateText }),
+    longTextColumn(rows, { id: 'version', max: 12, drop: 4, text: ({ report }) => report.release }),
     ...FIGURES.map(figureOf),
     ...(hasRedis ? [{ ...redis, drop: 7 }, ...REDIS_FIGURES.map(figureOf)] : []),
   ];

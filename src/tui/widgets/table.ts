@@ -1,6 +1,5 @@
 import { textWidth } from '../../host/text-width.js';
-import { UNKNOWN } from '../../stdx/figures.js';
-import { clean, clip, lineWidth, pad, recolour, span, type Line, type Span } from '../line.js';
+import { clip, pad, recolour, span, type Line, type Span } from '../line.js';
 import type { Theme } from '../theme.js';
 import { fit, type ColumnSize } from './fit.js';
 import { scrollbar, type Window } from './scroll.js';
@@ -130,45 +129,4 @@ function compare(a: number | string, b: number | string): number {
   return typeof a === 'number' && typeof b === 'number'
     ? a - b
     : collator.compare(String(a), String(b));
-}
-
-/** Width of the widest line, clamped to `bounds`. */
-export function widest(lines: readonly Line[], bounds: { min: number; max: number }): number {
-  let width = bounds.min;
-  for (const line of lines) width = Math.max(width, lineWidth(line));
-  return Math.min(width, bounds.max);
-}
-
-/** The width to which a column of texts may shrink. */
-const MIN_TEXT_CELLS = 16;
-
-/** Returns a required column of untrusted texts, as wide as the widest up to `max`. */
-export function textColumn<Row>(
-  rows: readonly Row[],
-  {
-    id,
-    max,
-    text,
-  }: { readonly id: string; readonly max: number; readonly text: (row: Row) => string },
-): Column<Row> {
-  const cell = (row: Row): Line => [span(clean(text(row)))];
-  const width = widest(rows.map(cell), { min: id.length, max });
-  const size = { min: Math.min(width, MIN_TEXT_CELLS), max: width, drop: 0 };
-  return { id, title: id.toUpperCase(), align: 'left', cell, sort: text, ...size };
-}
-
-/** Returns a required column of figures of up to six characters. */
-export function figureColumn<Row>(column: {
-  readonly id: string;
-  readonly title: string;
-  readonly value: (row: Row) => number | undefined;
-  readonly show: (value: number) => string;
-}): Column<Row> {
-  const { id, title: name, value, show } = column;
-  const cell = (row: Row): Line => {
-    const figure = value(row);
-    return [figure === undefined ? span(UNKNOWN, 'dim') : span(show(figure))];
-  };
-  const width = Math.max(6, name.length);
-  return { id, title: name, align: 'right', min: width, max: width, drop: 0, cell, sort: value };
 }
