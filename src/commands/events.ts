@@ -26,7 +26,7 @@ import { auditLine } from '../cli/security/render-audit.js';
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { EventsQuery, EventView } from '../core/views/event-views.js';
+import { EVENT_KINDS, type EventsQuery, type EventView } from '../core/views/event-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { inertJson } from '../stdx/inert-text.js';
 
@@ -74,16 +74,7 @@ The command reads at most a million events in all, so --limit 0 may show only ea
     })(),
     kind: Flags.option({
       summary: 'only events of this kind',
-      options: [
-        'gossip',
-        'metadata',
-        'store',
-        'node',
-        'clock',
-        'transport',
-        'hint',
-        'repair',
-      ] as const,
+      options: EVENT_KINDS,
     })(),
     limit: Flags.integer({
       helpValue: 'N',

@@ -26,6 +26,13 @@ export interface BackgroundStore {
   writeSystem(write: SystemWrite, done: (outcome: ApplyOutcome) => void): void;
 }
 
+/** @throws KvError if the store has failed the operation, or had no room for it */
+export function checkServed(outcome: ApplyOutcome | ReadOutcome): void {
+  if (outcome.kind === 'failed') throw outcome.error;
+  if (outcome.kind === 'overloaded')
+    throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
+}
+
 /** Reads the local record of a key. Never rejects. */
 export function readCopy(
   store: Pick<BackgroundStore, 'read'>,

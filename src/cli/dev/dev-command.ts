@@ -1,4 +1,4 @@
-import { Flags } from '@oclif/core';
+import { Args, Flags } from '@oclif/core';
 import { KvError } from '../../core/errors.js';
 import { BaseCommand } from '../base-command.js';
 import { pathFlag } from '../flags.js';
@@ -15,6 +15,15 @@ export const DIR_FLAG = {
   dir: pathFlag({
     helpValue: 'DIR',
     summary: 'directory of the local cluster [default: $XDG_STATE_HOME/kv/dev]',
+  }),
+};
+
+/** Selects one process of the local cluster. */
+export const PROCESS_ARG = {
+  node: Args.string({
+    description: 'node name, such as n2, or router',
+    required: true,
+    ignoreStdin: true,
   }),
 };
 

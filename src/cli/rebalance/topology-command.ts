@@ -22,7 +22,7 @@ import type {
 } from '../../core/rebalance/topology-views.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';
-import { hasUser } from '../confirm.js';
+import { confirmYes, hasUser } from '../confirm.js';
 import { EXIT, Interrupted } from '../errors/exit-codes.js';
 import { describedEndpoint, MemberCaller } from '../member-caller.js';
 import { adviceLines, document } from '../output/lines.js';
@@ -86,6 +86,11 @@ export abstract class TopologyCommand extends ClientCommand {
   /** Whether prompting is allowed. */
   protected interactive(flags: { readonly 'no-input': boolean }): boolean {
     return hasUser() && !flags['no-input'] && !this.wantsJson;
+  }
+
+  /** Asks for agreement, unless `--yes` gives it. @throws KvError KV_NOT_CONFIRMED */
+  protected askYes(what: string, flags: Record<'yes' | 'no-input', boolean>): Promise<void> {
+    return confirmYes({ what, given: flags.yes, interactive: this.interactive(flags) });
   }
 
   protected async describe(client: KvClient): Promise<Described> {

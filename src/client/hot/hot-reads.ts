@@ -4,7 +4,7 @@ import { resultValueBytes, type ClientResult, type KeyRead } from '../../core/op
 import type { Timer } from '../../env/clock.js';
 import { Flights, type Finish, type Waiter } from '../../env/flights.js';
 import { byteText } from '../../stdx/byte-text.js';
-import { readU32be } from '../../stdx/bytes.js';
+import { copyBytes, readU32be } from '../../stdx/bytes.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import type { RoutedNode, TokenMap } from '../cluster/token-map.js';
 import { clientClosed } from '../operations/open-calls.js';
@@ -231,13 +231,8 @@ function flightName({ kind, level, caller, etag, maxStaleMs }: KeyRead, { name }
 function copyOfResult(result: ClientResult): ClientResult {
   if (result.kind !== 'read') return result;
   const { value, version, context, siblings } = result;
-  const copy = { ...result, value: value && copyOf(value), version: version && { ...version } };
+  const copy = { ...result, value: value && copyBytes(value), version: version && { ...version } };
   if (context === undefined) return copy;
-  const copies = siblings?.map((sibling) => ({ ...sibling, value: copyOf(sibling.value) }));
-  return { ...copy, context: copyOf(context), siblings: copies };
-}
-
-/** Keeps the class, as the `slice` of a Buffer does not copy. */
-function copyOf(bytes: Uint8Array): Uint8Array {
-  return Uint8Array.prototype.slice.call(bytes);
+  const copies = siblings?.map((sibling) => ({ ...sibling, value: copyBytes(sibling.value) }));
+  return { ...copy, context: copyBytes(context), siblings: copies };
 }

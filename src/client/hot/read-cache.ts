@@ -11,6 +11,7 @@ import { compareVersions, type Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
 import { cacheHash } from '../../stdx/byte-cache.js';
 import { byteText } from '../../stdx/byte-text.js';
+import { copyBytes } from '../../stdx/bytes.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
 import { LinkedList, type Linked } from '../../stdx/linked-list.js';
 import { onAbort } from '../../stdx/on-abort.js';
@@ -241,8 +242,9 @@ export class ReadCache {
       }
       this.#uncached.delete(request.namespace);
       if (reply.notModified === true) this.#notModified += 1;
-      const value = reply.notModified === true ? held?.value : reply.value && copyOf(reply.value);
-      const result = { ...reply, value, etag: copyOf(reply.etag), notModified: undefined };
+      const value =
+        reply.notModified === true ? held?.value : reply.value && copyBytes(reply.value);
+      const result = { ...reply, value, etag: copyBytes(reply.etag), notModified: undefined };
       if (entry.evictions === evictions && entry.seen && compareStates(result, entry.seen) === 0)
         this.#keep({ entry, variant, sent, result: { ...result, trace: undefined } });
       return result;
@@ -359,18 +361,13 @@ function isCachedRead(request: ClientRequest): request is CachedRead {
 /** Builds the caller's own result. It has no value if the caller sent a matching etag. */
 function answer(request: KeyRead, result: ReadResult): ReadResult {
   if (result.etag === undefined) return result;
-  const own = withEtag(result, copyOf(result.etag), request.etag);
+  const own = withEtag(result, copyBytes(result.etag), request.etag);
   const { value, version } = own;
-  return { ...own, value: value && copyOf(value), version: version && { ...version } };
+  return { ...own, value: value && copyBytes(value), version: version && { ...version } };
 }
 
 function nameOf(namespace: string, key: Uint8Array): string {
   return `${namespace.length} ${namespace}${byteText(key)}`;
-}
-
-/** Keeps the class, as the `slice` of a Buffer does not copy. */
-function copyOf(bytes: Uint8Array): Uint8Array {
-  return Uint8Array.prototype.slice.call(bytes);
 }
 
 function compareStates(a: KeyState, b: KeyState): number {

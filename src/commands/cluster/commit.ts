@@ -1,4 +1,3 @@
-import { confirmYes } from '../../cli/confirm.js';
 import { DECISION_FLAGS, DECISION_HINTS, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
 import { planFlags, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
@@ -31,12 +30,7 @@ export default class ClusterCommit extends TopologyCommand {
         decisions: decisionsIn(flags),
         decisionHints: DECISION_HINTS,
         isConfirmed: flags.yes,
-        confirm: () =>
-          confirmYes({
-            what: 'Start this plan',
-            given: flags.yes,
-            interactive: this.interactive(flags),
-          }),
+        confirm: () => this.askYes('Start this plan', flags),
       } as const;
       await this.carryOut(await this.describe(client), request, signal);
     });

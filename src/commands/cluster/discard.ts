@@ -1,5 +1,4 @@
 import { Flags } from '@oclif/core';
-import { confirmYes } from '../../cli/confirm.js';
 import { changesText, discardedText } from '../../cli/rebalance/plan-text.js';
 import { TopologyCommand, topologyResult } from '../../cli/rebalance/topology-command.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
@@ -30,11 +29,7 @@ export default class ClusterDiscard extends TopologyCommand {
     await this.withClient(flags, async (client) => {
       const described = await this.describe(client);
       const dropped = droppedOf(await client.askAny((one, ms) => one.topology(ms)), node);
-      await confirmYes({
-        what: `Discard staged changes (${changesText(dropped)})`,
-        given: flags.yes,
-        interactive: this.interactive(flags),
-      });
+      await this.askYes(`Discard staged changes (${changesText(dropped)})`, flags);
       const expected = dropped.map(({ text }) => text);
       const view = await this.change(described, { action: 'discard', node }, { expected });
       await this.print({

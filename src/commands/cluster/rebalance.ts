@@ -1,5 +1,4 @@
 import { Flags } from '@oclif/core';
-import { confirmYes } from '../../cli/confirm.js';
 import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { fetchRing } from '../../cli/ring/fetch-ring.js';
@@ -65,12 +64,7 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
         dryRun: flags['dry-run'],
         detach: flags.detach,
         isConfirmed: flags.yes,
-        confirm: () =>
-          confirmYes({
-            what: flags.stage ? 'Stage this change' : 'Start this plan',
-            given: flags.yes,
-            interactive: this.interactive(flags),
-          }),
+        confirm: () => this.askYes(flags.stage ? 'Stage this change' : 'Start this plan', flags),
       };
       await this.carryOut(await this.describe(client), request, signal);
     });

@@ -1,4 +1,3 @@
-import { confirmYes } from '../../cli/confirm.js';
 import { DC_ARG } from '../../cli/dc/dc-removal-command.js';
 import { DECISION_FLAGS, DECISION_HINTS, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
@@ -35,12 +34,7 @@ The command is safe to repeat: it watches its plan if that is still running. Run
         detach: flags.detach,
         decisions: decisionsIn(flags),
         decisionHints: DECISION_HINTS,
-        confirm: () =>
-          confirmYes({
-            what: 'Start this plan',
-            given: flags.yes,
-            interactive: this.interactive(flags),
-          }),
+        confirm: () => this.askYes('Start this plan', flags),
       } as const;
       await this.carryOut(await this.describe(client), request, signal);
     });

@@ -1,5 +1,4 @@
-import { Args } from '@oclif/core';
-import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
+import { DevCommand, DIR_FLAG, PROCESS_ARG } from '../../cli/dev/dev-command.js';
 
 /** Asks the supervisor to pause one node or the router. */
 export default class DevPause extends DevCommand {
@@ -7,13 +6,7 @@ export default class DevPause extends DevCommand {
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> n2'];
 
-  static override readonly args = {
-    node: Args.string({
-      description: 'node name, such as n2, or router',
-      required: true,
-      ignoreStdin: true,
-    }),
-  };
+  static override readonly args = PROCESS_ARG;
 
   static override readonly flags = DIR_FLAG;
 

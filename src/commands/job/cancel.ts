@@ -1,4 +1,3 @@
-import { confirmYes } from '../../cli/confirm.js';
 import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-command.js';
 import { endedOfJob, interruptedOfJob, planOfJob } from '../../cli/rebalance/plan-job.js';
 import { changesText } from '../../cli/rebalance/plan-text.js';
@@ -39,11 +38,7 @@ A plan that forgets nodes can be cancelled only in step prepare, because later w
           { action: 'cancel', plan: shown.id },
           { dryRun: true },
         );
-      await confirmYes({
-        what: `Cancel ${args.job} (${changesText(shown.changes)})`,
-        given: flags.yes,
-        interactive: this.interactive(flags),
-      });
+      await this.askYes(`Cancel ${args.job} (${changesText(shown.changes)})`, flags);
       // The plan may have finished during the prompt.
       const plan = await this.#toCancel(client, args.job);
       if (plan === undefined) return;

@@ -1,6 +1,5 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import type { ConnectionFlags } from '../../cli/client-command.js';
-import { confirmYes } from '../../cli/confirm.js';
 import { ACCEPT_LINK_FLAG, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { describedEndpoint } from '../../cli/member-caller.js';
 import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
@@ -148,12 +147,7 @@ If the default level would begin to need the link between data centres, add --lo
         decisions: decisionsIn({ 'accept-link': flags['accept-link'], 'copy-local': copyLocal }),
         decisionHints: ['--local-level', '--accept-link'],
         isConfirmed: flags.yes,
-        confirm: () =>
-          confirmYes({
-            what: flags.stage ? 'Stage this change' : 'Start this plan',
-            given: flags.yes,
-            interactive: this.interactive(flags),
-          }),
+        confirm: () => this.askYes(flags.stage ? 'Stage this change' : 'Start this plan', flags),
       } as const;
       await this.carryOut(described, request, signal);
     });

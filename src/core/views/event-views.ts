@@ -3,6 +3,17 @@ import type { RingView } from './ring-views.js';
 import type { StatusView } from './status-views.js';
 import { VIEW_LIMITS } from './view-limits.js';
 
+export const EVENT_KINDS = [
+  'gossip',
+  'metadata',
+  'store',
+  'node',
+  'clock',
+  'transport',
+  'hint',
+  'repair',
+] as const;
+
 /** An entry in a node's event log. */
 export interface EventView {
   /** Increases by one per event on a node. Gaps mean that events were dropped. */
@@ -10,8 +21,7 @@ export interface EventView {
   readonly atMs: number;
   /** The node that recorded the event. */
   readonly node: string;
-  readonly kind:
-    'gossip' | 'metadata' | 'store' | 'node' | 'clock' | 'transport' | 'hint' | 'repair';
+  readonly kind: (typeof EVENT_KINDS)[number];
   readonly severity: 'info' | 'warn' | 'bad';
   readonly message: string;
 }

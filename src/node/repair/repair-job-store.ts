@@ -3,7 +3,7 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { BatchOperation } from '../../env/storage.js';
-import { writeSystemKeys, type BackgroundStore } from '../../store/api/access.js';
+import { checkServed, writeSystemKeys, type BackgroundStore } from '../../store/api/access.js';
 import {
   numberOfRepairJob,
   REPAIR_JOBS,
@@ -74,14 +74,7 @@ export class RepairJobStore {
   async #write(operations: readonly BatchOperation[]): Promise<void> {
     const { store, clock } = this.#parts;
     const deadlineMs = clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
-    const outcome = await writeSystemKeys(store, {
-      operations,
-      priority: 'background',
-      deadlineMs,
-    });
-    if (outcome.kind === 'failed') throw outcome.error;
-    if (outcome.kind === 'overloaded')
-      throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
+    checkServed(await writeSystemKeys(store, { operations, priority: 'background', deadlineMs }));
   }
 
   #recordOf(key: Uint8Array, value: Uint8Array): RepairJobRecord | undefined {

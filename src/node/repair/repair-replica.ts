@@ -20,7 +20,7 @@ import type { HlcService } from '../../core/version/hlc.js';
 import { versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
-import { swapCopy, type ApplyOutcome, type HashTree } from '../../store/api/access.js';
+import { checkServed, swapCopy, type ApplyOutcome, type HashTree } from '../../store/api/access.js';
 import type { MetadataService } from '../services.js';
 import type { PurgeEnd, PurgeRequest, PurgeRuns } from './purge-run.js';
 import type { RepairStore } from './repair-store.js';
@@ -338,12 +338,7 @@ function tokensOf(body: RepairRequest['body']): readonly number[] {
 
 /** Throws if a change failed. Finding a newer record, or none, counts as success. */
 function expectDone(outcome: ApplyOutcome): void {
-  if (outcome.kind === 'failed') throw outcome.error;
-  if (outcome.kind === 'overloaded') throw overloaded();
+  checkServed(outcome);
   if (outcome.kind === 'corrupt')
     throw new KvError('KV_CORRUPT', 'the stored record is unreadable');
-}
-
-function overloaded(): KvError {
-  return new KvError('KV_OVERLOADED', 'the store queue on this node is full');
 }

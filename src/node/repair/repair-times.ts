@@ -1,10 +1,14 @@
-import { KvError } from '../../core/errors.js';
 import { SlotMap, type SlotRun } from '../../core/repair/slot-map.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { BatchOperation } from '../../env/storage.js';
-import { writeSystemKeys, writeWithRetry, type BackgroundStore } from '../../store/api/access.js';
+import {
+  checkServed,
+  writeSystemKeys,
+  writeWithRetry,
+  type BackgroundStore,
+} from '../../store/api/access.js';
 import {
   namespaceOfKey,
   REPAIR_TIMES,
@@ -121,14 +125,7 @@ export class RepairTimes {
     const { store, clock } = this.#parts;
     const operations = [this.#operation(namespace)];
     const deadlineMs = clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
-    const outcome = await writeSystemKeys(store, {
-      operations,
-      priority: 'background',
-      deadlineMs,
-    });
-    if (outcome.kind === 'failed') throw outcome.error;
-    if (outcome.kind === 'overloaded')
-      throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
+    checkServed(await writeSystemKeys(store, { operations, priority: 'background', deadlineMs }));
   }
 
   #operation(namespace: number): BatchOperation {

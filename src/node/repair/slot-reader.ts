@@ -19,6 +19,7 @@ import type { Clock } from '../../env/clock.js';
 import { compareBytes, concatBytes, utf8Encode, writeU32be } from '../../stdx/bytes.js';
 import { hash64, type Hash64 } from '../../stdx/hash64.js';
 import {
+  checkServed,
   dataOfSlots,
   keyAfter,
   readCopy,
@@ -261,9 +262,8 @@ export class SlotReader {
 
   async #read(dataKey: Uint8Array, deadlineMs: number): Promise<ReadOutcome> {
     const outcome = await readCopy(this.#parts.store, decodeDataKey(dataKey), deadlineMs);
-    if (outcome.kind === 'failed') throw outcome.error;
-    if (outcome.kind !== 'overloaded') return outcome;
-    throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
+    checkServed(outcome);
+    return outcome;
   }
 
   /**

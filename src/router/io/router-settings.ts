@@ -9,7 +9,11 @@ import {
   type SettingsSchema,
   type SettingSources,
 } from '../../server/settings/gather-settings.js';
-import { ROUTER_PREFIX, type Setting } from '../../server/settings/node-settings.js';
+import {
+  PROCESS_SETTINGS,
+  ROUTER_PREFIX,
+  type Setting,
+} from '../../server/settings/node-settings.js';
 import {
   DEFAULT_LISTEN,
   httpListenOf,
@@ -92,26 +96,7 @@ const ROUTER_SETTINGS = [
     fallback: '5s',
     help: 'keep serving this long after SIGTERM, while health checks fail',
   },
-  {
-    name: 'ready-file',
-    value: 'text',
-    helpValue: 'FILE',
-    help: 'write the bound addresses to this JSON file once ready',
-  },
-  {
-    name: 'log-level',
-    value: 'text',
-    helpValue: 'LEVEL',
-    fallback: 'info',
-    help: 'debug, info, warn or error; reloaded on SIGHUP',
-  },
-  {
-    name: 'log-format',
-    value: 'text',
-    helpValue: 'FORMAT',
-    fallback: 'auto',
-    help: 'json, pretty or auto (pretty on a terminal)',
-  },
+  ...PROCESS_SETTINGS,
 ] as const satisfies readonly Setting[];
 
 type Name = (typeof ROUTER_SETTINGS)[number]['name'];

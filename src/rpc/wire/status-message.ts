@@ -1,4 +1,4 @@
-import type { EventView } from '../../core/views/event-views.js';
+import { EVENT_KINDS, type EventView } from '../../core/views/event-views.js';
 import type { NodeDetailView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import type { Event, NodeResponse, StatusResponse } from '../../generated/kv/v1/admin.js';
@@ -17,16 +17,7 @@ const healthOf = wordOf('HEALTHY', 'DEGRADED', 'CRITICAL', 'UNKNOWN');
 const alertSeverityOf = wordOf('warn', 'bad');
 const routerStateOf = wordOf('up', 'draining', 'silent');
 const eventSeverityOf = wordOf('info', 'warn', 'bad');
-const eventKindOf = wordOf(
-  'gossip',
-  'metadata',
-  'store',
-  'node',
-  'clock',
-  'transport',
-  'hint',
-  'repair',
-);
+const eventKindOf = wordOf(...EVENT_KINDS);
 
 /** Parses a `Status` response. @throws BadFrame if it is invalid */
 export function statusFromMessage(message: StatusResponse): StatusView {

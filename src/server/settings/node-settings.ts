@@ -11,6 +11,30 @@ export interface Setting {
   readonly helpValue?: string;
 }
 
+/** How the process of a node or router reports. */
+export const PROCESS_SETTINGS = [
+  {
+    name: 'ready-file',
+    value: 'text',
+    helpValue: 'FILE',
+    help: 'write the bound addresses to this JSON file once ready',
+  },
+  {
+    name: 'log-level',
+    value: 'text',
+    helpValue: 'LEVEL',
+    fallback: 'info',
+    help: 'debug, info, warn or error; reloaded on SIGHUP',
+  },
+  {
+    name: 'log-format',
+    value: 'text',
+    helpValue: 'FORMAT',
+    fallback: 'auto',
+    help: 'json, pretty or auto (pretty on a terminal)',
+  },
+] as const satisfies readonly Setting[];
+
 /** The single source for node flags, environment variables, file keys and their help. */
 export const NODE_SETTINGS = [
   {
@@ -172,26 +196,7 @@ export const NODE_SETTINGS = [
     fallback: '1s',
     help: 'time between heartbeats, 100ms to 5s; the same on all nodes',
   },
-  {
-    name: 'ready-file',
-    value: 'text',
-    helpValue: 'FILE',
-    help: 'write the bound addresses to this JSON file once ready',
-  },
-  {
-    name: 'log-level',
-    value: 'text',
-    helpValue: 'LEVEL',
-    fallback: 'info',
-    help: 'debug, info, warn or error; reloaded on SIGHUP',
-  },
-  {
-    name: 'log-format',
-    value: 'text',
-    helpValue: 'FORMAT',
-    fallback: 'auto',
-    help: 'json, pretty or auto (pretty on a terminal)',
-  },
+  ...PROCESS_SETTINGS,
 ] as const satisfies readonly Setting[];
 
 export type NodeSettingName = (typeof NODE_SETTINGS)[number]['name'];

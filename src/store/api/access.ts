@@ -2,6 +2,7 @@
 
 export { BackgroundLoop } from '../background-loop.js';
 export {
+  checkServed,
   keyAfter,
   readCopy,
   swapCopy,

@@ -5,7 +5,7 @@ import { pause } from '../../env/pause.js';
 import type { HeadEntry, KeyRange, Storage } from '../../env/storage.js';
 import { wholeHeads } from '../../env/whole-head.js';
 import { asError } from '../../stdx/as-error.js';
-import { writeSystemKeys } from '../background-store.js';
+import { checkServed, writeSystemKeys } from '../background-store.js';
 import type { ApplyOutcome, SystemWrite } from '../mutation.js';
 import { PageScan } from './page-scan.js';
 import { FirstPageWatch, PageWatch, type Watch } from './page-watch.js';
@@ -23,9 +23,7 @@ export interface TreeStore {
 
 /** Asks the writer for a batch, even if no record has changed. @throws KvError */
 export async function requestBatch(store: TreeStore): Promise<void> {
-  const outcome = await writeSystemKeys(store, { operations: [], priority: 'background' });
-  if (outcome.kind === 'failed') throw outcome.error;
-  if (outcome.kind === 'overloaded') throw new KvError('KV_OVERLOADED', 'the store queue is full');
+  checkServed(await writeSystemKeys(store, { operations: [], priority: 'background' }));
 }
 
 export interface PageScannerParts {

@@ -1,10 +1,10 @@
-import { KvError } from '../../core/errors.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
 import type { Pacer } from '../../env/pacer.js';
 import type { HeadEntry } from '../../env/storage.js';
 import {
+  checkServed,
   keyAfter,
   swapCopy,
   takeEntries,
@@ -12,7 +12,6 @@ import {
   writeSystemKeys,
   type BackgroundStore,
 } from '../background-store.js';
-import type { ApplyOutcome } from '../mutation.js';
 import { decodeHead } from '../read-many.js';
 import { INDEXED_KEY, sealU48 } from '../system-keys.js';
 import { entriesOfRecord } from './record-indexes.js';
@@ -50,7 +49,7 @@ export async function buildIndexes(parts: IndexBuilderParts, signal: AbortSignal
   }
   if (signal.aborted) return;
   const mark = { type: 'put', key: INDEXED_KEY, value: sealU48(INDEXED_KEY, INDEXES) } as const;
-  check(await writeSystemKeys(parts.store, { operations: [mark], priority: 'background' }));
+  checkServed(await writeSystemKeys(parts.store, { operations: [mark], priority: 'background' }));
 }
 
 interface Page {
@@ -82,16 +81,9 @@ async function enter({ store, clock }: IndexBuilderParts, { key, head }: HeadEnt
   const deadlineMs = clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
   if ('encoded' in copy) {
     const change = { expected: copy, by: copy.encoded, deadlineMs, ...decodeDataKey(key) };
-    check(await swapCopy(store, change));
+    checkServed(await swapCopy(store, change));
   } else {
     const operations = entriesOfRecord({ dataKey: key, before: undefined, after: copy });
-    check(await writeSystemKeys(store, { operations, priority: 'background', deadlineMs }));
+    checkServed(await writeSystemKeys(store, { operations, priority: 'background', deadlineMs }));
   }
-}
-
-/** @throws KvError when the record may not have been indexed */
-function check(outcome: ApplyOutcome): void {
-  if (outcome.kind === 'failed') throw outcome.error;
-  if (outcome.kind === 'overloaded')
-    throw new KvError('KV_OVERLOADED', 'too much background work is waiting for the store');
 }
