@@ -30,8 +30,6 @@ export interface DashboardOptions {
   readonly connection?: readonly string[] | undefined;
   /** The host to which the lists of nodes are filtered at first. */
   readonly host?: string | undefined;
-  /** Called when the user quits, before the returned promise resolves. */
-  readonly onQuit?: (() => void) | undefined;
   /** Closes the dashboard when aborted. */
   readonly signal?: AbortSignal | undefined;
   /** Folder for snapshots. Default: the working directory. */
@@ -42,8 +40,7 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** The reason the dashboard closed. */
 type End =
-  | { readonly kind: 'quit' | 'closed' }
-  | { readonly kind: 'signal'; readonly signal: NodeJS.Signals };
+  { readonly kind: 'closed' } | { readonly kind: 'signal'; readonly signal: NodeJS.Signals };
 
 /**
  * Runs the dashboard until the user quits, `signal` aborts or an OS signal arrives.
@@ -62,7 +59,7 @@ export async function runDashboard(source: TickSource, options: DashboardOptions
     theme: themeOf(options),
     traffic: options.traffic,
     folder: options.folder ?? process.cwd(),
-    quit: () => ending.resolve({ kind: 'quit' }),
+    quit: () => ending.resolve({ kind: 'closed' }),
   });
   const stopListening = listen(terminal, { store, options, end: (how) => ending.resolve(how) });
   terminal.enter();
@@ -83,7 +80,6 @@ export async function runDashboard(source: TickSource, options: DashboardOptions
     instance?.unmount();
     options.stdin.unref();
   }
-  if (end.kind === 'quit') options.onQuit?.();
   if (end.kind === 'signal' && process.listenerCount(end.signal) === 0) {
     // Windows reports a closed console as SIGHUP, but cannot send that signal.
     process.kill(process.pid, process.platform === 'win32' ? 'SIGTERM' : end.signal);

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { EventLines } from '../../src/cli/cluster/render-events.js';
 import { errorText } from '../../src/cli/errors/error-text.js';
-import { PLAIN_OPTIONS } from '../../src/cli/output/render-options.js';
 import { showKey } from '../../src/cli/output/show-key.js';
 import { renderTable } from '../../src/cli/output/table.js';
 import { auditLine } from '../../src/cli/security/render-audit.js';
@@ -12,6 +11,7 @@ import { PinoLogger } from '../../src/server/process/pino-logger.js';
 import { pretty } from '../../src/server/process/process-log.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { ACTIVE_TEXT as TEXT, TOOK_EFFECT } from '../support/active-text.js';
+import { PLAIN_OPTIONS } from '../support/cli/plain-options.js';
 
 const PIPE = { ...PLAIN_OPTIONS, bounded: false };
 

@@ -32,7 +32,6 @@ export interface DevPaths {
   readonly dir: string;
   readonly stateFile: string;
   readonly socket: string;
-  readonly supervisorLog: string;
   /** Contains the lock that the supervisor holds. */
   readonly lockDir: string;
   /** The authority of a secure cluster. */
@@ -47,7 +46,6 @@ export function devPaths(dir: string): DevPaths {
     dir,
     stateFile: join(dir, 'state.json'),
     socket: Buffer.byteLength(beside) <= SOCKET_PATH_MAX ? beside : short,
-    supervisorLog: join(dir, 'supervisor.log'),
     lockDir: join(dir, 'lock'),
     certsDir: join(dir, 'certs'),
   };

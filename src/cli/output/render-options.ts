@@ -1,5 +1,5 @@
 import type { Advise } from '../errors/advice.js';
-import { plainPaint, type Paint } from './colour.js';
+import type { Paint } from './colour.js';
 
 /** Rendering options: everything a renderer knows about its destination. */
 export interface RenderOptions {
@@ -20,17 +20,6 @@ export interface RenderOptions {
   /** Completes suggested commands. */
   readonly advise: Advise;
 }
-
-/** An 80-column ASCII terminal without colour. */
-export const PLAIN_OPTIONS: RenderOptions = {
-  width: 80,
-  bounded: true,
-  wide: false,
-  header: true,
-  unicode: false,
-  paint: plainPaint,
-  advise: (command) => command,
-};
 
 /** Maximum table width in cells. */
 export function tableWidth({ width, wide, bounded }: RenderOptions): number {

@@ -110,11 +110,6 @@ export class Ring {
     return (low === 0 ? this.size : low) - 1;
   }
 
-  /** The index, in `members`, of the node that owns a token. */
-  ownerIndexOf(token: Token): number {
-    return this.ownerOfRange(this.rangeIndexOf(token));
-  }
-
   /** The index, in `members`, of the node that owns this range. */
   ownerOfRange(rangeIndex: number): number {
     return this.ownerAt((rangeIndex + 1) % this.size);

@@ -48,10 +48,6 @@ export class TokenChain implements TokenCircle {
     return this.#previous[entry]!;
   }
 
-  slotOf(entry: number): number {
-    return this.#slots[entry]!;
-  }
-
   /** Slots in the range that this entry owns; the chain never has two entries in one slot. */
   lengthOf(entry: number): number {
     return clockwise(this.#slots[this.#previous[entry]!]!, this.#slots[entry]!);

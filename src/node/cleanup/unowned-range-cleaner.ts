@@ -10,10 +10,8 @@ import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import {
-  dataOfSlots,
   endWhenCutOff,
   removeData,
-  takeEntries,
   type BackgroundStore,
   type PurgeWatermarks,
   type RemovalParts,
@@ -117,14 +115,6 @@ export class UnownedRangeCleaner {
     return await this.#inTurn(either, () =>
       clearRanges(this.#requested, this.#requestOf(namespace, runs), either),
     );
-  }
-
-  /**
-   * Whether this node has a record or a watermark in the slots. Costs one disk lookup per run.
-   * @throws KvError KV_STORE_FAILED
-   */
-  async holdsAnything(namespace: number, runs: readonly SlotRun[]): Promise<boolean> {
-    return await holdsAnything(this.#parts.store, namespace, runs);
   }
 
   async #run(): Promise<void> {
@@ -289,22 +279,4 @@ export async function clearRanges(
   await parts.forgetTimes(namespace, runs);
   parts.store.siblings?.forget(runs);
   return await removeData(parts, request, signal);
-}
-
-/**
- * Whether the store has a record or a non-zero watermark in the slots. Costs one disk lookup per
- * run.
- * @throws KvError KV_STORE_FAILED
- */
-export async function holdsAnything(
-  store: Pick<RangeClearParts['store'], 'scan' | 'watermarks'>,
-  namespace: number,
-  runs: readonly SlotRun[],
-): Promise<boolean> {
-  for (const run of runs) {
-    if (store.watermarks.within(namespace, run).some(({ value }) => value > 0)) return true;
-    const entries = await takeEntries(store, { ...dataOfSlots(namespace, run), limit: 1 });
-    if (entries.length > 0) return true;
-  }
-  return false;
 }

@@ -85,10 +85,6 @@ export class ReadQuorum {
     return this.#replicas[replica]!.read;
   }
 
-  get replyCount(): number {
-    return this.#replicas.filter(({ read }) => read !== undefined).length;
-  }
-
   /** Records a replica's result, replacing any earlier one. */
   recordReply(replica: number, replicaRead: ReplicaRead): void {
     const state = this.#replicas[replica]!;

@@ -1,11 +1,11 @@
 import { beforeAll, describe, expect, it, vi } from 'vitest';
-import { PLAIN_OPTIONS } from '../../../src/cli/output/render-options.js';
 import { renderCampaign } from '../../../src/cli/sim/render-campaign.js';
 import { runSeeds, type Campaign } from '../../../src/cli/sim/run-seeds.js';
 import { withSimHost } from '../../../src/cli/sim/sim-host.js';
 import { inThisThread } from '../../../src/cli/sim/sim-runner.js';
 import { WriteQuorum } from '../../../src/node/coordinator/write-quorum.js';
 import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
+import { PLAIN_OPTIONS } from '../../support/cli/plain-options.js';
 
 const replay = {
   of: '5 nodes',

@@ -47,7 +47,9 @@ describe('ranges', () => {
   it('belong to the node with the next token clockwise', () => {
     check(({ members }, token) => {
       const ring = Ring.of(members);
-      expect(ring.members[ring.ownerIndexOf(token)]).toEqual(naiveWalk(members, token)[0]);
+      expect(ring.members[ring.ownerOfRange(ring.rangeIndexOf(token))]).toEqual(
+        naiveWalk(members, token)[0],
+      );
     });
   });
 });

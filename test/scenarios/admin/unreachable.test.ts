@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { renderGossipMatrix } from '../../../src/cli/cluster/render-gossip.js';
 import { renderStatus } from '../../../src/cli/cluster/render-status.js';
 import { filteredStatus } from '../../../src/cli/node/node-filter.js';
-import { PLAIN_OPTIONS } from '../../../src/cli/output/render-options.js';
 import { KvError } from '../../../src/core/errors.js';
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';
 import { operationsVerdict } from '../../../src/core/views/verdict.js';
+import { PLAIN_OPTIONS } from '../../support/cli/plain-options.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { faultyLinks } from '../../support/cluster/link-faults.js';
 

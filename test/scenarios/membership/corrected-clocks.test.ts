@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { renderStatus } from '../../../src/cli/cluster/render-status.js';
-import { PLAIN_OPTIONS } from '../../../src/cli/output/render-options.js';
 import type { KvClient } from '../../../src/client/client.js';
 import { NAMESPACE_MODES } from '../../../src/core/metadata/cluster-metadata.js';
+import { PLAIN_OPTIONS } from '../../support/cli/plain-options.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { addNamespace, BackupDir, loggedCluster, nowOf } from '../../support/restore/backup-dir.js';

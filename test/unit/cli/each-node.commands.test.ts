@@ -1,6 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
 import { renderWritten } from '../../../src/cli/keys/render-written.js';
-import { PLAIN_OPTIONS } from '../../../src/cli/output/render-options.js';
 import type { WriteResult } from '../../../src/client/client.js';
 import Compact from '../../../src/commands/compact/index.js';
 import HintsPause from '../../../src/commands/hints/pause.js';
@@ -13,6 +12,7 @@ import type { HintsDone } from '../../../src/core/views/hint-views.js';
 import type { StorageJobView } from '../../../src/core/views/storage-views.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { NO_JOB } from '../../../src/store/upkeep/storage-job.js';
+import { PLAIN_OPTIONS } from '../../support/cli/plain-options.js';
 import { DESCRIBE } from '../../support/views/every-field.js';
 import { repairJob } from '../../support/views/example-repair.js';
 import { exampleStatus, healthyStatus } from '../../support/views/example-views.js';

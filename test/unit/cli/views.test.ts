@@ -19,7 +19,7 @@ import {
 import { renderNodeDetail } from '../../../src/cli/node/render-node-detail.js';
 import { renderNodeList } from '../../../src/cli/node/render-node-list.js';
 import { colourPaint } from '../../../src/cli/output/colour.js';
-import { PLAIN_OPTIONS, type RenderOptions } from '../../../src/cli/output/render-options.js';
+import type { RenderOptions } from '../../../src/cli/output/render-options.js';
 import { renderOwners } from '../../../src/cli/ring/render-owners.js';
 import { renderRing } from '../../../src/cli/ring/render-ring.js';
 import { renderStorage } from '../../../src/cli/storage/render-storage.js';
@@ -30,6 +30,7 @@ import { ERRORS } from '../../../src/core/errors.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';
 import { textWidth } from '../../../src/host/text-width.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { PLAIN_OPTIONS } from '../../support/cli/plain-options.js';
 import { NAMESPACE_CHANGED, NAMESPACES } from '../../support/views/example-namespaces.js';
 import {
   exampleJobs,

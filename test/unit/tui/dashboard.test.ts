@@ -6,14 +6,12 @@ import { MANY_NODES } from './states.js';
 
 describe('the dashboard in a terminal', () => {
   it('takes over the terminal, shows the cluster and restores the terminal on q', async () => {
-    let quits = 0;
-    const { tty, done, see } = open({ onQuit: () => (quits += 1) });
+    const { tty, done, see } = open();
     await see('4 up, 1 down, 1 joining');
     expect(tty.isAlternate()).toBe(true);
     expect(tty.isRaw()).toBe(true);
     tty.type('q');
     await done;
-    expect(quits).toBe(1);
     expect(tty.isRaw()).toBe(false);
     expect(tty.written().split(ENTER)).toHaveLength(2);
     expect(tty.written().endsWith(LEAVE)).toBe(true);
@@ -40,14 +38,12 @@ describe('the dashboard in a terminal', () => {
     expect(tty.stdout.listenerCount('resize')).toBe(0);
   });
 
-  it('closes on abort without calling onQuit', async () => {
+  it('closes on abort', async () => {
     const closing = new AbortController();
-    let quits = 0;
-    const { tty, done, see } = open({ signal: closing.signal, onQuit: () => (quits += 1) });
+    const { tty, done, see } = open({ signal: closing.signal });
     await see('alerts');
     closing.abort();
     await done;
-    expect(quits).toBe(0);
     expect(tty.written().endsWith(LEAVE)).toBe(true);
   });
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { backupTable } from '../../../../src/cli/backup/backup-list.js';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 
 type Row = Parameters<typeof backupTable>[0][number];
 

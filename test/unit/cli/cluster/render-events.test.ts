@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { EventLines } from '../../../../src/cli/cluster/render-events.js';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import type { EventView } from '../../../../src/core/views/event-views.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 
 const AT_MS = Date.UTC(2026, 10, 22, 23, 59, 58);
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { renderStatus } from '../../../../src/cli/cluster/render-status.js';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { VIEW_ROUND_TRIP } from '../../../../src/node/io/grpc/view-round-trip.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import { healthyStatus } from '../../../support/views/example-views.js';
 import { withRouters } from '../../../support/views/traffic-views.js';
 

@@ -5,8 +5,8 @@ import {
   type NodeFormats,
   type UpgradeView,
 } from '../../../../src/cli/cluster/upgrade-view.js';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { METADATA_FORMAT } from '../../../../src/core/metadata/cluster-metadata.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import { STATUS } from '../../../support/views/every-field.js';
 
 const NEW = { metadata: METADATA_FORMAT, data: 2, metadataInUse: 4 };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { hotFacts, renderHot, type ShownHot } from '../../../../src/cli/hot/render-hot.js';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import { HOT_VIEW } from '../../../support/views/traffic-views.js';
 
 const SHOWN: ShownHot = { view: HOT_VIEW, query: {}, encoding: 'utf8' };

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { renderTable, type Column } from '../../../../src/cli/output/table.js';
 import { padText, textWidth } from '../../../../src/host/text-width.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 
 interface Row {
   readonly name: string;

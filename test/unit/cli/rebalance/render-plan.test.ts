@@ -3,7 +3,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { renderCluster } from '../../../../src/cli/cluster/render-cluster.js';
 import { colourPaint } from '../../../../src/cli/output/colour.js';
-import { PLAIN_OPTIONS, type RenderOptions } from '../../../../src/cli/output/render-options.js';
+import type { RenderOptions } from '../../../../src/cli/output/render-options.js';
 import { discardedText, waitingText } from '../../../../src/cli/rebalance/plan-text.js';
 import { renderPlan } from '../../../../src/cli/rebalance/render-plan.js';
 import {
@@ -16,6 +16,7 @@ import { stagedCommands } from '../../../../src/core/rebalance/plan-text.js';
 import type { PlanCheck } from '../../../../src/core/rebalance/topology-views.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
 import { textWidth } from '../../../../src/host/text-width.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import {
   CHANGES,
   noPlan,

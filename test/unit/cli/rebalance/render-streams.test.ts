@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { streamsFacts } from '../../../../src/cli/output/results.js';
 import { renderStreams, streamRows } from '../../../../src/cli/rebalance/render-streams.js';
 import type { PlanReport } from '../../../../src/core/rebalance/plan-views.js';
 import type { PlanView } from '../../../../src/core/rebalance/topology-views.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import { report, runningPlan } from '../../../support/views/example-plans.js';
 import { exampleStatus } from '../../../support/views/example-views.js';
 

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import type { KnownRepairs } from '../../../../src/cli/repair/known-repairs.js';
 import {
   renderRepairJob,
@@ -8,6 +7,7 @@ import {
   repairProgress,
 } from '../../../../src/cli/repair/render-repair.js';
 import type { RepairJobView, RepairPlanView } from '../../../../src/core/repair/repair-views.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 
 const PLAN: RepairPlanView = {
   ranges: 640,

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { colourPaint } from '../../../../src/cli/output/colour.js';
-import { PLAIN_OPTIONS, type RenderOptions } from '../../../../src/cli/output/render-options.js';
+import type { RenderOptions } from '../../../../src/cli/output/render-options.js';
 import { balanceView } from '../../../../src/cli/ring/balance-view.js';
 import { diffView } from '../../../../src/cli/ring/diff-view.js';
 import { rangesView } from '../../../../src/cli/ring/ranges-view.js';
@@ -15,6 +15,7 @@ import { ringSnapshot, type RingResponses } from '../../../../src/cli/ring/ring-
 import { plannedRing } from '../../../../src/cli/ring/show-view.js';
 import { simulateView, type Trial } from '../../../../src/cli/ring/simulate-view.js';
 import { textWidth } from '../../../../src/host/text-width.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import {
   FEWER,
   JOIN,

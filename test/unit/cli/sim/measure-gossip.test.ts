@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { gossipPlan } from '../../../../src/cli/sim/gossip-flags.js';
 import { gossipGoals } from '../../../../src/cli/sim/gossip-goals.js';
 import {
@@ -8,6 +7,7 @@ import {
   type GossipRow,
 } from '../../../../src/cli/sim/measure-gossip.js';
 import { renderGossipReport } from '../../../../src/cli/sim/render-gossip.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 
 const FLAGS = {
   nodes: '100',

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { measureRing, type RingReport } from '../../../../src/cli/sim/measure-ring.js';
 import { renderRingReport } from '../../../../src/cli/sim/render-ring.js';
 import { ringPlan } from '../../../../src/cli/sim/ring-flags.js';
 import type { RingMeasurement } from '../../../../src/sim/ring/ring-measurement.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 
 const FLAGS = {
   nodes: '300',

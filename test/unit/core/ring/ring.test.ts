@@ -6,9 +6,13 @@ import { member } from './members.js';
 const SLOT = 4096;
 const three = [member('b', [20, 50]), member('a', [10, 40]), member('c', [30])];
 
+function ownerIndexOf(ring: Ring, token: number): number {
+  return ring.ownerOfRange(ring.rangeIndexOf(token));
+}
+
 describe('a ring', () => {
   const ring = Ring.of(three);
-  const ownerOf = (token: number): string => ring.members[ring.ownerIndexOf(token)]!.nodeId;
+  const ownerOf = (token: number): string => ring.members[ownerIndexOf(ring, token)]!.nodeId;
 
   it('assigns a token to the owner of the next greater token', () => {
     expect(ownerOf(10 * SLOT - 1)).toBe('a');
@@ -43,21 +47,21 @@ describe('a ring', () => {
   it('with one token has one range that covers everything', () => {
     const single = Ring.of([member('a', [7])]);
     expect(single.ranges()).toEqual([{ index: 0, start: 7 * SLOT, end: 7 * SLOT }]);
-    expect(single.ownerIndexOf(0)).toBe(0);
-    expect(single.ownerIndexOf(7 * SLOT)).toBe(0);
+    expect(ownerIndexOf(single, 0)).toBe(0);
+    expect(ownerIndexOf(single, 7 * SLOT)).toBe(0);
   });
 
   it('may have tokens at both ends of the token space', () => {
     const whole = Ring.of([member('a', [0]), member('b', [2 ** 20 - 1])]);
-    expect(whole.ownerIndexOf(0)).toBe(1);
-    expect(whole.ownerIndexOf(0xffff_f000)).toBe(0);
-    expect(whole.ownerIndexOf(0xffff_ffff)).toBe(0);
+    expect(ownerIndexOf(whole, 0)).toBe(1);
+    expect(ownerIndexOf(whole, 0xffff_f000)).toBe(0);
+    expect(ownerIndexOf(whole, 0xffff_ffff)).toBe(0);
   });
 
   it('rejects owner lookups if it has no tokens', () => {
     expect(Ring.of([]).size).toBe(0);
     expect(Ring.of([]).ranges()).toEqual([]);
-    expect(() => Ring.of([member('a', [])]).ownerIndexOf(1)).toThrow(AssertionFailure);
+    expect(() => ownerIndexOf(Ring.of([member('a', [])]), 1)).toThrow(AssertionFailure);
   });
 
   it('rejects duplicate tokens, duplicate members and unaligned tokens', () => {

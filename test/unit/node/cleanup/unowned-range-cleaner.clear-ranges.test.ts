@@ -2,7 +2,6 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { RING_SIZE, SLOT_COUNT, SLOT_SIZE } from '../../../../src/core/ring/token.js';
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
-import { holdsAnything } from '../../../../src/node/cleanup/unowned-range-cleaner.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { stampValue, tombstoneKey } from '../../../../src/store/indexes/index-keys.js';
 import { seal } from '../../../../src/store/system-keys.js';
@@ -269,26 +268,5 @@ describe('a clear', () => {
     await failure;
     expect(requests).toEqual([inRun(7)]);
     expect(under.disk.valueOf(SHARD_FOLDER, key)).toBeDefined();
-  });
-});
-
-describe('holdsAnything', () => {
-  const holds = (runs = [RUN]): Promise<boolean> => holdsAnything(under.store, 1, runs);
-
-  it('detects any record or non-zero watermark, only in the given slots and namespace', async () => {
-    expect(await holds()).toBe(false);
-    await under.put({ token: RUN.to * SLOT_SIZE });
-    await under.put({ namespace: 2, token: inRun(1) });
-    await under.store.watermarks.raise(1, [{ from: 0, to: 100 }], 9);
-    expect(await holds()).toBe(false);
-    await under.put({ token: 200 * SLOT_SIZE - 1, tombstone: true });
-    expect(await holds()).toBe(true);
-    await under.cleared([RUN]);
-    expect(await holds([])).toBe(false);
-    expect(await holds()).toBe(false);
-    await under.store.watermarks.raise(1, [{ from: 199, to: 201 }], 9);
-    expect(await holds()).toBe(true);
-    await under.cleared([RUN]);
-    expect(await holds()).toBe(false);
   });
 });

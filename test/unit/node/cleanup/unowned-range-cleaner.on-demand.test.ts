@@ -28,10 +28,10 @@ describe('an on-demand clear', () => {
   it('removes everything in a range before a plan writes there', async () => {
     await under.putAll();
     under.views.change(LEAVE, { kind: 'begin-plan' });
-    expect(await under.cleaner.holdsAnything(1, [run])).toBe(true);
+    expect(under.slots()).toContain(run.from);
     const clearing = under.cleaner.clear(1, [run], never);
     expect(await under.scheduler.settle(clearing, 60_000)).toBe(1);
-    expect(await under.cleaner.holdsAnything(1, [run])).toBe(false);
+    expect(under.store.watermarks.within(1, run).filter(({ value }) => value > 0)).toEqual([]);
     expect(under.slots()).toEqual(slotsOf(PARTS.filter((one) => one !== token)));
     expect(under.counted('records_total')).toBe(1);
   });

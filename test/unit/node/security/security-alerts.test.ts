@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { renderStatus } from '../../../../src/cli/cluster/render-status.js';
-import { PLAIN_OPTIONS } from '../../../../src/cli/output/render-options.js';
 import { renderSecurity } from '../../../../src/cli/security/render-security.js';
 import type { NamedSecurity } from '../../../../src/core/security/security-summary.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
@@ -8,6 +7,7 @@ import { securityAlerts } from '../../../../src/node/security/security-alerts.js
 import { frame } from '../../../../src/tui/frame.js';
 import { plain } from '../../../../src/tui/line.js';
 import { makeTheme } from '../../../../src/tui/theme.js';
+import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import { fakeTick } from '../../../support/tui/fake-cluster.js';
 import { Bench } from '../../tui/states.js';
 
