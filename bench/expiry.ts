@@ -16,6 +16,7 @@ import { LevelDisk } from '../src/store/io/level/level-disk.js';
 import { openStore } from '../src/store/open-store.js';
 import type { Store } from '../src/store/store.js';
 import { clock } from './closed-loop.js';
+import { numberFlag } from './flags.js';
 import { printReport } from './report.js';
 import { benchEnv } from './store.js';
 
@@ -43,11 +44,6 @@ const BESIDE_MS = 20_000;
 const EXPIRES_AT_MS = 10_000_000;
 /** Delay after expiry before a value may be dropped. */
 const DUE_AFTER_MS = DEFAULT_SETTINGS.clockSkewMaxMs + LIMITS.clientTotalMs;
-
-function numberFlag(name: string, typical: number): number {
-  const at = flags.indexOf(name);
-  return at < 0 ? typical : Number(flags[at + 1]);
-}
 
 function keyOf(name: string, i: number): DataKey {
   const key = new TextEncoder().encode(`${name}:${i}`);

@@ -17,3 +17,9 @@ export function sizeOf(name: string, text: string): number {
   if (bytes !== undefined && bytes > 0) return bytes;
   throw new Error(`${name} must be a size such as 10KiB, not "${text}"`);
 }
+
+/** Reads a flag's number from the command line. */
+export function numberFlag(name: string, fallback: number): number {
+  const at = process.argv.indexOf(name);
+  return at < 0 ? fallback : numberOf(name, process.argv[at + 1] ?? '');
+}

@@ -15,6 +15,7 @@ import { Prng } from '../src/stdx/prng.js';
 import { LevelDisk } from '../src/store/io/level/level-disk.js';
 import { openStore, type OpenedStore } from '../src/store/open-store.js';
 import { clusterOfSize, idOf } from '../test/support/metadata/states.js';
+import { numberFlag } from './flags.js';
 import { printReport } from './report.js';
 import { benchEnv } from './store.js';
 
@@ -40,11 +41,6 @@ const DIFFERENCES = listFlag('--value-bytes', [100, 1_024, 10_240]).flatMap((val
 const NAMESPACE = 1;
 const RUNS = [{ from: 0, to: SLOT_COUNT }];
 const VIEW = clusterViewOf(clusterOfSize(2));
-
-function numberFlag(name: string, typical: number): number {
-  const at = flags.indexOf(name);
-  return at < 0 ? typical : Number(flags[at + 1]);
-}
 
 function listFlag(name: string, typical: readonly number[]): readonly number[] {
   const one = numberFlag(name, 0);

@@ -13,7 +13,7 @@ import { Deferred } from '../../../src/stdx/deferred.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { unsealRuns } from '../../../src/store/sealed-runs.js';
 import { repairTimesKey } from '../../../src/store/system-keys.js';
-import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { faultyLinks, loseHints, type LinkFault } from '../../support/cluster/link-faults.js';
 
 let cluster: BootedCluster;
@@ -72,11 +72,6 @@ async function lose(name: string): Promise<void> {
   await cluster.until(() => others.every((one) => cluster.sees(one, name) === 'down'));
 }
 
-async function heldBy(name: string, key: string): Promise<string | undefined> {
-  const result = await cluster.execute(name, { kind: 'get', key, level: 'one' });
-  return result.kind === 'read' ? text(result) : undefined;
-}
-
 describe('a repair job', () => {
   it('covers every range, including those that its driver does not own', async () => {
     const { plan } = await send('n1', { action: 'plan', scope: {} });
@@ -128,7 +123,7 @@ describe('a repair job', () => {
     const end = await repaired('n1', { key: utf8Encode(key) });
     // Background repair may deliver the record first.
     expect(end).toMatchObject({ state: 'done', done: 1, partial: 0, failed: 0 });
-    expect(await heldBy(owner, key)).toBe(`v ${key}`);
+    expect(await cluster.heldBy(owner, key)).toBe(`v ${key}`);
   });
 
   it('reports transfers within a range and keeps the counts if the range fails', async () => {

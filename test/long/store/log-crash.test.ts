@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
@@ -75,7 +76,9 @@ class CrashRun {
   async crashAt(step: number): Promise<boolean> {
     const isOver = await this.#crash(step, () => this.#write());
     const content = await this.#recover(step);
-    const isKnown = [this.#acknowledged, this.#inFlight].some((one) => isSame(content, one));
+    const isKnown = [this.#acknowledged, this.#inFlight].some((one) =>
+      isDeepStrictEqual(content, one),
+    );
     expect(isKnown, `content after step ${step}`).toBe(true);
     this.#mortal.disk.loseFolder('index');
     // Derived keys are not rebuilt from the log, and a delivered hint may come back.
@@ -140,7 +143,3 @@ describe('a crash after each disk operation', () => {
     }
   });
 });
-
-function isSame(a: ReadonlyMap<string, number>, b: ReadonlyMap<string, number>): boolean {
-  return a.size === b.size && [...a].every(([key, version]) => b.get(key) === version);
-}

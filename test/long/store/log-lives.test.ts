@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { expect, it } from 'vitest';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
@@ -63,7 +64,7 @@ class ManyLives {
     this.#hasLog = true;
     const content = await contentOf(storage);
     // An unacknowledged batch is applied entirely or not at all. Once seen, it stays.
-    if (!isSame(content, this.#inFlight)) expect(content).toEqual(this.#acknowledged);
+    if (!isDeepStrictEqual(content, this.#inFlight)) expect(content).toEqual(this.#acknowledged);
     this.#acknowledged = content;
     this.#inFlight = content;
     return storage;
@@ -80,7 +81,3 @@ class ManyLives {
 it('a log storage keeps every acknowledged write through any sequence of kills and power cuts', async () => {
   for (let seed = 1; seed <= SEEDS; seed++) await new ManyLives(seed).run();
 });
-
-function isSame(a: Content, b: Content): boolean {
-  return a.size === b.size && [...a].every(([key, version]) => b.get(key) === version);
-}

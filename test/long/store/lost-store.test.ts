@@ -8,19 +8,7 @@ import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { DELTAS } from '../../../src/store/hash-tree/tree-keys.js';
 import { LOSS_KEY, MARKERS } from '../../../src/store/system-keys.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
-
-const NAMES = ['n1', 'n2', 'n3'];
-
-/** Serialises all records on each disk for comparison. */
-function disks(cluster: BootedCluster): readonly string[] {
-  return NAMES.map((name) => {
-    const { disk } = cluster.machine(name);
-    return disk
-      .keys(SHARD_FOLDER, DATA_KEYS)
-      .map((key) => `${key.join()}=${disk.valueOf(SHARD_FOLDER, key)?.join() ?? ''}`)
-      .join(' ');
-  });
-}
+import { diskRecords } from '../../support/cluster/disk-records.js';
 
 async function filled(seed: number, size = 3): Promise<BootedCluster> {
   const cluster = await BootedCluster.of(size, seed);
@@ -65,7 +53,7 @@ describe('a node whose store has lost batches', () => {
     expect(events[0]?.message).toMatch(
       /^data loss was accepted \(batch.* missing.*\): this node continues/,
     );
-    await cluster.until(() => new Set(disks(cluster)).size === 1, 120_000);
+    await cluster.until(() => new Set(diskRecords(cluster)).size === 1, 120_000);
     expect((await cluster.run(node.hashTree.verify())).differingCount).toBe(0);
     // The peers must not mistake the node for an old disk image.
     cluster.startOptions = {};
@@ -228,7 +216,7 @@ describe('a member whose store is missing', () => {
 
     cluster.startOptions = { acceptLoss: true };
     await cluster.start('n2');
-    await cluster.until(() => new Set(disks(cluster)).size === 1, 120_000);
+    await cluster.until(() => new Set(diskRecords(cluster)).size === 1, 120_000);
     cluster.startOptions = {};
     cluster.kill('n2');
     await cluster.start('n2');
@@ -297,8 +285,8 @@ describe('a corrupt record', () => {
         record[record.length - 5]! ^= 1;
         return record;
       });
-    expect(new Set(disks(cluster)).size).toBe(2);
-    await cluster.until(() => new Set(disks(cluster)).size === 1, 200_000);
+    expect(new Set(diskRecords(cluster)).size).toBe(2);
+    await cluster.until(() => new Set(diskRecords(cluster)).size === 1, 200_000);
     const { shards } = await cluster.run(cluster.at('n3').node.admin.upkeep.view());
     expect(shards[0]?.scrub.rotten).toBe(corrupt.length);
 

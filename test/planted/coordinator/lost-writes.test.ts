@@ -5,6 +5,7 @@ import type * as WriteQuorumModule from '../../../src/node/coordinator/write-quo
 import { WriteQuorum } from '../../../src/node/coordinator/write-quorum.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import type * as StoreWriterModule from '../../../src/store/store-writer.js';
+import { overriding } from '../../support/overriding.js';
 import { CUT_OFF, expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 
 type Mistake = 'superseded is confirmed' | 'acknowledged before the sync';
@@ -33,25 +34,12 @@ vi.mock('../../../src/store/store-writer.js', async (importOriginal) => {
 
 /** Wraps a storage so that it reports a write as complete as soon as it starts. */
 function withoutWaiting(storage: Storage): Storage {
-  return {
-    get: (key) => storage.get(key),
-    getMany: (keys) => storage.getMany(keys),
-    getHead: (key, forWrite) => storage.getHead(key, forWrite),
-    iterate: (range) => storage.iterate(range),
-    iterateHeads: (range) => storage.iterateHeads(range),
-    approximateSize: (range) => storage.approximateSize(range),
-    properties: () => storage.properties(),
-    figures: () => storage.figures(),
-    logFigures: () => storage.logFigures(),
-    logUpkeep: () => storage.logUpkeep(),
-    compact: (range) => storage.compact(range),
-    flush: () => storage.flush(),
-    close: () => storage.close(),
+  return overriding(storage, {
     write: (batch, options) => {
       void storage.write(batch, options);
       return Promise.resolve();
     },
-  };
+  });
 }
 
 /** Three nodes with slow disks lose power together, three times. */

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
-import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 
 let cluster: BootedCluster;
 
@@ -38,12 +38,6 @@ async function lose(name: string): Promise<void> {
   await cluster.until(() => others.every((other) => cluster.sees(other, name) === 'down'));
 }
 
-/** Reads a key from the node's own replica. */
-async function heldBy(name: string, key: string): Promise<string | undefined> {
-  const result = await cluster.execute(name, { kind: 'get', key, level: 'one' });
-  return result.kind === 'read' ? text(result) : undefined;
-}
-
 describe('a node that was down', () => {
   it('receives the writes it missed, and the hints are deleted', async () => {
     await lose('n3');
@@ -53,7 +47,7 @@ describe('a node that was down', () => {
     await cluster.start('n3');
     await cluster.until(() => hintsOf('n1') + hintsOf('n2') === 0);
 
-    for (let i = 0; i < 20; i++) expect(await heldBy('n3', `k${i}`)).toBe(`v k${i}`);
+    for (let i = 0; i < 20; i++) expect(await cluster.heldBy('n3', `k${i}`)).toBe(`v k${i}`);
     expect([delivered('n1'), delivered('n2')]).toEqual([10, 10]);
     await cluster.scheduler.advance(1_000);
     const reported = cluster
@@ -72,7 +66,7 @@ describe('a node that was down', () => {
 
     await cluster.until(() => delivered('n1') === 5);
     expect(hintsOf('n1')).toBe(0);
-    for (let i = 0; i < 5; i++) expect(await heldBy('n3', `k${i}`)).toBe(`v k${i}`);
+    for (let i = 0; i < 5; i++) expect(await cluster.heldBy('n3', `k${i}`)).toBe(`v k${i}`);
   });
 
   it('keeps records that are newer than its hints', async () => {
@@ -86,7 +80,7 @@ describe('a node that was down', () => {
 
     cluster.at('n1').node.hints.resume(undefined);
     await cluster.until(() => hintsOf('n1') === 0);
-    expect(await heldBy('n3', 'k')).toBe('newer');
+    expect(await cluster.heldBy('n3', 'k')).toBe('newer');
   });
 
   it('has its ranges marked for repair when its hints are purged', async () => {
@@ -121,7 +115,7 @@ describe('hints', () => {
     await cluster.start('n3');
     await cluster.until(() => hintsOf('n1') === 0);
     expect(left).toBeLessThan(0);
-    for (let i = 0; i < 5; i++) expect(await heldBy('n3', `k${i}`)).toBe(`v k${i}`);
+    for (let i = 0; i < 5; i++) expect(await cluster.heldBy('n3', `k${i}`)).toBe(`v k${i}`);
   });
 
   it('preserve a write at level any across a crash of their holder', async () => {
@@ -134,7 +128,7 @@ describe('hints', () => {
 
     for (const name of ['n1', 'n2', 'n3', 'n4']) await cluster.start(name);
     await cluster.until(() => delivered('n1') === 3);
-    for (const name of ['n2', 'n3', 'n4']) expect(await heldBy(name, key)).toBe(`v ${key}`);
+    for (const name of ['n2', 'n3', 'n4']) expect(await cluster.heldBy(name, key)).toBe(`v ${key}`);
   });
 
   it('for a removed node go to the current owners', async () => {
@@ -146,7 +140,7 @@ describe('hints', () => {
     await cluster.remove('n1', 'n4');
 
     await cluster.until(() => hintsOf('n1') === 0);
-    for (const name of ['n1', 'n2', 'n3']) expect(await heldBy(name, key)).toBe(`v ${key}`);
+    for (const name of ['n1', 'n2', 'n3']) expect(await cluster.heldBy(name, key)).toBe(`v ${key}`);
   });
 
   it('for a removed node are not blocked by hints for an owner that is down', async () => {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { REPAIR_MARKS } from '../../../src/node/hints/dirty-slots.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
-import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 
 let cluster: BootedCluster;
 
@@ -37,11 +37,6 @@ async function missOn(keys: readonly string[]): Promise<void> {
   await cluster.run(hints.purge(hints.report()[0]?.target ?? ''));
 }
 
-async function heldBy(name: string, key: string): Promise<string | undefined> {
-  const result = await cluster.execute(name, { kind: 'get', key, level: 'one' });
-  return result.kind === 'read' ? text(result) : undefined;
-}
-
 describe('a dirty slot', () => {
   it('stays dirty while an owner is down, and is cleared once all owners are in sync', async () => {
     const key = foreignKey();
@@ -52,7 +47,7 @@ describe('a dirty slot', () => {
     await cluster.start('n4');
     await cluster.until(() => marksOf('n1') === 0);
     expect(counted('n1')).toBe(0);
-    expect(await heldBy('n4', key)).toBe(`v ${key}`);
+    expect(await cluster.heldBy('n4', key)).toBe(`v ${key}`);
     const events = cluster.at('n1').node.events.after(0);
     const messages = events.filter(({ kind }) => kind === 'repair').map(({ message }) => message);
     expect(messages).toEqual([
@@ -83,6 +78,6 @@ describe('a dirty slot', () => {
       await cluster.start(name);
     }
     await cluster.until(() => marksOf('n1') === 0);
-    expect(await heldBy('n4', key)).toBe(`v ${key}`);
+    expect(await cluster.heldBy('n4', key)).toBe(`v ${key}`);
   });
 });

@@ -11,6 +11,20 @@ async function probe(link: PeerLink | undefined): Promise<unknown> {
   return await link?.control({ kind: 'probe' }, 500);
 }
 
+async function remove(cluster: LogCluster, nodeId: string): Promise<void> {
+  await cluster.run(
+    cluster
+      .node('n1')
+      .service.change(
+        ({ metadata }) =>
+          metadata.members.some((m) => m.nodeId === nodeId && m.state === 'removed')
+            ? undefined
+            : { kind: 'remove', nodeId },
+        5_000,
+      ),
+  );
+}
+
 describe('a copy of a data directory', () => {
   it('is refused while the original continues', async () => {
     const cluster = await LogCluster.of(3);
@@ -75,17 +89,7 @@ describe('a non-member', () => {
   it('fails immediately on removal and again at its next start', async () => {
     const cluster = await LogCluster.of(4);
     const { nodeId, fatal } = cluster.node('n4');
-    await cluster.run(
-      cluster
-        .node('n1')
-        .service.change(
-          ({ metadata }) =>
-            metadata.members.some((m) => m.nodeId === nodeId && m.state === 'removed')
-              ? undefined
-              : { kind: 'remove', nodeId },
-          5_000,
-        ),
-    );
+    await remove(cluster, nodeId);
     await cluster.until(() => fatal.length > 0);
     expect(codes(fatal)).toEqual(['KV_IDENTITY_REMOVED']);
     cluster.kill('n4');
@@ -97,17 +101,7 @@ describe('a non-member', () => {
     const cluster = await LogCluster.of(4);
     const { nodeId } = cluster.node('n4');
     cluster.kill('n4');
-    await cluster.run(
-      cluster
-        .node('n1')
-        .service.change(
-          ({ metadata }) =>
-            metadata.members.some((m) => m.nodeId === nodeId && m.state === 'removed')
-              ? undefined
-              : { kind: 'remove', nodeId },
-          5_000,
-        ),
-    );
+    await remove(cluster, nodeId);
     const late = await cluster.restart('n4');
     await cluster.until(() => late.refused.length > 0 || late.fatal.length > 0);
     expect(codes([...late.refused, ...late.fatal])).toEqual(['KV_IDENTITY_REMOVED']);

@@ -2,8 +2,9 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { overriding } from '../../support/overriding.js';
 import { addNamespace } from '../../support/redis/data-stage.js';
-import { MemoryListener, overriding } from '../../support/redis/memory-client.js';
+import { MemoryListener } from '../../support/redis/memory-client.js';
 
 const TIMEOUT_MS = 2_500;
 const KEYS = 100;

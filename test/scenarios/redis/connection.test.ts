@@ -6,7 +6,8 @@ import { scriptCommand } from '../../../src/redis/scripts/script-command.js';
 import { Scripts } from '../../../src/redis/scripts/scripts.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
-import { MemoryListener, overriding } from '../../support/redis/memory-client.js';
+import { overriding } from '../../support/overriding.js';
+import { MemoryListener } from '../../support/redis/memory-client.js';
 import { bytesOf, encode, textOf } from '../../support/redis/resp.js';
 
 const MIB = 1024 * 1024;

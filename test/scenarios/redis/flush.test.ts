@@ -2,8 +2,9 @@ import { describe, expect, it } from 'vitest';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { overriding } from '../../support/overriding.js';
 import { addNamespace } from '../../support/redis/data-stage.js';
-import { MemoryListener, overriding } from '../../support/redis/memory-client.js';
+import { MemoryListener } from '../../support/redis/memory-client.js';
 
 const sets = (prefix: string, value: string): string[] =>
   Array.from({ length: 20 }, (_, i) => `SET ${prefix}${i} ${value}`);

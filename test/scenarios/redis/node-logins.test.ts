@@ -6,7 +6,8 @@ import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { faultyLinks } from '../../support/cluster/link-faults.js';
-import { MemoryListener, overriding } from '../../support/redis/memory-client.js';
+import { overriding } from '../../support/overriding.js';
+import { MemoryListener } from '../../support/redis/memory-client.js';
 import { bytesOf } from '../../support/redis/resp.js';
 
 type End = ClientResult | KvError;

@@ -1,24 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
-import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { diskRecords } from '../../support/cluster/disk-records.js';
 import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
-
-const NAMES = ['n1', 'n2', 'n3'];
-
-/** Serialises all records on each disk for comparison. */
-function disks(cluster: BootedCluster): readonly string[] {
-  return NAMES.map((name) => {
-    const { disk } = cluster.machine(name);
-    return disk
-      .keys(SHARD_FOLDER, DATA_KEYS)
-      .map((key) => `${key.join()}=${disk.valueOf(SHARD_FOLDER, key)?.join() ?? ''}`)
-      .join(' ');
-  });
-}
 
 describe('three nodes without hints', () => {
   it('converge without reads soon after a stopped node returns', async () => {
@@ -33,10 +20,10 @@ describe('three nodes without hints', () => {
       });
     await cluster.execute('n1', { kind: 'put', key: 'before', value: 'w' });
     await cluster.start('n3');
-    const [first, second, third] = disks(cluster);
+    const [first, second, third] = diskRecords(cluster);
     expect(second).toBe(first);
     expect(third).not.toBe(first);
-    await cluster.until(() => new Set(disks(cluster)).size === 1);
+    await cluster.until(() => new Set(diskRecords(cluster)).size === 1);
   });
 
   it.each([
@@ -51,11 +38,11 @@ describe('three nodes without hints', () => {
     for (let i = 0; i < 100; i++)
       await cluster.execute('n1', { kind: 'put', key: `k${i}`, value: 'v', level: 'one' });
     await cluster.start('n2');
-    const [first, second] = disks(cluster);
+    const [first, second] = diskRecords(cluster);
     expect(second).not.toBe(first);
 
-    await cluster.until(() => disks(cluster)[1] === disks(cluster)[0]);
+    await cluster.until(() => diskRecords(cluster)[1] === diskRecords(cluster)[0]);
     expect(cluster.sees('n1', 'n3')).toBe('up');
-    expect(disks(cluster)[2]).not.toBe(first);
+    expect(diskRecords(cluster)[2]).not.toBe(first);
   });
 });

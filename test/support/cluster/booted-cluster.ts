@@ -81,6 +81,12 @@ export class BootedCluster extends SimCluster {
     );
   }
 
+  /** Reads a key at level `one`, which a replica answers from its own store. */
+  async heldBy(name: string, key: string): Promise<string | undefined> {
+    const result = await this.execute(name, { kind: 'get', key, level: 'one' });
+    return result.kind === 'read' ? text(result) : undefined;
+  }
+
   /** Returns the liveness of `name` according to `observer`. */
   sees(observer: string, name: string): string | undefined {
     return this.at(observer)

@@ -1,11 +1,11 @@
 import type { PlanReport } from '../../../src/core/rebalance/plan-views.js';
 import type {
   PlannedChangeView,
-  PlanNodeView,
   PlanView,
   TopologyView,
 } from '../../../src/core/rebalance/topology-views.js';
 import type { RepairJobView } from '../../../src/core/repair/repair-views.js';
+import { planNode } from '../views/example-plans.js';
 
 const GIB = 1024 ** 3;
 const MIB = 1024 ** 2;
@@ -77,16 +77,6 @@ export function fakePlanReport(
   };
 }
 
-function node(name: string, figures: Partial<PlanNodeView>): PlanNodeView {
-  return {
-    node: name,
-    ...{ membership: 'normal', liveness: 'up', holds: 0.5, holdsAfter: 0.5 },
-    ...{ gains: 0, gainsBytes: 0, loadBytes: 260 * GIB, diskFreeBytes: 700 * GIB },
-    report: undefined,
-    ...figures,
-  };
-}
-
 /** The preview of n6 joining. Its data comes from n3, the only other node in its rack. */
 export function fakeTopology(
   plan: FakePlan | undefined,
@@ -100,12 +90,12 @@ export function fakeTopology(
     preview: {
       ...{ ranges: 768, movingRanges: 640, movedBytes: 259 * GIB, movedMs: 4_144_000 },
       nodes: [
-        node('n1', {}),
-        node('n2', {}),
-        node('n3', { holds: 0.998, holdsAfter: 0.5 }),
-        node('n4', { liveness: 'down', loadBytes: undefined, diskFreeBytes: undefined }),
-        node('n5', staged.includes(LEAVES) ? { holdsAfter: 0 } : {}),
-        node('n6', {
+        planNode('n1', {}),
+        planNode('n2', {}),
+        planNode('n3', { holds: 0.998, holdsAfter: 0.5 }),
+        planNode('n4', { liveness: 'down', loadBytes: undefined, diskFreeBytes: undefined }),
+        planNode('n5', staged.includes(LEAVES) ? { holdsAfter: 0 } : {}),
+        planNode('n6', {
           ...{ membership: 'joining', holds: 0, holdsAfter: 0.498, gains: 0.498 },
           ...{ gainsBytes: 259 * GIB, loadBytes: 4096, diskFreeBytes: 300 * GIB },
         }),

@@ -28,7 +28,7 @@ export const CHANGES = [
   },
 ] as const satisfies readonly PlannedChangeView[];
 
-function node(name: string, figures: Partial<PlanNodeView>): PlanNodeView {
+export function planNode(name: string, figures: Partial<PlanNodeView>): PlanNodeView {
   return {
     node: name,
     ...{ membership: 'normal', liveness: 'up', holds: 0.5, holdsAfter: 0.5 },
@@ -39,10 +39,10 @@ function node(name: string, figures: Partial<PlanNodeView>): PlanNodeView {
 }
 
 const NODES: readonly PlanNodeView[] = [
-  node('n1', { holds: 0.506 }),
-  node('n4', { liveness: 'down', loadBytes: undefined, diskFreeBytes: undefined }),
-  node('n5', { membership: 'leaving', holds: 0.49, holdsAfter: 0 }),
-  node('n6', {
+  planNode('n1', { holds: 0.506 }),
+  planNode('n4', { liveness: 'down', loadBytes: undefined, diskFreeBytes: undefined }),
+  planNode('n5', { membership: 'leaving', holds: 0.49, holdsAfter: 0 }),
+  planNode('n6', {
     ...{ membership: 'joining', holds: 0, holdsAfter: 0.498, gains: 0.498 },
     ...{ gainsBytes: 259 * GIB, loadBytes: 4096, diskFreeBytes: 300 * GIB },
   }),

@@ -1,5 +1,3 @@
-import { readFileSync } from 'node:fs';
-import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { renderGossip, renderGossipMatrix } from '../../../src/cli/cluster/render-gossip.js';
 import { renderStatus } from '../../../src/cli/cluster/render-status.js';
@@ -18,7 +16,6 @@ import {
 } from '../../../src/cli/namespace/render-namespaces.js';
 import { renderNodeDetail } from '../../../src/cli/node/render-node-detail.js';
 import { renderNodeList } from '../../../src/cli/node/render-node-list.js';
-import { colourPaint } from '../../../src/cli/output/colour.js';
 import type { RenderOptions } from '../../../src/cli/output/render-options.js';
 import { renderOwners } from '../../../src/cli/ring/render-owners.js';
 import { renderRing } from '../../../src/cli/ring/render-ring.js';
@@ -30,6 +27,7 @@ import { ERRORS } from '../../../src/core/errors.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';
 import { textWidth } from '../../../src/host/text-width.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { testGoldenViews } from '../../support/cli/golden-views.js';
 import { PLAIN_OPTIONS } from '../../support/cli/plain-options.js';
 import { NAMESPACE_CHANGED, NAMESPACES } from '../../support/views/example-namespaces.js';
 import {
@@ -124,37 +122,8 @@ const views: Readonly<Record<string, (options: RenderOptions) => string>> = {
     ),
 };
 
-const names = Object.keys(views);
-
-function golden(name: string): string {
-  return readFileSync(new URL(`golden/${name}.txt`, import.meta.url), 'utf8');
-}
-
 describe('the view', () => {
-  it.each(names)('%s matches its golden file', (name) => {
-    expect(views[name]!(PLAIN_OPTIONS)).toBe(golden(name));
-  });
-
-  it.each(names)('%s has the same text in colour', (name) => {
-    const coloured = views[name]!({ ...PLAIN_OPTIONS, paint: colourPaint });
-
-    expect(stripVTControlCharacters(coloured)).toBe(golden(name));
-  });
-
-  it.each(names.flatMap((name) => [60, 80, 100, 132].map((width) => [name, width] as const)))(
-    '%s fits %i columns',
-    (name, width) => {
-      const lines = views[name]!({ ...PLAIN_OPTIONS, width }).split('\n');
-
-      expect(lines.filter((line) => textWidth(line) > width)).toEqual([]);
-    },
-  );
-
-  it.each(names)('%s has no trailing spaces', (name) => {
-    const lines = views[name]!(PLAIN_OPTIONS).split('\n');
-
-    expect(lines.filter((line) => /\s$/.test(line))).toEqual([]);
-  });
+  testGoldenViews(views, import.meta.url, [60, 80, 100, 132]);
 });
 
 describe('a wide view', () => {

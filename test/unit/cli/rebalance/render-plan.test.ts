@@ -1,8 +1,5 @@
-import { readFileSync } from 'node:fs';
-import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { renderCluster } from '../../../../src/cli/cluster/render-cluster.js';
-import { colourPaint } from '../../../../src/cli/output/colour.js';
 import type { RenderOptions } from '../../../../src/cli/output/render-options.js';
 import { discardedText, waitingText } from '../../../../src/cli/rebalance/plan-text.js';
 import { renderPlan } from '../../../../src/cli/rebalance/render-plan.js';
@@ -15,7 +12,7 @@ import { planFrame, planLine } from '../../../../src/cli/rebalance/render-plan-p
 import { stagedCommands } from '../../../../src/core/rebalance/plan-text.js';
 import type { PlanCheck } from '../../../../src/core/rebalance/topology-views.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
-import { textWidth } from '../../../../src/host/text-width.js';
+import { testGoldenViews } from '../../../support/cli/golden-views.js';
 import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import {
   CHANGES,
@@ -50,16 +47,8 @@ const views: Readonly<Record<string, (options: RenderOptions) => string>> = {
   cluster: (options) => renderCluster({ ...status, replicationFactor: 1 }, 3, options),
 };
 
-const names = Object.keys(views);
-
-function golden(name: string): string {
-  return readFileSync(new URL(`golden/${name}.txt`, import.meta.url), 'utf8');
-}
-
 describe('plan output', () => {
-  it.each(names)('%s matches its golden file', (name) => {
-    expect(views[name]!(PLAIN_OPTIONS)).toBe(golden(name));
-  });
+  testGoldenViews(views, import.meta.url, [80]);
 
   it.each([
     [{ copiedRanges: 0, movedBytes: 0 }, '640 of 768 ranges, and nothing is copied'],
@@ -69,14 +58,6 @@ describe('plan output', () => {
     const frame = { checks: 'enabled', next } as const;
     const text = renderPlan({ ...stagedPlan, preview }, frame, PLAIN_OPTIONS);
     expect(text).toContain(`${message}\n`);
-  });
-
-  it.each(names)('%s has the same text in colour and fits 80 columns', (name) => {
-    const plain = stripVTControlCharacters(views[name]!({ ...PLAIN_OPTIONS, paint: colourPaint }));
-    expect(plain).toBe(golden(name));
-    expect(plain.split('\n').filter((line) => textWidth(line) > 80 || /\s$/.test(line))).toEqual(
-      [],
-    );
   });
 
   it('shows a failed check as FAIL if it is enforced and WARN otherwise', () => {

@@ -1,7 +1,4 @@
-import { readFileSync } from 'node:fs';
-import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { colourPaint } from '../../../../src/cli/output/colour.js';
 import type { RenderOptions } from '../../../../src/cli/output/render-options.js';
 import { balanceView } from '../../../../src/cli/ring/balance-view.js';
 import { diffView } from '../../../../src/cli/ring/diff-view.js';
@@ -14,7 +11,7 @@ import { renderSimulation } from '../../../../src/cli/ring/render-ring-simulate.
 import { ringSnapshot, type RingResponses } from '../../../../src/cli/ring/ring-snapshot.js';
 import { plannedRing } from '../../../../src/cli/ring/show-view.js';
 import { simulateView, type Trial } from '../../../../src/cli/ring/simulate-view.js';
-import { textWidth } from '../../../../src/host/text-width.js';
+import { testGoldenViews } from '../../../support/cli/golden-views.js';
 import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import {
   FEWER,
@@ -93,37 +90,8 @@ const views: Readonly<Record<string, (options: RenderOptions) => string>> = {
   'ring-show-all-planned': (options) => shown(both, true, options),
 };
 
-const names = Object.keys(views);
-
-function golden(name: string): string {
-  return readFileSync(new URL(`golden/${name}.txt`, import.meta.url), 'utf8');
-}
-
 describe('ring output', () => {
-  it.each(names)('%s matches its golden file', (name) => {
-    expect(views[name]!(PLAIN_OPTIONS)).toBe(golden(name));
-  });
-
-  it.each(names)('%s has the same text in colour', (name) => {
-    const coloured = views[name]!({ ...PLAIN_OPTIONS, paint: colourPaint });
-
-    expect(stripVTControlCharacters(coloured)).toBe(golden(name));
-  });
-
-  it.each(names.flatMap((name) => [80, 100, 132].map((width) => [name, width] as const)))(
-    '%s fits %i columns',
-    (name, width) => {
-      const lines = views[name]!({ ...PLAIN_OPTIONS, width }).split('\n');
-
-      expect(lines.filter((line) => textWidth(line) > width)).toEqual([]);
-    },
-  );
-
-  it.each(names)('%s has no trailing spaces', (name) => {
-    const lines = views[name]!(PLAIN_OPTIONS).split('\n');
-
-    expect(lines.filter((line) => /\s$/.test(line))).toEqual([]);
-  });
+  testGoldenViews(views, import.meta.url, [80, 100, 132]);
 
   it('includes the next owners and the data centre in wide format', () => {
     const wide = { ...PLAIN_OPTIONS, wide: true };

@@ -6,8 +6,8 @@ import { isErrorReply } from '../../../../src/redis/reply.js';
 import { MetricsRecorder } from '../../../../src/sim/recorders.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { BootedCluster } from '../../../support/cluster/booted-cluster.js';
+import { overriding } from '../../../support/overriding.js';
 import { addNamespace, DataStage, StageClient } from '../../../support/redis/data-stage.js';
-import { overriding } from '../../../support/redis/memory-client.js';
 
 const LARGE = 'v'.repeat(1_000_000);
 
