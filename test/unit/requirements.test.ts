@@ -17,7 +17,7 @@ describe('the fixed requirements of the project', () => {
     ['@oclif/core', 'src/commands/'],
     ['ink', 'src/tui/'],
     ['react', 'src/tui/'],
-    ['classic-level', 'src/node/'],
+    ['classic-level', 'src/store/'],
     ['@grpc/grpc-js', 'src/node/'],
     ['cli-table3', 'src/cli/output/'],
   ])('%s is a runtime dependency that %s imports', (name, folder) => {

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { BUGGIFY_POINTS } from '../../../src/env/buggify.js';
 
-const source = fileURLToPath(new URL('../../../src/node', import.meta.url));
+const source = fileURLToPath(new URL('../../../src', import.meta.url));
 
 it('every buggify point is used in exactly one place', async () => {
   const requests: string[] = [];
