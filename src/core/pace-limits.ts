@@ -41,6 +41,8 @@ export const PACE = {
   },
   /** A plan's stream from one peer, and the least of all together. A joiner serves no reads. */
   stream: { min: 2 * MIB, max: 256 * MIB, receiverMin: 8 * MIB, joinerMin: 32 * MIB, burstMs: 20 },
+  /** The time until a node moves one more group of ranges at once, by the state of its clients. */
+  groupGapMs: { none: 0, served: 1_000, late: 4_000 },
   /** What a source serves to all receivers together. */
   source: { bytesPerSecond: 256 * MIB, burstMs: 20, slower: { none: 16, served: 16, late: 16 } },
   /** A page of a copy takes a share of a second, so that clients do not wait behind it. */

@@ -11,9 +11,10 @@ import type { Owners } from '../../core/rebalance/owners.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { EventSink } from '../../core/views/event-views.js';
-import type { Clock, Timer } from '../../env/clock.js';
+import type { Timer } from '../../env/clock.js';
 import { inTurns, nextTurn } from '../../env/incremental.js';
 import type { Logger } from '../../env/log.js';
+import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { utf8Encode } from '../../stdx/bytes.js';
@@ -26,13 +27,13 @@ import type { MetadataService, PeerDirectory } from '../services.js';
 import type { GainedSlots } from './cleared-slots.js';
 import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns } from './gained-runs.js';
+import { GroupStarts } from './group-starts.js';
 import { revisedRuns } from './plan-revision.js';
 import { PlanState } from './plan-state.js';
 import type { PlanTracker } from './plan-tracker.js';
 
-export interface PlanFollowerParts {
+export interface PlanFollowerParts extends PacerEnv {
   readonly ownId: NodeId;
-  readonly clock: Clock;
   readonly log: Logger;
   readonly events: EventSink;
   readonly metadata: MetadataService;
@@ -195,10 +196,11 @@ export class PlanFollower {
     const finished = new AbortController();
     const idle = AbortSignal.any([finished.signal, state.signal]);
     const moving = new Set<MovingGroup>();
+    const starts = new GroupStarts(this.#parts);
     let lastStartedMs = this.#parts.clock.monotonicMs();
     const work = async (): Promise<void> => {
       while (!idle.aborted) {
-        const group = queue.pop();
+        const group = queue.length > 0 && starts.admit(moving.size) ? queue.pop() : undefined;
         if (group !== undefined) {
           failed.delete(group);
           moving.add(group);

@@ -178,7 +178,8 @@ export class GroupRepairs {
     const paces = group.gainers
       ? this.#streams.of(queried, { signal, checkpoint })
       : this.#streams.ofRepair(group.owners, { rate, bulkRate, isFar }, { signal, checkpoint });
-    const steps = { partners: queried, isPurge: watermarkMs > 0, pace: paces.bulkPace };
+    const { bulkPace: pace, minRecordBytes } = paces;
+    const steps = { partners: queried, isPurge: watermarkMs > 0, pace, minRecordBytes };
     const repair = new RangeRepair(
       { runs, partners, isWhole, watermarkMs, isMoving, gainers, merges: holdsSets(view, group) },
       {

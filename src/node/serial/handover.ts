@@ -120,7 +120,7 @@ export class Handover implements StateHandover {
     run: SlotRun,
     after: Uint8Array | undefined,
   ): Promise<Uint8Array | undefined> {
-    const { partners, pace } = this.#scope;
+    const { partners, pace, minRecordBytes } = this.#scope;
     const pages = await Promise.all(
       partners.map((nodeId) => this.#send(nodeId, { kind, run, after }, 'entries')),
     );
@@ -153,7 +153,8 @@ export class Handover implements StateHandover {
           );
       }),
     );
-    if (bytes > 0) await pace(bytes / partners.length);
+    if (bytes > 0)
+      await pace(Math.max(bytes / partners.length, best.size * (minRecordBytes?.() ?? 0)));
     return until;
   }
 

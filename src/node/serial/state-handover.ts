@@ -29,4 +29,6 @@ export interface HandoverScope {
   readonly checkpoint: () => void;
   readonly pause: (delayMs: number) => Promise<void>;
   readonly pace: (bytes: number) => Promise<void>;
+  /** The least that a head or receipt counts for. */
+  readonly minRecordBytes?: () => number;
 }

@@ -72,6 +72,7 @@ export function wireTopology(resources: TopologyResources): TopologyServices {
     tracker,
     ...resources,
     clock,
+    clients: env.clients,
     log,
     epochOf,
     clear: (slots, signal) => clearOnce({ ...resources, clock }, slots, signal),

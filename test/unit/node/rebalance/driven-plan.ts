@@ -1,6 +1,8 @@
 import type { MetadataChange, NodeId } from '../../../../src/core/metadata/cluster-metadata.js';
 import type { PlanReport } from '../../../../src/core/rebalance/plan-views.js';
+import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
+import { pause } from '../../../../src/env/pause.js';
 import { PlanDriver, type DriverReport } from '../../../../src/node/rebalance/plan-driver.js';
 import { PlanFollower } from '../../../../src/node/rebalance/plan-follower.js';
 import type { MetadataService } from '../../../../src/node/services.js';
@@ -31,6 +33,10 @@ export class DrivenPlan {
   readonly silent = new Set<NodeId>();
   /** Groups that node 2 has moved. */
   moved = 0;
+  /** How long a group takes, and the most that have moved at once. */
+  groupMs = 0;
+  maxMoving = 0;
+  clients: ClientLoad['state'] = 'none';
   redisConnections = 0;
   readonly driver: PlanDriver;
   readonly #follower: PlanFollower;
@@ -62,12 +68,16 @@ export class DrivenPlan {
       peers: { nameOf: (nodeId: NodeId) => `n${Number.parseInt(nodeId, 16)}` },
       epochOf: () => this.views.now.metadata.epoch,
     };
+    let started = 0;
     this.#follower = new PlanFollower({
+      clients: () => ({ state: this.clients, pressure: 0 }),
       tracker: { add: () => undefined, report: () => ({ movedBytes: 0 }) },
       ...common,
       repairs: {
         pace: { slowestOfAll: () => undefined },
         run: async () => {
+          this.maxMoving = Math.max(this.maxMoving, ++started - this.moved);
+          if (this.groupMs > 0) await pause(clock, this.groupMs, this.#stopping.signal);
           this.moved += 1;
           return 'alone';
         },
