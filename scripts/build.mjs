@@ -25,7 +25,7 @@ if (isClean || !stamp.isCurrent) process.exitCode = build(isClean || !stamp.isIn
 function build(all) {
   const started = performance.now();
   // Leave standard output to the calling command: `npm pack` prints a file name there.
-  console.error(`building kv${all ? ', which can take a minute' : ': sources have changed'}`);
+  console.error(`building kv${all ? '' : ': sources have changed'}`);
   mkdirSync('.cache', { recursive: true });
   const work = mkdtempSync('.cache/build-');
   try {
@@ -48,7 +48,7 @@ function makeDist(work, all) {
   if (!all) cpSync('dist', dist, { recursive: true });
   const failed =
     step(
-      'node_modules/typescript/bin/tsc',
+      'node_modules/typescript-native/bin/tsc',
       ...['-p', 'tsconfig.build.json', '--outDir', dist],
       ...['--incremental', '--tsBuildInfoFile', join(dist, '.tsbuildinfo')],
     ) ||

@@ -9,7 +9,7 @@ import { digestInputs, readStamp } from './build-stamp.mjs';
  * npm runs `prepare` after `npm install` and `npm ci` in a clone, when it installs kv from a git address, and when it
  * packs. Before it packs, npm runs `prepack` too, which calls this script with `--pack`.
  */
-const TOOLS = ['typescript', 'esbuild', '@types/node', '@types/react'];
+const TOOLS = ['typescript-native', 'esbuild', '@types/node', '@types/react'];
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 
