@@ -1,4 +1,5 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { constantImports } from './test/support/constant-imports.js';
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
@@ -8,27 +9,37 @@ const SHARED: Options = { isolate: false, restoreMocks: true };
 const WAITING: Options = { ...SHARED, maxWorkers: 3, sequence: { groupOrder: 1 } };
 /** One file at a time: they measure time, or run `kv dev`, whose clusters prefer the same ports. */
 const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 2 } };
+/** Short tests end before V8 has earned back the time that it spends on inlining and on a small heap. */
+const SHORT: Options = {
+  ...WAITING,
+  execArgv: [
+    '--no-turbo-inlining',
+    '--no-flush-bytecode',
+    '--min-semi-space-size=64',
+    '--initial-old-space-size=768',
+  ],
+};
 
 /**
- * The folder under `test/` decides the project, and a project's name starts with its tier:
- * `npm run test:quick` runs `quick`, `npm test` adds `main`, and `full`, `deploy`, `redis` and `slow`
- * have their own scripts.
+ * The folder under `test/` decides the project, and a project's name starts with its tier: `npm test`
+ * runs `main`, and the others have their own scripts. `.ci/run` names each `full` project.
  */
 const PROJECTS: readonly (readonly [name: string, options: Options, folders: string])[] = [
-  ['quick', SHARED, '{unit,property}'],
-  ['main-processes', WAITING, '{e2e,integration,conformance}'],
-  ['main-scenarios', WAITING, '{scenarios,size}'],
+  // Each project starts new workers, which load and compile the same code again.
+  ['main', SHORT, '{unit,property,scenarios,size,conformance,integration,e2e}'],
   // Planted bugs replace modules, so each file needs its own.
   ['full-planted', {}, 'planted'],
   ['full-seeds', SHARED, '{sim,long}'],
   ['full-drills', WAITING, 'drills/!(dev|timed)'],
-  ['full-exclusive', EXCLUSIVE, 'drills/{dev,timed}'],
+  ['full-dev', EXCLUSIVE, 'drills/dev'],
+  ['full-timed', EXCLUSIVE, 'drills/timed'],
   ['deploy', WAITING, 'deploy'],
   ['redis', { ...WAITING, maxWorkers: 1, sequence: { groupOrder: 3 } }, 'redis'],
   ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, 'slow'],
 ];
 
 export default defineConfig({
+  plugins: [constantImports],
   test: {
     pool: 'forks',
     maxWorkers: 2,
