@@ -67,6 +67,7 @@ describe('a write to three replicas in another data centre', SLOW, () => {
     const copies = await cluster.copiesDuring(KEYS, () => cluster.writeAll(KEYS, { level: 'all' }));
     await cluster.stored([...WEST, ...NORTH], KEYS);
     expect(copies).toBeLessThan(2.2);
+    expect(cluster.total('kv_coordinator_forward_resends_total')).toBe(0);
     for (const name of [...WEST, ...NORTH])
       expect(cluster.total('kv_forwarder_writes_total', [name])).toBeGreaterThan(KEYS.length / 3);
   });

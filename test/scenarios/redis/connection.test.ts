@@ -301,6 +301,20 @@ describe('closing', () => {
   });
 });
 
+it('RESET restores the database, protocol and name, and ends MULTI and WATCH', async () => {
+  const client = new MemoryListener(cluster, 'n1').connect();
+  await client.pipeline([
+    'WATCH w',
+    'SET w 1',
+    'HELLO 3 SETNAME app',
+    'SELECT 1',
+    'MULTI',
+    'RESET',
+  ]);
+  expect(await client.call('CLIENT INFO')).toMatch(/ name= .* db=0 .* resp=2 /);
+  expect(await client.pipeline(['MULTI', 'GETDEL w', 'EXEC'])).toEqual(['+OK', '+QUEUED', ['1']]);
+});
+
 it('KEYS keeps no view of a page, which would hold the whole page in memory', async () => {
   const listener = new MemoryListener(cluster, 'n1');
   const page = bytesOf('ab');

@@ -70,6 +70,22 @@ describe('a client of a cluster with two data centres', () => {
     expect(await writeRequests(nodes, { level: 'local-quorum' })).toEqual(WEST);
   });
 
+  it.each([undefined, 'east'])(
+    'stays local when a remote node refreshes its ring (dc: %s)',
+    async (dc) => {
+      let silent: readonly string[] = [];
+      const nodes = clientOf(acknowledged, {
+        dc,
+        describe: (name) => (silent.includes(name) ? undefined : viewOf(name)),
+      });
+      await writeRequests(nodes, { level: 'local-quorum' });
+      silent = EAST;
+      await nodes.scheduler.advance(11_000);
+      expect(await writeRequests(nodes, { level: 'local-quorum' })).toEqual(EAST);
+      expect(WEST).toContain(nodes.described.at(-1));
+    },
+  );
+
   it('uses the configured data centre from the first operation', async () => {
     const nodes = clientOf(acknowledged, { dc: 'west' });
     expect(await writeRequests(nodes, { level: 'local-one' })).toEqual(WEST);

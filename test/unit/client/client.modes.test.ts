@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { operationError } from '../../../src/cli/keys/operation-error.js';
 import { KvError } from '../../../src/core/errors.js';
-import { ScriptedNodes } from './scripted-nodes.js';
+import { acknowledged, responseAsStore, ScriptedNodes } from './scripted-nodes.js';
 
 const conflict = new KvError('KV_CONDITION_FAILED', '"k" already exists');
 
@@ -43,6 +43,38 @@ it('never reruns a transaction whose commit may have applied', async () => {
     }),
   );
   expect({ ended, runs }).toMatchObject({ ended: { outcome: 'unknown' }, runs: 1 });
+});
+
+it.each(['returns', 'throws'])(
+  'reruns a transaction that %s after inconsistent reads',
+  async (end) => {
+    const read = responseAsStore(new Map());
+    let runs = 0;
+    const nodes = new ScriptedNodes((sent) => {
+      if (sent.request.kind === 'get') return read(sent);
+      return runs === 1 ? conflict : acknowledged(sent);
+    });
+    const result = nodes.client.transaction('t', async (t) => {
+      await Promise.all([t.get('{t}a'), t.get('{t}b')]);
+      if (++runs === 1 && end === 'throws') throw new Error('the accounts do not add up');
+      return runs;
+    });
+    expect(await nodes.end(result)).toBe(2);
+  },
+);
+
+it.each([
+  ['put', 'merged'],
+  ['delete', null],
+])("sends an update's %s with its options and the context that it read", async (kind, merged) => {
+  const [respond, context] = [responseAsStore(new Map()), Uint8Array.of(1)];
+  const nodes = new ScriptedNodes((sent) => ({ ...respond(sent), context }));
+  const options = { namespace: 'carts', level: 'all' };
+  await nodes.end(nodes.client.update('k', () => merged, options));
+  expect(nodes.requests.map(({ request }) => request)).toMatchObject([
+    { kind: 'get', ...options },
+    { kind, context, ...options },
+  ]);
 });
 
 it('stops retrying conflicts at the timeout', async () => {

@@ -25,3 +25,29 @@ it('the maximum TTL is accepted', async () => {
   const put = nodes.client.put(utf8Encode('k'), utf8Encode('v'), { ttlMs });
   expect(await nodes.end(put)).toMatchObject({ kind: 'written' });
 });
+
+it('the TTL of a transaction applies to the puts and additions without their own', async () => {
+  const nodes = new ScriptedNodes(acknowledged);
+  const writes = [
+    { kind: 'put', key: '{t}a', value: 'v' },
+    { kind: 'put', key: '{t}b', value: 'v', ttlMs: 9 },
+    { kind: 'add', key: '{t}c', amount: 1 },
+    { kind: 'add', key: '{t}d', amount: 1, ttlMs: 1 },
+  ] as const;
+  await nodes.end(nodes.client.transact({ writes }, { ttlMs: 5 }));
+  expect(nodes.requests[0]?.request).toMatchObject({
+    writes: [5, 9, 5, 1].map((ttlMs) => ({ ttlMs })),
+  });
+});
+
+it('an addition keeps the TTL of an earlier write in its transaction, unless it has one', async () => {
+  const nodes = new ScriptedNodes(acknowledged);
+  await nodes.end(
+    nodes.client.transaction('t', (t) => {
+      for (const key of ['{t}a', '{t}b']) t.put(key, '1', { ttlMs: 5 });
+      t.add('{t}a', 1);
+      t.add('{t}b', 1, { ttlMs: 9 });
+    }),
+  );
+  expect(nodes.requests[0]?.request).toMatchObject({ writes: [{ ttlMs: 5 }, { ttlMs: 9 }] });
+});

@@ -1,5 +1,5 @@
-import { expect, it } from 'vitest';
-import type { Pace } from '../../../src/core/pace-limits.js';
+import { describe, expect, it } from 'vitest';
+import { PACE, type Pace } from '../../../src/core/pace-limits.js';
 import { Pacer } from '../../../src/env/pacer.js';
 import { pause } from '../../../src/env/pause.js';
 import { eachTurn } from '../../../src/host/turn.js';
@@ -24,4 +24,55 @@ it.each<[Pace, 'served' | 'late', number, number]>([
   const step = () => pause(clock, 10, signal).then(() => ({ sizeBytes: 1_000 }));
   for (let i = 0; i < 10; i++) await scheduler.settle(pacer.work(signal, step), 1_000);
   expect(scheduler.nowMs() / 10).toBeCloseTo(everyMs, 0);
+});
+
+describe('at one byte a millisecond', () => {
+  const RATE = { bytesPerSecond: 1_000 };
+
+  function start(pace: Pace | (() => Pace), pressure = 0) {
+    const scheduler = new Scheduler(eachTurn);
+    const clock = new SimProcess('n1', scheduler);
+    const pacer = new Pacer({ clock, clients: () => ({ state: 'served', pressure }) }, pace);
+    return { scheduler, pacer };
+  }
+
+  it('callers pass in order of arrival', async () => {
+    const { scheduler, pacer } = start(RATE);
+    const passed = [300, 10, 2_000].map((bytes) => pacer.pass(bytes).then(() => scheduler.nowMs()));
+    expect(await scheduler.settle(Promise.all(passed), 5_000)).toEqual([300, 310, 2_310]);
+  });
+
+  it('an aborted caller does not delay the next', async () => {
+    const { scheduler, pacer } = start(RATE);
+    const stream = new AbortController();
+    const waiting = pacer.pass(60_000, stream.signal);
+    stream.abort();
+    await scheduler.settle(waiting, 1);
+    expect(pacer.delayMs(10)).toBe(10);
+  });
+
+  it.each([1e6, Infinity])(
+    'a waiting caller notices a new rate of %d within a second',
+    async (bytesPerSecond) => {
+      let pace = RATE;
+      const { scheduler, pacer } = start(() => pace);
+      const waiting = pacer.pass(60_000);
+      pace = { bytesPerSecond };
+      await scheduler.settle(waiting, 100_000);
+      expect(scheduler.nowMs()).toBeLessThanOrEqual(1_000);
+    },
+  );
+
+  it.each([
+    [{}, 0, 0],
+    [{ burstMs: 250 }, 0, 250],
+    [{ burstMs: 250 }, 0.1, PACE.clients.burstMs],
+    [{ catchUpMs: 400 }, 0, 400],
+    [{ catchUpMs: 400 }, 0.75, 100],
+  ])('with %j and pressure %f, an idle minute saves %i bytes', async (pace, pressure, saved) => {
+    const { scheduler, pacer } = start({ ...RATE, ...pace }, pressure);
+    pacer.charge(1);
+    await scheduler.advance(60_000);
+    expect(pacer.delayMs(1_000)).toBe(1_000 - saved);
+  });
 });

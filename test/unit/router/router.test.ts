@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { QueueFull } from '../../../src/client/transport.js';
-import { KvError } from '../../../src/core/errors.js';
+import { expected, KvError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import { routedCaller } from '../../../src/core/security/routed-caller.js';
 import type { Version } from '../../../src/core/version/version.js';
 import type { DescribeView } from '../../../src/core/views/describe-views.js';
+import { ROUTER_LIMITS } from '../../../src/router/router-limits.js';
 import { Router, type RouterOptions } from '../../../src/router/router.js';
 import { BadFrame } from '../../../src/rpc/wire/bad-frame.js';
 import { decodeTransaction, encodeTransaction } from '../../../src/rpc/wire/mode-message.js';
@@ -184,6 +185,38 @@ describe("a router's retries", () => {
   });
 });
 
+describe('a full router refuses more, and has all its room again', () => {
+  const overloaded = (ends: readonly unknown[]): number =>
+    ends.filter((end) => end instanceof KvError && end.code === 'KV_OVERLOADED').length;
+
+  it.each([
+    ['succeed', acknowledged],
+    ['fail', lost],
+  ])('once its operations %s', async (_, script) => {
+    const stage = new Stage(script);
+    await stage.wait(100);
+    const request = {
+      ...put(OWN),
+      value: new Uint8Array(2 ** 20 - ROUTER_LIMITS.requestBytes - COMMON.key.length),
+    };
+    const send = () => new Promise((done) => stage.router.execute(request, 2_000, done));
+    for (let round = 0; round < 2; round++) {
+      const calls = Array.from({ length: ROUTER_LIMITS.queueBytes / 2 ** 20 + 1 }, send);
+      expect(overloaded(await stage.nodes.scheduler.settle(Promise.all(calls), 5_000))).toBe(1);
+    }
+  });
+
+  it('once its viewing calls fail', async () => {
+    const stage = new Stage();
+    await stage.wait(100);
+    const send = () => stage.router.view(() => Promise.reject(lost()), 2_000).catch(expected);
+    for (let round = 0; round < 2; round++) {
+      const calls = Array.from({ length: ROUTER_LIMITS.views + 1 }, send);
+      expect(overloaded(await stage.nodes.scheduler.settle(Promise.all(calls), 5_000))).toBe(1);
+    }
+  });
+});
+
 describe('a router and a name that is longer than any valid one', () => {
   it.each([
     ['namespace', 'KV_NAMESPACE_UNKNOWN'],
@@ -237,4 +270,19 @@ describe('a router is not ready, and says so in one line', () => {
     await stage.wait(1_000);
     expect(stage.router.unready()).toBeUndefined();
   });
+});
+
+it('a router stays ready if one heartbeat fails after each pause of its process', async () => {
+  const stage = new Stage();
+  const { clusters } = stage;
+  for (let pauses = 0; pauses < 2; pauses++) {
+    await stage.wait(500);
+    stage.nodes.process.pause();
+    await stage.wait(2 * ROUTER_LIMITS.silenceMs);
+    stage.clusters = {};
+    stage.nodes.process.resume();
+    await stage.wait(ROUTER_LIMITS.unreadyHeartbeatMs / 2);
+    expect(stage.router.unready()).toBeUndefined();
+    stage.clusters = clusters;
+  }
 });

@@ -32,6 +32,14 @@ describe('many keys in one call', () => {
     expect([...values.keys()]).toEqual(['p0']);
   });
 
+  it('have an unknown outcome if any failed key has one', async () => {
+    const nodes = new ScriptedNodes(({ request }) =>
+      utf8Decode(request.key) === 'lost' ? undefined : new KvError('KV_KEY_INVALID', 'refused'),
+    );
+    const failed = await nodes.end(nodes.client.deleteMany(['first', 'lost', 'last']));
+    expect(failed).toMatchObject({ code: 'KV_KEY_INVALID', outcome: 'unknown' });
+  });
+
   it('fail individually, and the error carries both failures and results', async () => {
     const values = new Map<string, Uint8Array>();
     const nodes = storeIn(values);

@@ -69,6 +69,17 @@ describe('expiry', () => {
     expect([await writesBack('a'), await writesBack('b')]).toEqual([true, false]);
   });
 
+  it('is stored before it is confirmed, although a lower watermark was being written', async () => {
+    const nowMs = n1.process.wallMs();
+    const stored = [1_000, 2_000, 1_500].map(async (aheadMs) => {
+      await n1.expiry.raiseWatermark(nowMs + aheadMs);
+      return n1.expiry.watermarkMs() - nowMs;
+    });
+    expect(await cluster.scheduler.settle(Promise.all(stored), 1_000)).toEqual([
+      1_000, 2_000, 2_000,
+    ]);
+  });
+
   it('also applies to `exists`, and causes no digest mismatch', async () => {
     written(await cluster.run('n1', put('k', 'v', { ttlMs: 1_000, level: 'all' })));
     expect(read(await cluster.run('n1', exists('k'))).found).toBe(true);

@@ -361,6 +361,22 @@ describe('a data centre that is retired or abandoned', () => {
     expect(preview?.namespaces?.at(-1)).toMatchObject({ mayLose: 'everything', newDcs: ['dc1'] });
   });
 
+  it('holds the only copy of a namespace until a plan has filled the new replicas', async () => {
+    const cluster = two().create('only', { replication: { dc2: 2 } });
+    const replication = { dc1: 3, dc2: 2 };
+    await cluster.request(
+      { action: 'replicate', namespace: 'only', replication },
+      { checks: 'skip' },
+    );
+    cluster.lose('dc2');
+    for (const next of ['write-both', 'read-new'] as const) {
+      expect(await cluster.refusal(ABANDON)).toContain('--lose only');
+      cluster.step(next);
+    }
+    await cluster.request(ABANDON);
+    expect(cluster.planned('only').replication).toEqual({ dc1: 3 });
+  });
+
   it('refuses the wrong command for its state, at any strictness', async () => {
     const cluster = two();
     cluster.down.add(idOf(4));
@@ -374,11 +390,17 @@ describe('a data centre that is retired or abandoned', () => {
     expect(cluster.entries).toEqual([]);
   });
 
-  it('recovers the voters only with most of the other nodes', async () => {
-    const cluster = Cluster.of([1, 1, 2]);
-    cluster.change({ kind: 'recover', voters: [idOf(2)] });
+  it.each([
+    [1, 'n3 n4'],
+    [2, 'n4 n5'],
+  ])('recovers the voters only with most other nodes, not %i up and 2 down', async (up, down) => {
+    const cluster = Cluster.of([up, 1, 2]);
+    cluster.change({ kind: 'recover', voters: [idOf(up + 1)] });
     cluster.lose('dc2').lose('dc3');
-    expect(await cluster.refusal(ABANDON, { checks: 'skip' })).toContain('start n3 n4');
+    expect(await cluster.refusal(ABANDON, { checks: 'skip' })).toContain(`start ${down}`);
+    cluster.down.clear();
+    await cluster.lose('dc2').request(ABANDON);
+    expect(cluster.entries).toEqual(['recover', 'remove-dc']);
   });
 
   it('is cleared from a replication that outlived its nodes', async () => {
@@ -400,6 +422,16 @@ describe('a data centre that is retired or abandoned', () => {
     await cluster.request(change, { commit: false });
     const { staged } = await cluster.lose('dc2').request(ABANDON);
     expect(staged.map(({ text }) => text)).toEqual(['n6 joins', 'namespace both has dc1=3 copies']);
+  });
+
+  it.each([
+    { namespace: 'both', replication: { dc2: 2 } },
+    { namespace: 'moving', replication: { dc1: 3, dc2: 2 }, home: 'dc2' },
+  ])('discards a staged change that depends on it: %j', async (change) => {
+    const cluster = two().create('moving', { ...SERIAL, home: 'dc1' });
+    await cluster.request({ action: 'replicate', ...change }, { commit: false });
+    expect(cluster.state.staged).toHaveLength(1);
+    expect((await cluster.lose('dc2').request(ABANDON)).staged).toEqual([]);
   });
 
   it('takes one entry and a few checks at 150 + 150 nodes', async () => {

@@ -114,6 +114,18 @@ it.each(Object.entries(TRANSCRIPTS))('%s', (_, transcript) => {
   );
 });
 
+it.each([
+  ['SET k 1', ['APPEND k 1', 'SETRANGE k 0 2', 'DECR k', 'INCRBYFLOAT k 1', 'GETEX k'], 10],
+  ['HSET k f 1 g 1', ['HSET k f 2', 'HSETNX k h 1', 'HINCRBY k f 1', 'HDEL k f'], 10],
+  ['SET k 1', ['SET k 2', 'GETSET k 2', 'MSET k 2'], -1],
+])('after %s and EXPIRE 10, each of %j leaves a TTL of %i', (create, changes, ttl) => {
+  for (const change of changes) {
+    const draft = emptyDraft();
+    for (const line of [create, 'EXPIRE k 10', change]) run(draft, line);
+    expect(run(draft, 'TTL k'), change).toBe(ttl);
+  }
+});
+
 it("gives a new key the namespace's time to live, until PERSIST", () => {
   const draft = emptyDraft(60_000);
   const lines = ['HSET h f v', 'TTL h', 'PERSIST h', 'HSET h g v', 'TTL h'];

@@ -10,11 +10,12 @@ import { PinoLogger } from '../../../../src/server/process/pino-logger.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 
-const STATUS = { kind: 'status', status: { clusterId: '', dc: '', port: 7400 } };
+const STATUS = { kind: 'status', status: { clusterId: 'c1', dc: 'east', port: 7400 } };
 
 /** Stands in for a worker of `node:cluster`. It sends a status every second, unless it is silent. */
 class FakeWorker extends EventEmitter {
   isSilent = false;
+  readonly received: unknown[] = [];
   /** The signal that ended it. */
   endedBy: string | undefined;
   readonly process = Object.assign(new EventEmitter(), {
@@ -33,7 +34,11 @@ class FakeWorker extends EventEmitter {
   }
 
   isConnected(): boolean {
-    return false;
+    return this.endedBy === undefined;
+  }
+
+  send(message: unknown): void {
+    this.received.push(message);
   }
 
   #report(): void {
@@ -80,6 +85,16 @@ describe('a pool of workers', () => {
     expect(failures).toMatchObject([{ code: 'KV_INTERNAL' }]);
     expect(workers).toHaveLength(12);
     expect(workers[0]!.endedBy).toBe('SIGKILL');
+  });
+
+  it('gives a replacement the cluster, data centre and log level of the others', async () => {
+    const { pool, workers, crash } = await started();
+    pool.reload('debug');
+    await crash(1);
+    workers[2]!.emit('message', { kind: 'hello' });
+    expect(workers[2]!.received).toMatchObject([
+      { kind: 'start', config: { clusterId: 'c1', dc: 'east', logLevel: 'debug' } },
+    ]);
   });
 
   it('forgets a restart after a minute', async () => {
