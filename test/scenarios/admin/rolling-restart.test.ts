@@ -9,6 +9,7 @@ import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.
 import type { NodeReport } from '../../../src/core/views/node-views.js';
 import { pause } from '../../../src/env/pause.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
+import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { defined } from '../../support/defined.js';
 
@@ -24,6 +25,7 @@ class Operator {
   /** Nodes go to three racks, and to the data centres, in turn. */
   static async of(size: number, { dcs = 1, seed = 1 } = {}): Promise<Operator> {
     const cluster = await ChangingCluster.of(size, seed, (one) => {
+      withLittleUpkeep(one);
       one.locationOf = (host) => {
         const at = Number(host.slice(1)) - 1;
         return { host, rack: `r${(at % 3) + 1}`, dc: `dc${(at % dcs) + 1}` };

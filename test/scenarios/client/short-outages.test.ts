@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { asKvError, KvError } from '../../../src/core/errors.js';
 import { LOAD_BALANCER } from '../../../src/sim/sim-router.js';
-import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, text, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 
 const ALL = { level: 'all' };
 
 async function setUp(path: 'nodes' | 'a router' = 'nodes', nodes = 3) {
-  const cluster = await BootedCluster.of(nodes, 7);
+  const cluster = await BootedCluster.of(nodes, 7, withLittleUpkeep);
   if (path === 'a router') await cluster.routers.start('r1');
   const requests: string[] = [];
   const { client } = cluster.client('c1', {

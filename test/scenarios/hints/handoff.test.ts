@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 
 let cluster: BootedCluster;
 
 beforeEach(async () => {
-  cluster = await BootedCluster.of(3);
+  cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
   // The first write opens the cluster.
   await write('n1', 'before');
 });
@@ -119,7 +119,7 @@ describe('hints', () => {
   });
 
   it('preserve a write at level any across a crash of their holder', async () => {
-    cluster = await BootedCluster.of(4);
+    cluster = await BootedCluster.of(4, 1, withLittleUpkeep);
     await write('n1', 'before');
     const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n1'));
     for (const name of ['n2', 'n3', 'n4']) await lose(name);
@@ -132,7 +132,7 @@ describe('hints', () => {
   });
 
   it('for a removed node go to the current owners', async () => {
-    cluster = await BootedCluster.of(4);
+    cluster = await BootedCluster.of(4, 1, withLittleUpkeep);
     await write('n1', 'before');
     const key = cluster.keyWhere('n1', (replicas) => replicas.includes('n4'));
     await lose('n4');
@@ -144,7 +144,7 @@ describe('hints', () => {
   });
 
   it('for a removed node are not blocked by hints for an owner that is down', async () => {
-    cluster = await BootedCluster.of(5);
+    cluster = await BootedCluster.of(5, 1, withLittleUpkeep);
     await write('n1', 'before');
     const keys = Array.from({ length: 60 }, (_, i) => `k${i}`);
     const missed = keys.filter((key) => cluster.replicas('n1', key).includes('n5'));

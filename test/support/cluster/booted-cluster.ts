@@ -156,3 +156,8 @@ function requestOf(operation: NodeOperation): ClientRequest {
 export function text(result: { readonly value: Uint8Array | undefined }): string | undefined {
   return result.value === undefined ? undefined : utf8Decode(result.value);
 }
+
+/** Prepares a cluster whose test is about neither balance nor repair, which take much of its time. */
+export function withLittleUpkeep(cluster: SimCluster): void {
+  cluster.startOptions = { vnodes: 4, repairCycleMs: 86_400_000 };
+}
