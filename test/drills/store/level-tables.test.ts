@@ -277,6 +277,20 @@ it('an open map can be checked while tables are created and deleted', async () =
   await storage.close();
 });
 
+it('a map that is reopened and compacted during a check has no damage', async () => {
+  const contents = { folder: 'reopened', entries: 300, valueBytes: 1_000 };
+  await (await filled(contents)).close();
+  const manifests: string[] = [];
+  for await (const { name, damage } of disk.checkTables('reopened')) {
+    expect(damage).toBeUndefined();
+    if (!name.startsWith('MANIFEST') || manifests.push(name) > 1) continue;
+    const storage = await filled(contents);
+    await storage.compact({ gte: new Uint8Array(0), lt: Uint8Array.of(0xff) });
+    await storage.close();
+  }
+  expect(new Set(manifests).size).toBe(2);
+});
+
 it('a check resumes after the given table and wraps around to end with it', async () => {
   const all = (await checked('small')).map(({ name }) => name);
   const [tables, after] = [all.slice(2), all[3] ?? ''];

@@ -30,20 +30,26 @@ export async function* checkTables(
   const check = (name: string, how: (bytes: number) => FileCheck<void>) =>
     checkFile(join(path, name), buffer, how);
   let named = '';
-  const current = await check('CURRENT', function* (bytes) {
-    named = yield* readCurrent(bytes);
-  });
+  const checkCurrent = (): Promise<TableCheck | undefined> =>
+    check('CURRENT', function* (bytes) {
+      named = yield* readCurrent(bytes);
+    });
+  const current = await checkCurrent();
   if (current !== undefined) yield current;
   else if (await isHeadless(path).catch((cause: unknown) => refuseFile(path, cause)))
     yield missing('CURRENT');
   if (named === '') return;
 
   const manifest = new Manifest();
-  const readOn = async (): Promise<TableCheck> =>
-    (await check(named, (bytes) => manifest.readOn(bytes))) ?? missing(named);
+  /** Returns undefined if LevelDB has been reopened, which replaces its MANIFEST. */
+  const readOn = async (name = named): Promise<TableCheck | undefined> => {
+    const read = await check(name, (bytes) => manifest.readOn(bytes));
+    if (read === undefined) await checkCurrent();
+    return name === named ? (read ?? missing(name)) : undefined;
+  };
   const first = await readOn();
-  yield first;
-  if (first.damage !== undefined) return;
+  yield* first === undefined ? checkTables(path, after) : [first];
+  if (first === undefined || first.damage !== undefined) return;
   for (const number of inTurn([...manifest.tables.keys()], after)) {
     const listedBytes = manifest.tables.get(number)?.bytes;
     // The table was deleted during the check.
@@ -55,6 +61,10 @@ export async function* checkTables(
       continue;
     }
     const again = await readOn();
+    if (again === undefined) {
+      yield* checkTables(path, name);
+      return;
+    }
     if (again.damage !== undefined) yield again;
     else if (manifest.tables.has(number)) yield missing(name);
   }
