@@ -20,8 +20,11 @@ export class GroupStarts {
     this.#loadKnownMs = env.clock.monotonicMs() + LIMITS.clientSampleMs;
   }
 
-  /** Returns whether a group starts now, beside `running` others. */
-  admit(running: number): boolean {
+  /** Returns whether a group starts now, beside those that started at these times. */
+  admit(startsMs: readonly number[]): boolean {
+    const running = startsMs.length;
+    // A large group is paced by its bytes, and must not hold up the small ones.
+    this.#lastMs = Math.min(this.#lastMs, Math.max(...startsMs));
     const nowMs = this.#env.clock.monotonicMs();
     const load = this.#env.clients?.()?.state ?? 'none';
     if (load === 'late') this.#width = 1;

@@ -195,15 +195,16 @@ export class PlanFollower {
     const failed = new Map<MovingGroup, string>();
     const finished = new AbortController();
     const idle = AbortSignal.any([finished.signal, state.signal]);
-    const moving = new Set<MovingGroup>();
+    const moving = new Map<MovingGroup, number>();
     const starts = new GroupStarts(this.#parts);
     let lastStartedMs = this.#parts.clock.monotonicMs();
     const work = async (): Promise<void> => {
       while (!idle.aborted) {
-        const group = queue.length > 0 && starts.admit(moving.size) ? queue.pop() : undefined;
+        const mayStart = queue.length > 0 && starts.admit([...moving.values()]);
+        const group = mayStart ? queue.pop() : undefined;
         if (group !== undefined) {
           failed.delete(group);
-          moving.add(group);
+          moving.set(group, this.#parts.clock.monotonicMs());
           const why = await this.#moveGroup(view, group, state).catch(expected);
           moving.delete(group);
           note(group, why);

@@ -26,6 +26,16 @@ it('moves small groups one at a time while clients are delayed', async () => {
   expect([driven.maxMoving, driven.step]).toEqual([1, undefined]);
 });
 
+it('moves small groups back to back beside a large one', async () => {
+  driven.clients = 'late';
+  driven.groupMs = 60_000;
+  await driven.advance(1_500);
+  driven.groupMs = 100;
+  await driven.advance(6_000);
+  expect(driven.moved).toBeGreaterThanOrEqual(3);
+  expect(driven.maxMoving).toBe(2);
+});
+
 it.each([
   ['none', 2_500],
   ['served', 5_000],
