@@ -1,7 +1,7 @@
 import { open, readdir, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { makeDirectory, syncDirectory } from '../../host/directories.js';
-import { unlessMissing } from '../../host/file-errors.js';
+import { systemCode, unlessMissing } from '../../host/file-errors.js';
 import { volumeOf } from '../../host/volume.js';
 
 /** A position is `file number * FILE_SPAN + offset`. Files are never renamed, so it stays valid. */
@@ -147,7 +147,11 @@ export class AuditFiles {
 
   async #numbers(): Promise<readonly number[]> {
     const pattern = new RegExp(`^${this.#options.name}-(\\d{6,7})\\.jsonl$`);
-    const names = (await unlessMissing(readdir(this.#options.folder))) ?? [];
+    // A stale NFS handle is no empty folder: the numbers would start again.
+    const names = await readdir(this.#options.folder).catch((error: unknown) => {
+      if (systemCode(error) === 'ENOENT') return [];
+      throw error;
+    });
     return names
       .flatMap((name) => pattern.exec(name)?.[1] ?? [])
       .map(Number)
