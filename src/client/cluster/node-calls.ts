@@ -1,5 +1,5 @@
 import type { AdminCalls } from '../../core/admin-calls.js';
-import { expected, KvError } from '../../core/errors.js';
+import { expected, type KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
