@@ -17,14 +17,16 @@ declare const WebAssembly:
  */
 export class UncachedFile {
   readonly #file: FileHandle;
-  readonly #window: Uint8Array;
+  /** Undefined if the page cache will do. */
+  readonly #window: Uint8Array | undefined;
 
-  private constructor(file: FileHandle, window: Uint8Array) {
+  private constructor(file: FileHandle, window?: Uint8Array) {
     this.#file = file;
     this.#window = window;
   }
 
-  static async open(path: string): Promise<UncachedFile> {
+  static async open(path: string, isUncached = true): Promise<UncachedFile> {
+    if (!isUncached) return new UncachedFile(await open(path, 'r'));
     const window = spare.pop() ?? alignedWindow() ?? new Uint8Array(WINDOW_PAGES * ALIGN_BYTES);
     const direct = 'O_DIRECT' in constants ? await openDirect(path, window) : undefined;
     return new UncachedFile(direct ?? (await open(path, 'r')), window);
@@ -49,6 +51,10 @@ export class UncachedFile {
 
   /** Returns up to `length` bytes, and none at the end. They are valid until the next call. */
   async borrow(position: number, length: number): Promise<Uint8Array> {
+    if (this.#window === undefined) {
+      const { buffer, bytesRead } = await this.#file.read(new Uint8Array(length), { position });
+      return buffer.subarray(0, bytesRead);
+    }
     const skipped = position % ALIGN_BYTES;
     const size = ALIGN_BYTES * Math.min(WINDOW_PAGES, Math.ceil((skipped + length) / ALIGN_BYTES));
     const { bytesRead } = await this.#file.read(this.#window, 0, size, position - skipped);
@@ -58,7 +64,7 @@ export class UncachedFile {
   /** Call it once. */
   async close(): Promise<void> {
     await this.#file.close();
-    spare.push(this.#window);
+    if (this.#window !== undefined) spare.push(this.#window);
   }
 }
 
