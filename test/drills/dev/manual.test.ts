@@ -10,22 +10,18 @@ import { endLocalCluster, recordedState } from './local-cluster.js';
 
 /** Every other `sh` block with a `kv` command runs. `manual-commands.test.ts` parses these too. */
 const SECTIONS_NOT_RUN: Readonly<Record<string, string>> = {
-  'README.md#a-cluster-by-hand': 'readme.test.ts runs it',
+  'docs/deployment.md#a-cluster-by-hand': 'by-hand.test.ts runs it',
   'docs/data.md#batches': 'needs jq',
   'docs/load-testing.md#choosing-a-load': 'takes minutes; bench.test.ts runs short loads',
   'docs/modes.md#locks': 'needs jq',
   'docs/deployment.md#systemd': 'test/deploy runs it',
-  'docs/deployment.md#kubernetes': 'test/deploy runs it',
   'docs/deployment.md#routers-with-systemd': 'test/deploy runs it',
-  'docs/deployment.md#routers-in-kubernetes': 'test/deploy runs it',
-  'docs/deployment.md#more-pods-and-new-certificates': 'test/deploy runs it',
   'docs/protocol.md#quick-start': 'test/deploy runs it',
   'docs/deployment.md#rolling-restarts': 'needs other machines',
   'docs/deployment.md#upgrading-by-rack': 'needs other machines',
   'docs/deployment.md#several-nodes-on-one-machine': 'needs other machines',
   'docs/incidents.md#a-node-is-permanently-lost': 'needs dead nodes',
   'docs/incidents.md#a-node-has-lost-its-volume': 'in-place.test.ts runs it',
-  'docs/deployment.md#a-pod-has-lost-its-volume': 'needs Kubernetes',
   'docs/incidents.md#most-voters-are-lost': 'needs dead nodes',
   'docs/incidents.md#most-owners-of-a-range-are-lost': 'needs dead nodes',
   'docs/operations.md#removing-nodes': 'needs five nodes',
@@ -42,7 +38,7 @@ const LINE_NOT_RUN = /^kv (?:dashboard|hints purge|whoami --user)|--follow|--wor
 
 /** What the text around a block assumes. */
 const SET_UP: Readonly<Record<string, string>> = {
-  'README.md#kv': 'kv status --until healthy',
+  'README.md#try-it': 'kv status --until healthy',
   'docs/backup.md#make-a-backup': 'kv namespace create orders; kv put -n orders order:1042 tea',
   'docs/backup.md#restore': 'kv namespace drop orders --confirm orders',
   'docs/backup.md#restore-with-many-cores-and-machines':

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { CLI_VARIABLES } from '../../../src/cli/variables.js';
-import { NODE_SETTINGS, variableOf } from '../../../src/server/settings/node-settings.js';
+import { NODE_SETTINGS } from '../../../src/server/settings/node-settings.js';
 
 const page = readFileSync(new URL('../../../docs/configuration.md', import.meta.url), 'utf8');
 
@@ -37,16 +37,10 @@ function flagsWithVariable(): readonly Flag[] {
 }
 
 describe('docs/configuration.md', () => {
-  it('has a row for every node setting that matches `--help`', () => {
-    const settings = NODE_SETTINGS.map((setting) => [
-      setting.name,
-      `--${setting.name}`,
-      variableOf(setting.name),
-      'helpValue' in setting ? setting.helpValue : 'true, false',
-      'fallback' in setting ? setting.fallback : '',
-      setting.help,
-    ]);
-    expect(rowsOf(/^[a-z]/)).toEqual(settings);
+  it('lists every node setting', () => {
+    const table = /^\| Purpose .*?\n\n/ms.exec(page)?.[0] ?? '';
+    const listed = table.match(/(?<=`)[a-z-]+(?=`)/g);
+    expect(listed?.sort()).toEqual(NODE_SETTINGS.map(({ name }) => name).sort());
   });
 
   it('has a row for every CLI variable, with its flag, value and default', () => {

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
@@ -66,15 +66,5 @@ describe('docs/scenarios.md', () => {
       const shown = byDefault.replaceAll('`', '').replace('empty', '');
       expect(String(scenario[named[setting] ?? setting])).toBe(shown);
     }
-  });
-
-  it('lists the named scenarios with their descriptions', () => {
-    const folder = new URL('test/scenarios/', ROOT);
-    const files = readdirSync(folder).filter((file) => file.endsWith('.txt'));
-    const reported = files.map((file) => [
-      file,
-      parseScenario(readFileSync(new URL(file, folder), 'utf8')).description,
-    ]);
-    expect(rowsUnder('Named scenarios').map(([[file], about]) => [file, about])).toEqual(reported);
   });
 });

@@ -1,7 +1,8 @@
-import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { mkdirSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { shellBlocksOf } from '../../support/docs/pages.js';
 import { Stage } from '../../support/processes/stage.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 
@@ -14,12 +15,6 @@ beforeAll(() => {
 afterAll(async () => {
   await stage.clear();
 });
-
-/** The first block of commands below a heading of the README. */
-function commandsOf(heading: string): string {
-  const [, section = ''] = readFileSync(join(ROOT, 'README.md'), 'utf8').split(`## ${heading}\n`);
-  return /```sh\n([^]*?)```/.exec(section)?.[1] ?? '';
-}
 
 function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
@@ -38,11 +33,14 @@ async function freePort(): Promise<number> {
   }
 }
 
-it('the README commands for starting a cluster by hand work', async () => {
+it('the documented commands for starting a cluster by hand work', async () => {
   const bin = join(stage.dir, 'bin');
   mkdirSync(bin);
   symlinkSync(join(ROOT, 'bin/run.js'), join(bin, 'kv'));
-  let commands = commandsOf('A cluster by hand');
+  let commands = shellBlocksOf('docs/deployment.md')
+    .filter(({ section }) => section.endsWith('#a-cluster-by-hand'))
+    .flatMap(({ lines }) => lines)
+    .join('\n');
   for (const port of ['7501', '7502', '7503'])
     commands = commands.replaceAll(port, String(await freePort()));
 
