@@ -25,6 +25,9 @@ func cluster(port string, files []string) {
 	if os.Getenv("EXPECT_PAUSE") != "" {
 		options.ClusterStateReloadInterval = time.Second
 		options.ReadTimeout = 3 * time.Second
+		// By default, each command and each reload that picks the paused node dials it for 25 s.
+		options.DialTimeout = 2 * time.Second
+		options.DialerRetries = 1
 	}
 	if len(files) > 0 {
 		roots := x509.NewCertPool()
