@@ -31,6 +31,8 @@ export interface CallerAccess {
   scan(request: ScanRequest, remainingMs: number): Promise<ScanResult>;
   /** Returns the error that an operation would get for a missing role, and audits the refusal. */
   refusal(action: 'read' | 'write', namespace: string): KvError | undefined;
+  /** Unlike `refusal`, this audits nothing. */
+  mayRead(namespace: string): boolean;
   /** Returns the mode of a namespace as far as it is known here, without waiting. */
   modeOf(namespace: string): NamespaceMode | undefined;
   /**

@@ -20,12 +20,13 @@ import type { DataOptions } from './data/partition-queues.js';
 import { LISTENER_LIMITS } from './listener-limits.js';
 import { errorReply } from './reply.js';
 import { CommandLookup } from './server/command-lookup.js';
+import { KeyCounts } from './server/key-counts.js';
 import type { ListenerCommand } from './server/listener-command.js';
 import { ListenerMetrics } from './server/listener-metrics.js';
 import type { Listener, RedisSettings } from './server/listener.js';
 
 export interface RedisServerParts
-  extends Pick<DataOptions, 'prepareScript'>, Pick<Listener, 'peers'> {
+  extends Pick<DataOptions, 'prepareScript'>, Pick<Listener, 'peers' | 'rssBytes'> {
   readonly settings: RedisSettings;
   readonly clock: Clock;
   readonly random: Random;
@@ -53,12 +54,15 @@ export class RedisServer {
 
   constructor(parts: RedisServerParts) {
     const { settings, clock, random, release } = parts;
+    const log = parts.log.child('redis');
     const listener: Listener = {
       settings,
       clock,
       random,
       release,
       peers: parts.peers,
+      rssBytes: parts.rssBytes,
+      keyCounts: new KeyCounts(clock, log),
       runId: toHex(random.bytes(20)),
       startedMs: clock.monotonicMs(),
       counts: { connections: 0, rejectedConnections: 0, commands: 0, errors: 0 },
@@ -70,7 +74,7 @@ export class RedisServer {
     };
     this.#context = {
       listener,
-      log: parts.log.child('redis'),
+      log,
       commands: new CommandLookup(parts.commands ?? []),
       data: new DataCommands({
         ...parts,

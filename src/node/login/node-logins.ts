@@ -140,6 +140,10 @@ class NodeAccess implements CallerAccess {
     return this.#refusalOf(action === 'read' ? 'Get' : 'Put', action, namespace);
   }
 
+  mayRead(namespace: string): boolean {
+    return authorize(this.#caller, 'read', namespace) === undefined;
+  }
+
   modeOf(namespace: string): NamespaceMode | undefined {
     return this.#shared.namespaces.modeOf(namespace);
   }

@@ -234,7 +234,8 @@ export class DataSession {
       return;
     }
     const end = (result: Reply[] | ErrorReply | 'changed'): void => {
-      if (!Array.isArray(result)) done(replyOf(result));
+      if (!Array.isArray(result))
+        done(watched.length === 0 && steps.length > 1 ? pipelineReplyOf(result) : replyOf(result));
       else if (steps.length === commands.length) done(result);
       else void withLocalReplies(commands, result, new Turn(this.#options.clock)).then(done);
     };
@@ -255,6 +256,14 @@ export class DataSession {
       script: prepareScript?.(args, this) ?? NO_SCRIPTS,
     };
   }
+}
+
+/** Some clients wrap every pipeline in MULTI, although their user wanted no transaction. */
+function pipelineReplyOf(result: ErrorReply | 'changed'): Reply {
+  if (result === 'changed' || !result.text.startsWith('CROSSSLOT')) return replyOf(result);
+  return errorReply(
+    `${result.text}, or send the pipeline without MULTI (in redis-py, transaction=False)`,
+  );
 }
 
 function replyOf(result: ErrorReply | 'changed'): Reply {

@@ -1,6 +1,7 @@
 import { partitionOf } from '../../core/ring/token.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { equalBytes, utf8Encode } from '../../stdx/bytes.js';
+import { missingCommandAdvice } from '../missing-commands.js';
 import { errorReply, type ErrorReply, type Reply } from '../reply.js';
 import { DATA_COMMANDS } from './command-table.js';
 import { hasValidArity, keysOf, type Args } from './command.js';
@@ -53,7 +54,10 @@ function keylessReply(name: string, args: Args, nowMs: number): Reply {
   if (name === 'echo') return args.length === 2 ? args[1]! : WRONG_ARITY;
   if (name === 'ping')
     return args.length > 2 ? WRONG_ARITY : (args[1] ?? { kind: 'status', text: 'PONG' });
-  if (name !== 'time') return errorReply('ERR Unknown command called from script');
+  if (name !== 'time') {
+    const which = `'${name.replaceAll(/[^!-~]/g, '?')}' ${missingCommandAdvice(name)}`;
+    return errorReply(`ERR Unknown command called from script: ${which.trimEnd()}`);
+  }
   if (args.length > 1) return WRONG_ARITY;
   return [Math.floor(nowMs / 1000), (nowMs % 1000) * 1000].map((part) => utf8Encode(`${part}`));
 }

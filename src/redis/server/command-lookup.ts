@@ -2,6 +2,7 @@ import { byteText } from '../../stdx/byte-text.js';
 import { DATA_COMMANDS } from '../data/command-table.js';
 import { hasValidArity, arityError, type Args } from '../data/command.js';
 import { wordOf } from '../data/commands/arguments.js';
+import { missingCommandAdvice } from '../missing-commands.js';
 import { errorReply, type ErrorReply } from '../reply.js';
 import { CLUSTER_COMMANDS } from './cluster-commands.js';
 import { commandInfo } from './command-info.js';
@@ -53,5 +54,8 @@ function unknownCommand(args: Args): ErrorReply {
   let start = '';
   for (let at = 1; at < args.length && start.length < SHOWN_BYTES; at++)
     start += `'${shown(args[at], SHOWN_BYTES - start.length)}' `;
-  return errorReply(`ERR unknown command '${shown(args[0])}', with args beginning with: ${start}`);
+  const advice = missingCommandAdvice(shown(args[0]).toLowerCase());
+  return errorReply(
+    `ERR unknown command '${shown(args[0])}', with args beginning with: ${start}${advice}`,
+  );
 }

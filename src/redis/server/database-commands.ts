@@ -1,4 +1,3 @@
-import { tokenOf } from '../../core/ring/token.js';
 import { compileGlob } from '../glob.js';
 import { LISTENER_LIMITS } from '../listener-limits.js';
 import { errorReply, isErrorReply, type Reply } from '../reply.js';
@@ -7,7 +6,6 @@ import { KeyPages } from './key-pages.js';
 import type { Call, ListenerCommand } from './listener-command.js';
 import { scan } from './scan-command.js';
 
-const COUNTED_KEYS = 10_000;
 /** Covers the encoding of a key in a reply, and its array. */
 const KEY_OVERHEAD_BYTES = 48;
 const RANDOM_AMONG = 16;
@@ -52,19 +50,7 @@ async function randomKey(call: Call): Promise<Reply> {
   return null;
 }
 
-/** Estimates a large database from the share of the ring that its first keys fill. */
 async function countKeys(call: Call): Promise<Reply> {
-  let count = 0;
-  let last = { token: -1, keys: 0 };
-  for await (const { entries, progress } of (await KeyPages.open(call, 'read')).all()) {
-    count += entries.length;
-    for (const { key } of entries) {
-      const token = tokenOf(key);
-      last = { token, keys: token === last.token ? last.keys + 1 : 1 };
-    }
-    // A large hash tag tends to be where the count stops, and says nothing about the rest.
-    if (count > COUNTED_KEYS)
-      return last.keys + (progress > 0 ? Math.round((count - last.keys) / progress) : 0);
-  }
-  return count;
+  const pages = await KeyPages.open(call, 'read');
+  return (await call.listener.keyCounts.count(pages.database.namespace, pages.all())).keys;
 }

@@ -50,6 +50,8 @@ export async function flush(call: Call, which: 'selected' | 'all'): Promise<Repl
     return errorReply(
       `ERR ${error.code} partly applied: deleted ${progress.deleted} keys, then ${error.message}`,
     );
+  } finally {
+    for (const name of names) listener.keyCounts.forget(name);
   }
 }
 

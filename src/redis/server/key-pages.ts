@@ -17,21 +17,25 @@ export type PageOptions = Partial<
   >
 >;
 
+type Reader = Pick<Call, 'listener'> & {
+  readonly client: Pick<Call['client'], 'access' | 'database' | 'isClosing'>;
+};
+
 /** Reads the keys of one database, a page at a time. Each page has the whole timeout. */
 export class KeyPages {
   readonly database: Database;
   /** Undefined if the namespace does not exist. */
   readonly mode: 'serial' | 'lww' | undefined;
-  readonly #call: Call;
+  readonly #call: Reader;
 
-  private constructor(call: Call, database: Database, mode: KeyPages['mode']) {
+  private constructor(call: Reader, database: Database, mode: KeyPages['mode']) {
     this.#call = call;
     this.database = database;
     this.mode = mode;
   }
 
   /** A missing namespace has no keys. @throws KvError without the role, and in siblings mode */
-  static async open(call: Call, action: 'read' | 'write', namespace?: string): Promise<KeyPages> {
+  static async open(call: Reader, action: 'read' | 'write', namespace?: string): Promise<KeyPages> {
     const { access, database } = call.client;
     const name = namespace ?? call.listener.namespaces[database]!;
     const refusal = access.refusal(action, name);

@@ -2,6 +2,7 @@ import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
 import type { LruCache } from '../../stdx/lru-cache.js';
 import type { Client } from '../client.js';
+import type { KeyCounts } from './key-counts.js';
 
 /** The version that kv reports. Later ones make some of them send commands that kv lacks. */
 export const REDIS_VERSION = '7.2.4';
@@ -43,6 +44,9 @@ export interface Listener {
   readonly release: string;
   /** Without peers, a listener names only the address at which it was reached. */
   readonly peers?: (() => ListenerPeers | undefined) | undefined;
+  /** The memory of the process. The simulator has none. */
+  readonly rssBytes?: (() => number) | undefined;
+  readonly keyCounts: KeyCounts;
   readonly runId: string;
   /** Monotonic. */
   readonly startedMs: number;

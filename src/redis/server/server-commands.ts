@@ -1,8 +1,10 @@
+import { within } from '../../env/within.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { wordOf } from '../data/commands/arguments.js';
 import { compileGlob } from '../glob.js';
 import { LISTENER_LIMITS } from '../listener-limits.js';
 import { errorReply, isErrorReply, type Reply } from '../reply.js';
+import { KeyPages, type Page } from './key-pages.js';
 import { container, shown, type Call, type ListenerCommand } from './listener-command.js';
 import { REDIS_VERSION } from './listener.js';
 
@@ -44,10 +46,13 @@ function getConfig({ args }: Call): Reply {
   return { kind: 'map', items: items.flat() };
 }
 
-function info(call: Call): Reply {
+async function info(call: Call): Promise<Reply> {
   const wanted = new Set(call.args.slice(1).map(wordOf));
   const wantsAll = wanted.size === 0 || EVERY_SECTION.some((word) => wanted.has(word));
-  const sections = Object.entries(sectionsOf(call))
+  const isAsked = wanted.has('keyspace');
+  const own = sectionsOf(call);
+  const Keyspace = wantsAll || isAsked ? await keyspaceOf(call, isAsked) : {};
+  const sections = Object.entries({ ...own, Keyspace })
     .filter(([title]) => wantsAll || wanted.has(title.toLowerCase()))
     .map(([title, fields]) => {
       const lines = Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`);
@@ -56,12 +61,39 @@ function info(call: Call): Reply {
   return { kind: 'verbatim', text: sections.join('\r\n') };
 }
 
-/** Clients send INFO when they connect, so it reads no data. Keyspace is therefore empty. */
+/** Clients send INFO when they connect, so it waits for a count only if it names this section. */
+async function keyspaceOf(
+  { client, listener }: Call,
+  waits: boolean,
+): Promise<Record<string, string>> {
+  const { access, database } = client;
+  const { clock, keyCounts, namespaces, settings } = listener;
+  const readable = namespaces.filter(
+    (name) => (access.modeOf(name) ?? 'siblings') !== 'siblings' && access.mayRead(name),
+  );
+  // A count outlives the connection, which a monitor closes at once.
+  const reader = { listener, client: { access, database, isClosing: false } };
+  async function* pagesOf(name: string): AsyncGenerator<Page> {
+    yield* (await KeyPages.open(reader, 'read', name)).all();
+  }
+  const counted = Promise.all(readable.map((name) => keyCounts.refresh(name, pagesOf(name))));
+  if (waits) await within(clock, settings.timeoutMs, counted);
+  const lines: Record<string, string> = {};
+  for (const name of readable) {
+    const count = keyCounts.known(name);
+    if (count === undefined || count.keys === 0) continue;
+    lines[`db${namespaces.indexOf(name)}`] =
+      `keys=${count.keys},expires=${count.expiring},avg_ttl=${count.meanTtlMs}`;
+  }
+  return lines;
+}
+
 function sectionsOf({ client, listener }: Call): Record<string, Record<string, string | number>> {
   const { clock, counts, settings } = listener;
   const { localAddress } = client.parts;
   const uptimeSeconds = Math.floor((clock.monotonicMs() - listener.startedMs) / 1000);
   const namespace = listener.namespaces[client.database]!;
+  const usedBytes = listener.rssBytes?.() ?? 0;
   return {
     Server: {
       redis_version: REDIS_VERSION,
@@ -82,7 +114,13 @@ function sectionsOf({ client, listener }: Call): Record<string, Record<string, s
       maxclients: LISTENER_LIMITS.connections,
       blocked_clients: 0,
     },
-    Memory: { maxmemory: CONFIG.maxmemory, maxmemory_policy: CONFIG['maxmemory-policy'] },
+    Memory: {
+      used_memory: usedBytes,
+      used_memory_human: `${(usedBytes / 2 ** 20).toFixed(2)}M`,
+      used_memory_rss: usedBytes,
+      maxmemory: CONFIG.maxmemory,
+      maxmemory_policy: CONFIG['maxmemory-policy'],
+    },
     Persistence: { loading: 0, async_loading: 0, rdb_bgsave_in_progress: 0, aof_enabled: 1 },
     Stats: {
       total_connections_received: counts.connections,
@@ -93,6 +131,5 @@ function sectionsOf({ client, listener }: Call): Record<string, Record<string, s
     },
     Replication: { role: 'master', connected_slaves: 0 },
     Cluster: { cluster_enabled: 0 },
-    Keyspace: {},
   };
 }

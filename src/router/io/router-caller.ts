@@ -55,6 +55,11 @@ export class RouterCaller extends Caller {
     return missingRole(this, action, namespace);
   }
 
+  mayRead(namespace: string): boolean {
+    const rights = this.#reported?.rights ?? EVERYTHING;
+    return this.rights().refusal === undefined && permits(rights, 'read', namespace);
+  }
+
   /** Whether the router may answer a read itself. */
   mayUseCache(namespace: string): boolean {
     const reported = this.#reported;

@@ -37,6 +37,7 @@ function accessOf(security: RouterSecurity, router: Router, caller: RouterCaller
         router.scan({ ...request, caller: caller.routed }, ms),
       ),
     refusal: (action, namespace) => caller.refusalOf(action, namespace),
+    mayRead: (namespace) => caller.mayRead(namespace),
     modeOf: (namespace) => router.modeOf(namespace),
     openNamespace: (name, { create }) => openNamespace(router, name, create),
     close: security.onReview(() => {

@@ -10,10 +10,20 @@ const SAMPLE_MS = 10;
 /** The nanoseconds between samples of the event loop. */
 type DelayHistogram = Pick<IntervalHistogram, 'count' | 'percentile' | 'reset' | 'disable'>;
 
+export function rssBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    // On Linux that needs a descriptor, and a node without one must still report. This is the peak.
+    return process.resourceUsage().maxRSS * 1024;
+  }
+}
+
 /** Runtime statistics of the Node.js process. */
 export class NodeProcessFacts implements ProcessFacts {
   readonly pid = process.pid;
   readonly nodeVersion = process.versions.node;
+  readonly rssBytes = rssBytes;
   readonly release: string;
   readonly #delay: DelayHistogram;
   readonly #recent: DelayHistogram;
@@ -24,15 +34,6 @@ export class NodeProcessFacts implements ProcessFacts {
     this.release = release;
     this.#delay = monitorDelay();
     this.#recent = monitorDelay();
-  }
-
-  rssBytes(): number {
-    try {
-      return process.memoryUsage.rss();
-    } catch {
-      // On Linux that needs a descriptor, and a node without one must still report. This is the peak.
-      return process.resourceUsage().maxRSS * 1024;
-    }
   }
 
   heapBytes(): number {

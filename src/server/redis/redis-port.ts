@@ -17,6 +17,7 @@ import type { ListenerPeers } from '../../redis/server/listener.js';
 import { formatAddress } from '../../stdx/address.js';
 import { assert } from '../../stdx/assert.js';
 import { listenOn, type ListenerEnv } from '../grpc/grpc-listener.js';
+import { rssBytes } from '../process/process-facts.js';
 import { TlsAcceptor } from '../tls/tls-acceptor.js';
 import type { Inbound } from '../tls/tls-inbound.js';
 import type { RedisConfig } from './redis-settings.js';
@@ -73,6 +74,7 @@ export class RedisPort {
     this.#server = new RedisServer({
       ...parts,
       settings: parts.config,
+      rssBytes,
       peers: () => this.gossip?.peers(),
       prepareScript: (args, client) => scripts.prepare(args, client),
       commands: [scriptCommand(scripts)],

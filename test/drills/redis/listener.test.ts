@@ -54,7 +54,8 @@ describe.each([
       ['INFO', expect.stringMatching(/redis_version:7.2.4\r[^]*\nloading:0\r[^]*role:master/)],
       ['INFO cluster', 'txt:# Cluster\r\ncluster_enabled:0\r\n'],
       ['CONFIG GET slave-read-only data*', ['databases', '16']],
-      ['SENTINEL MASTERS', "-ERR unknown command 'SENTINEL', with args beginning with: 'MASTERS' "],
+      ['INFO memory', expect.stringMatching(/\nused_memory:[1-9]\d{7,}\r/)],
+      ['NOPE MASTERS', "-ERR unknown command 'NOPE', with args beginning with: 'MASTERS' "],
       ['CLUSTER MEET', "-ERR unknown subcommand 'MEET'. Try CLUSTER HELP."],
       ['COMMAND GETKEYS MSET a 1 b 2', ['a', 'b']],
       ['COMMAND INFO get nope', [expect.arrayContaining(['get', 2]), null]],
@@ -77,6 +78,8 @@ describe.each([
     expect(replies).toEqual(['+OK', 1]);
     const { stdout } = await stage.command(['get', kind, '-n', 'redis', '-e', n1.ready.listen]);
     expect(stdout.trim()).toBe('hello');
+    const [size, info] = await (await open()).pipeline(['DBSIZE', 'INFO']);
+    expect(info).toContain(`db0:keys=${Number(size)},`);
   });
 
   it('queues PING in a transaction, which SELECT, KEYS or an unknown command spoils', async () => {

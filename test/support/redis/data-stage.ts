@@ -76,6 +76,7 @@ export class DataStage {
         this.isReader && action === 'write'
           ? new KvError('KV_FORBIDDEN', 'missing role: writer')
           : undefined,
+      mayRead: (namespace) => real.mayRead(namespace),
       modeOf: (namespace) => real.modeOf(namespace),
       openNamespace: (namespace, how) => real.openNamespace(namespace, how),
       close: () => real.close(),

@@ -45,7 +45,10 @@ describe('a script', () => {
     ],
     ['return cjson.encode(cmsgpack.unpack(cmsgpack.pack({bit.band(6, 3)})))', '$3 [2]'],
     ["return {redis.replicate_commands(), redis.sha1hex('')}", `*2 :1 $40 ${sha1('')}`],
-    ["return select(2, pcall(redis.call, 'nope'))", '$38 ERR Unknown command called from script'],
+    [
+      "return select(2, pcall(redis.call, 'nope'))",
+      "$46 ERR Unknown command called from script: 'nope'",
+    ],
     ["pcall(redis.call, 'get', '{k}other') return 1", 'missing {k}other'],
     [
       "\nlocal a = 1\nreturn redis.call('get', {})",
