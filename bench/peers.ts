@@ -1,31 +1,38 @@
+import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { openLoop } from '../src/cli/bench/loops.js';
+import { Tally } from '../src/cli/bench/tally.js';
 import { asError } from '../src/stdx/as-error.js';
-import { closedLoop, type Round } from './closed-loop.js';
+import { clock, closedLoop, type Round } from './closed-loop.js';
 import { DataSet } from './data-set.js';
 import { numberOf } from './flags.js';
 import { startCassandra } from './peers/cassandra.js';
 import { NotInstalled, type Contender } from './peers/contender.js';
 import { startEtcd } from './peers/etcd.js';
-import { startRedis } from './peers/redis.js';
+import { latencyPlot, type Point } from './peers/latency-plot.js';
+import { startValkey } from './peers/valkey.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
+import { stealMeter } from './usage.js';
 
 /** Runs kv and other stores one after the other, with the same client loop. Installs nothing. */
 const USAGE =
-  'npm run bench -- peers [--only kv,etcd,redis,cassandra] [--seconds 10] [--warm-up 30] [--keys 20000] [--json]';
+  'npm run bench -- peers [--only kv,etcd,valkey,cassandra] [--seconds 10] [--warm-up 30] [--keys 20000] [--plot FILE.svg] [--json]';
 
 const STORES = new Map([
   ['kv', startKv],
   ['etcd', startEtcd],
-  ['redis', startRedis],
+  ['valkey', startValkey],
   ['cassandra', startCassandra],
 ]);
 /** Value sizes, each with its numbers of operations in flight. */
 const CASES = [
-  [1_024, [256, 64, 1]],
-  [10_240, [256, 64]],
+  [1_024, [256, 1]],
+  [10_240, [256]],
 ] as const;
 const LOADERS = 64;
+const RATES = [250, 500, 1_000, 2_000, 4_000, 8_000];
+const OVERLOADED_MS = 1_000;
 
 interface Options {
   readonly durationMs: number;
@@ -78,6 +85,30 @@ async function measure(
   return rounds;
 }
 
+/** Raises a fixed rate on the values that `measure` wrote last, until the store falls behind. */
+async function curveOf(store: Contender, { durationMs, warmUpMs, keys }: Options) {
+  const data = new DataSet('user', keys, 10_240);
+  const run = async (perSecond: number, ms: number) => {
+    const [tally, steal] = [new Tally(), stealMeter()];
+    await openLoop({ clock, perSecond, durationMs: ms, tally: () => tally }, async (n) => {
+      const key = data.key((perSecond + n) * 7_919);
+      if (n % 6 === 0) await store.put(key, data.value(n), (n / 6) % LOADERS);
+      else if (!(await store.get(key))) throw new Error('a key is missing');
+    });
+    const msAt = (percent: number): number => Number(tally.all().percentile(percent).toFixed(1));
+    const [failed, stealPercent] = [tally.failed + tally.missed, (100 * steal()).toFixed(1)];
+    return { perSecond, p50Ms: msAt(50), p99Ms: msAt(99), failed, stealPercent };
+  };
+  await run(1_000, warmUpMs);
+  const points = [];
+  for (const rate of RATES) {
+    const point = await run(rate, durationMs);
+    points.push(point);
+    if (point.failed > 0 || point.p99Ms > OVERLOADED_MS) break;
+  }
+  return points;
+}
+
 function rowsOf(results: ReadonlyMap<string, ReadonlyMap<string, Round>>): object[] {
   return [...results].flatMap(([store, rounds]) =>
     [...rounds].map(([name, { perSecond, p50Ms, p99Ms, nodesCpuUs, clientCpuUs, failed }]) => {
@@ -101,6 +132,7 @@ async function main(): Promise<void> {
       seconds: { type: 'string', default: '10' },
       'warm-up': { type: 'string', default: '30' },
       keys: { type: 'string', default: '20000' },
+      plot: { type: 'string' },
       json: { type: 'boolean', default: false },
     },
   });
@@ -115,11 +147,17 @@ async function main(): Promise<void> {
     return { name, start };
   });
   const results = new Map<string, Map<string, Round>>();
+  const curves = new Map<string, readonly Point[]>();
   for (const { name, start } of chosen) {
     try {
       const store = await start();
       process.stderr.write(`measuring ${name}\n`);
-      results.set(name, await measure(store, options).finally(() => store.stop()));
+      try {
+        results.set(name, await measure(store, options));
+        curves.set(name, await curveOf(store, options));
+      } finally {
+        await store.stop();
+      }
     } catch (error) {
       const isMissing = error instanceof NotInstalled;
       process.stderr.write(
@@ -134,6 +172,9 @@ async function main(): Promise<void> {
   const title =
     "three nodes and the client on this machine; byServerCpu is kv's operations per second of server CPU, divided by this store's";
   printReport(title, rowsOf(results), flags);
+  const points = [...curves].flatMap(([store, all]) => all.map((point) => ({ store, ...point })));
+  printReport('10 KB at a fixed rate, one write to five reads', points, flags);
+  if (flags.plot !== undefined) writeFileSync(flags.plot, latencyPlot(curves, RATES));
 }
 
 await main().catch((error: unknown) => {

@@ -22,15 +22,15 @@ interface Redis {
 const TAGS = ['{b}', '{c}', '{a}'];
 const NODES = 6;
 
-/** Redis Cluster with three masters and a replica each, without persistence. A put is `SET` and `WAIT 1`. */
-export async function startRedis(): Promise<Contender> {
-  for (const program of ['redis-server', 'redis-cli'])
-    needProgram(program, 'install Redis 7 or later, for example with apt install redis-server');
+/** Valkey Cluster with three masters and a replica each, without persistence. A put is `SET` and `WAIT 1`. */
+export async function startValkey(): Promise<Contender> {
+  for (const program of ['valkey-server', 'valkey-cli'])
+    needProgram(program, 'install Valkey, for example from conda-forge');
   const library = needPackage('ioredis') as { Redis: new (options: object) => Redis };
   const servers = new Servers();
   const ports = await freePorts(2 * NODES);
   for (let i = 0; i < NODES; i++)
-    servers.start('redis-server', [
+    servers.start('valkey-server', [
       ...['--bind', '127.0.0.1', '--port', `${ports[i]}`, '--cluster-port', `${ports[NODES + i]}`],
       ...['--cluster-enabled', 'yes', '--cluster-config-file', `${i}.conf`],
       ...['--dbfilename', `${i}.rdb`, '--save', '', '--repl-diskless-sync-delay', '0'],
@@ -38,7 +38,7 @@ export async function startRedis(): Promise<Contender> {
   await servers.logged('Ready to accept connections', NODES);
   const addresses = ports.slice(0, NODES).map((port) => `127.0.0.1:${port}`);
   const create = ['--cluster', 'create', ...addresses, '--cluster-replicas', '1', '--cluster-yes'];
-  execFileSync('redis-cli', create, { timeout: 60_000 });
+  execFileSync('valkey-cli', create, { timeout: 60_000 });
   await servers.logged('Cluster state changed: ok', NODES);
 
   // WAIT blocks its connection, so each writer has its own. Readers share one per master.
