@@ -307,6 +307,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
       ],
+      options: {"javaPackage":"kv.v1","goPackage":"kv/v1;kvv1"},
       syntax: "proto3",
     },
     {
@@ -436,6 +437,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
       ],
+      options: {"javaPackage":"kv.v1","goPackage":"kv/v1;kvv1"},
       syntax: "proto3",
     },
     {
@@ -501,6 +503,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
       ],
+      options: {"javaPackage":"kv.v1","goPackage":"kv/v1;kvv1"},
       syntax: "proto3",
     },
     {
@@ -992,6 +995,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
       ],
+      options: {"javaPackage":"kv.v1","javaMultipleFiles":false,"goPackage":"kv/v1;kvv1"},
       syntax: "proto3",
     },
     {
@@ -2703,6 +2707,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
       ],
+      options: {"javaPackage":"kv.v1","goPackage":"kv/v1;kvv1"},
       syntax: "proto3",
     },
     {
@@ -2788,6 +2793,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
       ],
+      options: {"javaPackage":"kv.v1","goPackage":"kv/v1;kvv1"},
       syntax: "proto3",
     },
     {
@@ -2862,6 +2868,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
       ],
+      options: {"javaPackage":"kv.v1","goPackage":"kv/v1;kvv1"},
       syntax: "proto3",
     },
     {
@@ -2926,6 +2933,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
       ],
+      options: {"javaPackage":"kv.v1","goPackage":"kv/v1;kvv1"},
       syntax: "proto3",
     },
     {
@@ -3019,6 +3027,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
       ],
+      options: {"javaPackage":"kv.v1","goPackage":"kv/v1;kvv1"},
       syntax: "proto3",
     },
   ],

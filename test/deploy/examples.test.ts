@@ -1,7 +1,9 @@
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { defined } from '../support/defined.js';
 import { textOf } from '../support/docs/pages.js';
+import { userEnv } from '../support/processes/installed-kv.js';
 import { Stage } from '../support/processes/stage.js';
 import { ROOT, type StagedProcess } from '../support/processes/staged-process.js';
 import { Network } from './network.js';
@@ -39,7 +41,8 @@ beforeAll(async () => {
   network = await Network.create(stage);
   mkdirSync(join(stage.dir, 'bin'));
   symlinkSync(join(ROOT, 'bin/run.js'), join(stage.dir, 'bin/kv'));
-  for (const path of ['proto', 'examples/python'])
+  symlinkSync(join(ROOT, 'node_modules'), join(stage.dir, 'node_modules'));
+  for (const path of ['proto', 'examples'])
     cpSync(join(ROOT, path), join(stage.dir, path), { recursive: true });
   cpSync(join(ROOT, 'test/deploy/client_cases.py'), join(stage.dir, 'client_cases.py'));
   quickStart = await outputOf(shell(commandsOf('docs/protocol.md#quick-start')));
@@ -79,6 +82,19 @@ describe('the Python example', () => {
     expect(end.stderr).not.toContain('Traceback');
     expect(end.stderr.trimEnd().split('\n').at(-1)).toMatch(line);
   });
+});
+
+it.each(['go', 'java'])('the %s example prints the same', { timeout: 400_000 }, async (name) => {
+  const block = new RegExp(`cd examples/${name}\n[^\`]+`).exec(textOf('docs/protocol.md'));
+  const [enter, ...build] = defined(block?.[0]).trim().split('\n');
+  const run = `${enter}\n${build.pop()}`;
+  // Only the build needs the package registries, and this user's settings for them.
+  const command = ['bash', '-euc', [enter, ...build].join('\n')];
+  await outputOf(stage.run(command, { env: userEnv(), cwd: stage.dir }));
+  expect(await outputOf(shell(run))).toBe(OUTPUT);
+  const refused = await endOf(shell(run.replace('app.key', 'absent.key')));
+  expect(refused).toMatchObject({ code: 1, stdout: '' });
+  expect(refused.stderr).toMatch(/absent\.key.*\n$/);
 });
 
 // The last two cases kill nodes, and depend on their order.

@@ -1,0 +1,96 @@
+// Puts, gets, compares and sets, and scans through one node or router, without retries.
+// docs/protocol.md shows how to run it, and when a call may be retried.
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	kvv1 "example/kv/v1"
+)
+
+const namespace = "accounts"
+
+func main() {
+	log.SetFlags(0)
+	if len(os.Args) != 5 {
+		log.Fatal("usage: example HOST:PORT CA CERT KEY")
+	}
+	authority := x509.NewCertPool()
+	if !authority.AppendCertsFromPEM(must(os.ReadFile(os.Args[2]))) {
+		log.Fatalf("%s holds no certificate", os.Args[2])
+	}
+	login := must(tls.LoadX509KeyPair(os.Args[3], os.Args[4]))
+	secure := credentials.NewTLS(&tls.Config{RootCAs: authority, Certificates: []tls.Certificate{login}})
+	connection := must(grpc.NewClient(os.Args[1], grpc.WithTransportCredentials(secure)))
+	defer connection.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	run(ctx, kvv1.NewKvClient(connection))
+}
+
+func run(ctx context.Context, kv kvv1.KvClient) {
+	ana, bob := []byte("account:ana"), []byte("account:bob")
+	must(kv.Put(ctx, &kvv1.PutRequest{Namespace: namespace, Key: ana, Value: []byte("100")}))
+	read := must(kv.Get(ctx, &kvv1.GetRequest{Namespace: namespace, Key: ana}))
+	fmt.Printf("ana has %s\n", read.Value)
+
+	balance := strconv.Itoa(must(strconv.Atoi(string(read.Value))) + 20)
+	if must(compareAndSet(ctx, kv, ana, read.Version, balance)) {
+		fmt.Println("after a deposit, ana has", balance)
+	}
+	if !must(compareAndSet(ctx, kv, ana, read.Version, "0")) {
+		fmt.Println("a write with the old version is refused")
+	}
+
+	must(kv.Put(ctx, &kvv1.PutRequest{Namespace: namespace, Key: bob, Value: []byte("50")}))
+	pages := must(kv.Scan(ctx, &kvv1.ScanRequest{Namespace: namespace, Prefix: []byte("account:")}))
+	var lines []string
+	for page, err := pages.Recv(); !errors.Is(err, io.EOF); page, err = pages.Recv() {
+		for _, entry := range must(page, err).Entries {
+			lines = append(lines, fmt.Sprintf("%s = %s", entry.Key, entry.Value))
+		}
+	}
+	slices.Sort(lines) // A scan returns keys in token order.
+	fmt.Println(strings.Join(lines, "\n"))
+}
+
+// compareAndSet writes the value if the key still has the version, and reports whether it did.
+func compareAndSet(ctx context.Context, kv kvv1.KvClient, key, version []byte, value string) (bool, error) {
+	var trailer metadata.MD
+	_, err := kv.Transact(ctx, &kvv1.TransactRequest{Namespace: namespace, Transaction: &kvv1.Transaction{
+		Id:         proto.String(rand.Text()),
+		Conditions: []*kvv1.Condition{{Key: key, Kind: "version", Version: version}},
+		Writes:     []*kvv1.Write{{Key: key, Kind: "put", Value: []byte(value)}},
+	}}, grpc.Trailer(&trailer))
+	for _, encoded := range trailer.Get("kv-error-bin") {
+		var failure kvv1.Error
+		if proto.Unmarshal([]byte(encoded), &failure) == nil && failure.Code == "KV_CONDITION_FAILED" {
+			return false, nil
+		}
+	}
+	return err == nil, err
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
+}

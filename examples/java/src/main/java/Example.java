@@ -1,0 +1,91 @@
+import static com.google.protobuf.ByteString.copyFromUtf8;
+
+import com.google.protobuf.ByteString;
+import io.grpc.Grpc;
+import io.grpc.Metadata;
+import io.grpc.StatusRuntimeException;
+import io.grpc.TlsChannelCredentials;
+import java.io.File;
+import java.io.IOException;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.concurrent.TimeUnit;
+import kv.v1.KvGrpc;
+import kv.v1.KvOuterClass.*;
+import kv.v1.KvOuterClass.Error;
+
+/**
+ * Puts, gets, compares and sets, and scans through one node or router, without retries.
+ * docs/protocol.md shows how to run it, and when a call may be retried.
+ */
+public record Example(KvGrpc.KvBlockingStub stub) {
+  private static final String NAMESPACE = "accounts";
+  private static final Metadata.Key<byte[]> ERROR =
+      Metadata.Key.of("kv-error-bin", Metadata.BINARY_BYTE_MARSHALLER);
+
+  public static void main(String[] args) {
+    if (args.length != 4) fail("usage: Example HOST:PORT CA CERT KEY");
+    try {
+      var login = TlsChannelCredentials.newBuilder()
+          .trustManager(new File(args[1]))
+          .keyManager(new File(args[2]), new File(args[3]));
+      var channel = Grpc.newChannelBuilder(args[0], login.build()).build();
+      new Example(KvGrpc.newBlockingStub(channel)).run();
+      channel.shutdown();
+    } catch (IOException | StatusRuntimeException error) {
+      fail(error.getMessage());
+    }
+  }
+
+  private void run() throws IOException {
+    var ana = copyFromUtf8("account:ana");
+    put(ana, "100");
+    var read = call().get(GetRequest.newBuilder().setNamespace(NAMESPACE).setKey(ana).build());
+    System.out.println("ana has " + read.getValue().toStringUtf8());
+
+    var balance = String.valueOf(Long.parseLong(read.getValue().toStringUtf8()) + 20);
+    if (compareAndSet(ana, read.getVersion(), balance))
+      System.out.println("after a deposit, ana has " + balance);
+    if (!compareAndSet(ana, read.getVersion(), "0"))
+      System.out.println("a write with the old version is refused");
+
+    put(copyFromUtf8("account:bob"), "50");
+    // A scan returns keys in token order.
+    var sorted = new TreeMap<String, String>();
+    var scan = ScanRequest.newBuilder().setNamespace(NAMESPACE).setPrefix(copyFromUtf8("account:"));
+    call().scan(scan.build()).forEachRemaining(page -> {
+      for (var entry : page.getEntriesList())
+        sorted.put(entry.getKey().toStringUtf8(), entry.getValue().toStringUtf8());
+    });
+    sorted.forEach((key, value) -> System.out.println(key + " = " + value));
+  }
+
+  private void put(ByteString key, String value) {
+    call().put(PutRequest.newBuilder().setNamespace(NAMESPACE).setKey(key).setValue(copyFromUtf8(value)).build());
+  }
+
+  /** Writes the value if the key still has the version, and returns whether it did. */
+  private boolean compareAndSet(ByteString key, ByteString version, String value) throws IOException {
+    var transaction = Transaction.newBuilder()
+        .setId(UUID.randomUUID().toString())
+        .addConditions(Condition.newBuilder().setKey(key).setKind("version").setVersion(version))
+        .addWrites(Write.newBuilder().setKey(key).setKind("put").setValue(copyFromUtf8(value)));
+    try {
+      call().transact(TransactRequest.newBuilder().setNamespace(NAMESPACE).setTransaction(transaction).build());
+      return true;
+    } catch (StatusRuntimeException failure) {
+      var encoded = failure.getTrailers() == null ? null : failure.getTrailers().get(ERROR);
+      if (encoded != null && Error.parseFrom(encoded).getCode().equals("KV_CONDITION_FAILED")) return false;
+      throw failure;
+    }
+  }
+
+  private KvGrpc.KvBlockingStub call() {
+    return stub.withDeadlineAfter(30, TimeUnit.SECONDS);
+  }
+
+  private static void fail(String message) {
+    System.err.println(message);
+    System.exit(1);
+  }
+}
