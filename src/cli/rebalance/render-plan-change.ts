@@ -1,4 +1,5 @@
 import { healingText, type HealingView } from '../../core/rebalance/healing-view.js';
+import { joinCommand } from '../../core/rebalance/plan-text.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';
@@ -8,10 +9,10 @@ import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { planParts, waitingText } from './plan-text.js';
 
-/** Returns the commands that show the details behind `planChangeLines`. */
+/** Returns the commands that follow from `planChangeLines`. */
 export function planChangeCommands({ staged, plan }: StatusView): readonly string[] {
   return [
-    ...(staged.length > 0 ? ['kv cluster plan'] : []),
+    ...(staged.length > 0 ? [(plan ? undefined : joinCommand(staged)) ?? 'kv cluster plan'] : []),
     ...(plan === undefined ? [] : [`kv job watch ${jobOf(plan)}`]),
   ];
 }

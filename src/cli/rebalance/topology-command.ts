@@ -49,6 +49,10 @@ export interface PlanRequest {
   readonly decisions?: DcDecisions | undefined;
   /** The flags to suggest if a decision is missing. The default is `--accept-link`. */
   readonly decisionHints?: readonly string[] | undefined;
+  /** The only changes that may start. The default is those of the preview. */
+  readonly expected?: readonly string[] | undefined;
+  /** What to say if an earlier command has made the change. */
+  readonly already?: string | undefined;
   /** The command line confirms the plan, as in a script. */
   readonly isConfirmed?: boolean | undefined;
   /** Asks the user to confirm the previewed plan. @throws KvError KV_NOT_CONFIRMED */
@@ -147,7 +151,7 @@ export abstract class TopologyCommand extends ClientCommand {
     const tried = await (isInPlace(change) ? settled(preview, ['dead'], signal) : preview());
     const shown = asks ? tried : withWarnings(tried);
     if (shown.repeats !== undefined) {
-      await this.#repeat(described, { view: shown, request }, signal);
+      await this.repeat(described, { view: shown, request }, signal);
       return;
     }
     // An older node would ignore the decisions, and copy a namespace that is to be kept.
@@ -172,9 +176,11 @@ export abstract class TopologyCommand extends ClientCommand {
       await this.change(described, change, { checks });
       await settled(preview, ['dead', 'up'], signal);
     }
-    const expected = stage ? undefined : shown.plan?.changes.map(({ text }) => text);
+    const expected = stage
+      ? undefined
+      : (request.expected ?? shown.plan?.changes.map(({ text }) => text));
     const view = await this.change(described, change, { ...how, expected });
-    if (view.repeats !== undefined) await this.#repeat(described, { view, request }, signal);
+    if (view.repeats !== undefined) await this.repeat(described, { view, request }, signal);
     else if (stage) await this.#printStaged(view, checks);
     else if (request.detach) await this.#printDetached(view);
     else await this.#attach(described, view, signal);
@@ -251,13 +257,13 @@ export abstract class TopologyCommand extends ClientCommand {
     }
   }
 
-  /** Continues a command for a data centre that an earlier one has started or finished. */
-  async #repeat(
+  /** Continues a command that an earlier one has started or finished. */
+  protected async repeat(
     described: Described,
     { view, request }: { readonly view: TopologyView; readonly request: PlanRequest },
     signal: AbortSignal,
   ): Promise<void> {
-    const { change, checks, dryRun, detach } = request;
+    const { change, checks, dryRun, detach, already = 'done' } = request;
     const plan = view.repeats === 'running' ? view.plan : undefined;
     if (plan !== undefined && !dryRun && !detach) {
       await this.note(
@@ -266,7 +272,7 @@ export abstract class TopologyCommand extends ClientCommand {
       await this.follow(described, plan, signal);
       return;
     }
-    const done = 'dc' in change ? cleanText(`${change.dc} ${ALREADY[change.action]}`) : 'done';
+    const done = cleanText('dc' in change ? `${change.dc} ${ALREADY[change.action]}` : already);
     await this.print({
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,

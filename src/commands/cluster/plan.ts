@@ -46,6 +46,6 @@ function isReady({ plan, staged, preview }: TopologyView, checks: PlanChecks): b
 function nextOf({ plan, staged, preview }: TopologyView, checks: PlanChecks): readonly string[] {
   if (plan !== undefined) return planCommands(plan);
   return staged.length > 0
-    ? stagedCommands(preview?.checks ?? [], checks)
+    ? stagedCommands(preview?.checks ?? [], checks, staged)
     : ['kv ring balance', 'kv ring simulate --add 1'];
 }

@@ -17,7 +17,7 @@ To use the same command on every node, pass both --init and --join. The nodes fo
 
 The first write fixes which nodes own data, so pass --initial-nodes to refuse writes until that many have joined. To correct the number, restart any node with the right one.
 
-A node that joins a cluster with data waits for a plan to admit it. See \`kv cluster plan\`, or pass --commit.
+A node that joins a cluster with data waits until \`kv node join\` admits it, unless you pass --commit.
 
 Each setting can be a flag, an environment variable (such as KV_NODE_NAME) or a key in the --config TOML file. Flags override variables, and variables override the file.
 

@@ -1,3 +1,4 @@
+import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { namesText } from '../../stdx/wording.js';
@@ -124,15 +125,32 @@ export function needsDecision(found: readonly PlanCheck[]): boolean {
 }
 
 /** Returns the commit command for the chosen check level, or undefined if it would be refused. */
-export function commitCommand(found: readonly PlanCheck[], checks: PlanChecks): string | undefined {
+export function commitCommand(
+  found: readonly PlanCheck[],
+  checks: PlanChecks,
+  command = 'kv cluster commit',
+): string | undefined {
   if (blockersOf(found, checks).length > 0) return undefined;
-  return checks === 'strict' ? 'kv cluster commit' : `kv cluster commit --checks ${checks}`;
+  return checks === 'strict' ? command : `${command} --checks ${checks}`;
+}
+
+const JOINS_NAMED = 8;
+
+/** Returns the command that admits the waiting nodes, if they are few and nothing else is staged. */
+export function joinCommand(staged: readonly PlannedChangeView[]): string | undefined {
+  const fits = staged.length > 0 && staged.length <= JOINS_NAMED;
+  if (!fits || staged.some(({ kind }) => kind !== 'join')) return undefined;
+  return `kv node join ${staged.map(({ node }) => shellQuote(node)).join(' ')}`;
 }
 
 /** Suggests commands for the staged changes. None of them discards anything. */
-export function stagedCommands(found: readonly PlanCheck[], checks: PlanChecks): readonly string[] {
+export function stagedCommands(
+  found: readonly PlanCheck[],
+  checks: PlanChecks,
+  staged: readonly PlannedChangeView[] = [],
+): readonly string[] {
   const help = needsDecision(found) ? 'kv help cluster commit' : 'kv status';
-  return [commitCommand(found, checks) ?? help];
+  return [commitCommand(found, checks, joinCommand(staged)) ?? help];
 }
 
 /** A plan report with its node's name. */

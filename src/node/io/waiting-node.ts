@@ -3,6 +3,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { linkWarning } from '../../core/rebalance/link-need.js';
 import { unasked } from '../../core/rebalance/plan-blockers.js';
+import { joinCommand } from '../../core/rebalance/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView } from '../../core/rebalance/topology-views.js';
 import type { KvNode } from '../node.js';
@@ -54,9 +55,11 @@ export async function reportWaiting(
   if (refusal === undefined) return;
   const why = refusal === '' ? '' : `; no plan was started: ${refusal}`;
   const isNewDc = nodes.every((one) => one.dc !== dc || one.tokens.length === 0);
-  const start = isNewDc ? `kv dc add ${dc} --dry-run` : 'kv cluster commit';
+  const start = isNewDc
+    ? `kv dc add ${dc} --dry-run`
+    : (joinCommand(view.staged) ?? 'kv cluster commit');
   print(
-    `${node.name} is waiting to join ${view.cluster}: it owns no data until a plan adds it${why}\ntry: kv cluster plan ${at}\n     ${start} ${at}`,
+    `${node.name} is waiting to join ${view.cluster}: it owns no data until a plan adds it${why}\ntry: ${start} ${at}\n     kv cluster plan ${at}`,
   );
 }
 

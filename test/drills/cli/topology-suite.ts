@@ -91,17 +91,17 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
       ]);
       expect(plan.stdout).toMatch(/^staged {3}n4 joins\nmoves {4}\d+ of 384 ranges, about /);
       expect(plan.stdout).toMatch(/\n\+ n4 {4}joining .* 0\.0% .*\n/);
-      expect(plan.stdout).toContain('\ntry: kv cluster commit\n');
+      expect(plan.stdout).toContain('\ntry: kv node join n4\n');
       expect(result.code).toBe(7);
       expect(result.stderr).toContain('  add      --yes\n');
       expect(other.code).toBe(6);
       expect(other.stderr).toMatch(/^Error: another change is staged: /);
-      expect(status.stdout).toMatch(/\nn4 is staged to join\n[^]*try: kv cluster plan\n/);
+      expect(status.stdout).toMatch(/\nn4 is staged to join\n[^]*try: kv node join n4\n/);
       expect(n4.notes()).toMatch(
-        /^n4 is waiting to join kv: it owns no data until a plan adds it\n/,
+        /^n4 is waiting to join kv: it owns no data until a plan adds it\ntry: kv node join n4 -e /,
       );
 
-      const done = await kv('cluster', 'commit', '--yes');
+      const done = await kv('node', 'join', 'n4', '--yes');
       expect(done.stdout).toMatch(/^Done p-\d+: n4 joins\n$/);
       expect(done.code).toBe(0);
       expect(done.stderr).toMatch(/\nPlan p-\d+ started\. Ctrl-C detaches; the plan continues\.\n/);
