@@ -1,6 +1,7 @@
 // Lets programs with an older `lib` setting compile `Symbol.asyncDispose` below.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AdminCalls } from '../core/admin-calls.js';
+import { canonicalLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
@@ -411,7 +412,7 @@ export class KvClient {
         kind,
         key,
         namespace: options.namespace ?? this.#options.namespace ?? 'default',
-        level: options.level ?? this.#options.level ?? '',
+        level: canonicalLevel(options.level ?? this.#options.level ?? ''),
         trace: options.trace ?? false,
         maxStaleMs: options.maxStaleMs ?? undefined,
       },

@@ -19,8 +19,8 @@ import type { Routing } from './policies/route-policy.js';
 import type { ClientTransport, Endpoint } from './transport.js';
 
 /**
- * How many replicas must reply. Editors suggest the known levels. Other strings compile, but the
- * cluster rejects them.
+ * How many replicas must reply. Editors suggest the known levels. Spellings such as
+ * `LOCAL_QUORUM` work too. Other strings compile, but the cluster rejects them.
  */
 export type ConsistencyLevel =
   (typeof CONSISTENCY_LEVELS)[number] | (string & Record<never, never>);

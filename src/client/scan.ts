@@ -1,3 +1,4 @@
+import { canonicalLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import { cursorAfter, decodeCursor } from '../core/scan/scan-cursor.js';
 import { checkedFilter } from '../core/scan/scan-filter.js';
@@ -179,7 +180,7 @@ function requestOf(options: ScanOptions, defaults: PageSource['options']): ScanR
     throw new KvError('KV_USAGE', 'the hash tag is empty; leave it out to scan all keys');
   return {
     namespace: options.namespace ?? defaults.namespace ?? 'default',
-    level: options.level ?? defaults.level ?? '',
+    level: canonicalLevel(options.level ?? defaults.level ?? ''),
     keysOnly: options.keysOnly ?? false,
     pageSize: Math.min(options.pageSize ?? Infinity, U32_MAX),
     cursor: options.cursor === START_CURSOR ? '' : (options.cursor ?? ''),

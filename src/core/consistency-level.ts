@@ -36,8 +36,16 @@ export function parseLevel(text: string): CountedLevel | KvError {
 
 /** Parses a level of any mode. @throws KvError KV_LEVEL_UNKNOWN */
 export function knownLevel(text: string): string {
-  if (isLevel(text)) return text;
+  const level = canonicalLevel(text);
+  if (isLevel(level)) return level;
   throw unknownLevel(text);
+}
+
+/** Turns `LOCAL_QUORUM`, as Cassandra spells it, into `local-quorum`. Other text is unchanged. */
+export function canonicalLevel(text: string): string {
+  if (text === '' || isLevel(text)) return text;
+  const level = shortened(text).toLowerCase().replace('_', '-');
+  return isLevel(level) ? level : text;
 }
 
 function isCounted(level: ConsistencyLevel): level is CountedLevel {

@@ -1,3 +1,4 @@
+import { canonicalLevel } from '../../core/consistency-level.js';
 import { KvError } from '../../core/errors.js';
 import type { ClientRequest, TransactRequest } from '../../core/operations.js';
 import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
@@ -39,7 +40,7 @@ export function writeRequest(
   }
   return {
     namespace: options.namespace ?? defaults.namespace ?? 'default',
-    level: options.level ?? defaults.level ?? '',
+    level: canonicalLevel(options.level ?? defaults.level ?? ''),
     trace: options.trace ?? false,
     version: undefined,
     context,
@@ -58,7 +59,7 @@ export function transactRequest(
     kind: 'transact',
     key: firstKeyOf(transaction),
     namespace: options.namespace ?? defaults.namespace ?? 'default',
-    level: options.level ?? defaults.level ?? '',
+    level: canonicalLevel(options.level ?? defaults.level ?? ''),
     trace: options.trace ?? false,
     version: undefined,
     id: options.id ?? undefined,

@@ -1,3 +1,4 @@
+import { canonicalLevel } from '../../core/consistency-level.js';
 import { payloadBytes, type ClientRequest } from '../../core/operations.js';
 import type { ClaimedCaller } from '../../core/security/routed-caller.js';
 import type { Version } from '../../core/version/version.js';
@@ -174,7 +175,7 @@ function readOpField(reader: ProtoReader, tag: number, fields: OpFields): void {
       fields.key = reader.bytes();
       return;
     case 50:
-      fields.level = reader.string();
+      fields.level = canonicalLevel(reader.string());
       return;
     case 56:
       fields.trace = reader.bool();

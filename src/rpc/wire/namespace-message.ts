@@ -1,3 +1,4 @@
+import { canonicalLevel } from '../../core/consistency-level.js';
 import { KvError } from '../../core/errors.js';
 import { NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
 import { defaultLevelOf } from '../../core/mode-rules.js';
@@ -114,7 +115,8 @@ function withoutLimits(change: NamespaceChange): ChangeNamespaceRequest {
 
 /** Parses a `ChangeNamespace` request. @throws KvError KV_USAGE for an unknown action */
 export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceChange {
-  const { name, home, replication, defaultTtlMs, defaultLevel, limit, keyLimit } = message;
+  const { name, home, replication, defaultTtlMs, limit, keyLimit } = message;
+  const defaultLevel = canonicalLevel(message.defaultLevel);
   const action = message.action.replace(WITH_LIMITS, '');
   switch (action) {
     case 'create':

@@ -1,4 +1,5 @@
 import type { handleUnaryCall, sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
+import { canonicalLevel } from '../../core/consistency-level.js';
 import { asKvError, KvError } from '../../core/errors.js';
 import {
   errorForCaller,
@@ -48,14 +49,15 @@ export function addKvService(env: DataServiceEnv, sessions: Sessions): void {
   );
 }
 
-function unary<Q, R>(
+function unary<Q extends { readonly level: string }, R>(
   env: DataServiceEnv,
   requestOf: (message: Q) => ClientRequest,
   responseOf: (result: ClientResult) => R,
 ): handleUnaryCall<Q, R> {
   return (call: ServerUnaryCall<Q, R>, callback: sendUnaryData<R>) => {
     try {
-      const request = requestOf(call.request);
+      const level = canonicalLevel(call.request.level);
+      const request = requestOf(Object.assign(call.request, { level }));
       const remainingMs = remainingOf(call, env.clock.wallMs());
       const { caller } = env.identify(call);
       // A router would otherwise keep retrying, and could restamp over the caller's next write.

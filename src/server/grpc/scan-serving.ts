@@ -1,4 +1,5 @@
 import type { handleServerStreamingCall, ServerWritableStream } from '@grpc/grpc-js';
+import { canonicalLevel } from '../../core/consistency-level.js';
 import { asKvError, KvError } from '../../core/errors.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
@@ -54,7 +55,7 @@ async function sendPages(
     const pageSize = Math.min(keysLeft, request.pageSize || SCAN_LIMITS.pageEntries);
     const remainingMs = remainingOf(call, clock.wallMs()) * WORK_SHARE;
     const page = await facade.scan(
-      { ...request, namespace, cursor, pageSize },
+      { ...request, namespace, cursor, pageSize, level: canonicalLevel(request.level) },
       remainingMs,
       caller,
     );
