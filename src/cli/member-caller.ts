@@ -42,6 +42,6 @@ export class MemberCaller {
   }
 }
 
-function endpointOf({ nodeId, addressHost, clientPort }: DescribedNode): NodeEndpoint {
+export function endpointOf({ nodeId, addressHost, clientPort }: DescribedNode): NodeEndpoint {
   return { host: addressHost, port: clientPort, node: nodeId };
 }

@@ -17,7 +17,7 @@ import type { EventsQuery, EventView, WatchQuery, WatchTick } from './views/even
 import type { GossipView } from './views/gossip-views.js';
 import type { HintsAction, HintsDone } from './views/hint-views.js';
 import type { NamespaceChange, NamespaceChanged, NamespacesView } from './views/namespace-views.js';
-import type { DrainView, NodeDetailView } from './views/node-views.js';
+import type { DiagnosticsView, DrainView, NodeDetailView } from './views/node-views.js';
 import type { OwnersQuery, OwnersView, RingView } from './views/ring-views.js';
 import type { RouterReport, RouterReported } from './views/router-views.js';
 import type { StatusQuery, StatusView } from './views/status-views.js';
@@ -55,6 +55,8 @@ export interface AdminCalls {
   storage(timeoutMs: number): Promise<StorageView>;
   /** Describes the tombstones that the receiving node still stores. */
   tombstones(timeoutMs: number): Promise<TombstonesView>;
+  /** Returns the receiving node's settings and metrics. */
+  diagnostics?(timeoutMs: number): Promise<DiagnosticsView>;
   /** Controls a job on the receiving node's store. */
   storageJob(request: StorageJobRequest, timeoutMs: number): Promise<StorageJobView>;
   namespaces(timeoutMs: number): Promise<NamespacesView>;
@@ -94,6 +96,7 @@ export interface ServedAdminCalls extends Required<Omit<AdminCalls, 'users' | 's
     timeoutMs: number,
     by?: Requester,
   ): Promise<TopologyView>;
+  diagnostics(timeoutMs: number, isLoggedIn?: boolean): Promise<DiagnosticsView>;
   backup(call: BackupCall, timeoutMs: number, by?: Requester): Promise<BackupResult>;
   changeAudit(change: AuditChange, timeoutMs: number, by?: Requester): Promise<AuditSettingView>;
   /**

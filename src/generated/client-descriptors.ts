@@ -2187,6 +2187,22 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_ended_at_ms"},
           ],
         },
+        {"name":"DiagnosticsRequest"},
+        {
+          name: "DiagnosticsResponse",
+          field: [
+            {"name":"settings","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.NodeSetting","jsonName":"settings"},
+            {"name":"metrics","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"metrics"},
+          ],
+        },
+        {
+          name: "NodeSetting",
+          field: [
+            {"name":"name","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
+            {"name":"value","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"value"},
+            {"name":"source","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"source"},
+          ],
+        },
         {"name":"TombstonesRequest"},
         {
           name: "TombstonesResponse",
@@ -2690,6 +2706,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"Hints","inputType":".kv.v1.HintsRequest","outputType":".kv.v1.HintsResponse"},
             {"name":"Storage","inputType":".kv.v1.StorageRequest","outputType":".kv.v1.StorageResponse"},
             {"name":"Tombstones","inputType":".kv.v1.TombstonesRequest","outputType":".kv.v1.TombstonesResponse"},
+            {"name":"Diagnostics","inputType":".kv.v1.DiagnosticsRequest","outputType":".kv.v1.DiagnosticsResponse"},
             {"name":"StorageJob","inputType":".kv.v1.StorageJobRequest","outputType":".kv.v1.StorageJobResponse"},
             {"name":"Namespaces","inputType":".kv.v1.NamespacesRequest","outputType":".kv.v1.NamespacesResponse"},
             {"name":"ChangeNamespace","inputType":".kv.v1.ChangeNamespaceRequest","outputType":".kv.v1.ChangeNamespaceResponse"},

@@ -188,6 +188,13 @@ const ROWS: Rows = {
     serve: (_, { admin, ms }) => admin.tombstones(ms).then(tombstonesToMessage),
     result: tombstonesFromMessage,
   },
+  diagnostics: {
+    access: 'view-cluster',
+    repeatable: true,
+    request: (ms) => [{}, ms],
+    serve: (_, { admin, ms, by }) => admin.diagnostics(ms, by.caller.user !== undefined),
+    result: (view) => view,
+  },
   storageJob: {
     access: ({ action }) => (action === 'status' ? VIEW : operating()),
     // Starting a job that is already running returns that job.

@@ -10,7 +10,7 @@ import { fileError, unlessMissing } from './file-errors.js';
  */
 export async function writeAtomically<T>(
   path: string,
-  fill: (write: (text: string) => Promise<void>) => Promise<T>,
+  fill: (write: (text: string | Uint8Array) => Promise<void>) => Promise<T>,
 ): Promise<T> {
   const fail = (cause: unknown): never => {
     if ((cause as NodeJS.ErrnoException).code === 'EPIPE') throw new ReaderGone();

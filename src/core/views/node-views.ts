@@ -71,6 +71,12 @@ export interface DrainView {
   readonly queuedBytes: number;
 }
 
+/** The settings that a node started with, and its metrics in Prometheus's text format. */
+export interface DiagnosticsView {
+  readonly settings: readonly Readonly<Record<'name' | 'value' | 'source', string>>[];
+  readonly metrics: string;
+}
+
 /** A node's report on itself and its peers. */
 export interface NodeReport extends RepairReport {
   readonly nodeId: string;

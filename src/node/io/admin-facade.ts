@@ -11,20 +11,25 @@ export interface AdminFacadeParts {
   readonly starting: () => KvError;
   readonly clock: Clock;
   readonly audit: AuditCalls;
+  readonly diagnostics: ClientFacade['admin']['diagnostics'];
 }
 
 /**
  * Builds the client port's admin API and scans. They fail with `starting` until the node exists.
  */
 export function adminFacade(parts: AdminFacadeParts): Omit<ClientFacade, 'execute' | 'clusterId'> {
-  const { node, starting, clock, audit } = parts;
+  const { node, starting, clock, audit, diagnostics } = parts;
   const running = (): KvNode => {
     const found = node();
     if (found === undefined) throw starting();
     return found;
   };
   return {
-    admin: { ...nodeAdminCalls(async (_, call) => await call(running()), clock), ...audit },
+    admin: {
+      ...nodeAdminCalls(async (_, call) => await call(running()), clock),
+      ...audit,
+      diagnostics,
+    },
     users: () => running().admin.users,
     scan: async (request, ms) => await running().scan(request, ms),
     security: () => running().security,

@@ -64,6 +64,7 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   });
   const context = {
     log,
+    settings,
     release: options.release,
     acceptLoss: confirmLoss !== undefined,
     acceptRollback,

@@ -7,6 +7,7 @@ import { stageOf } from '../../core/security/security-state.js';
 import { openNotice, stepsText } from '../../core/security/security-summary.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
+import type { DiagnosticsView } from '../../core/views/node-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { within } from '../../env/within.js';
@@ -27,6 +28,7 @@ import { reportDroppedLines } from '../../server/process/process-log.js';
 import { clearReadyFile, writeReadyFile } from '../../server/process/ready-file.js';
 import { SystemRandom } from '../../server/process/system-random.js';
 import type { RedisPort } from '../../server/redis/redis-port.js';
+import type { RawSettings } from '../../server/settings/gather-settings.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Deferred } from '../../stdx/deferred.js';
@@ -41,6 +43,7 @@ import { keepMetadataPrivate } from '../security/io/private-metadata.js';
 import { serveRecoveries } from '../security/io/user-recovery.js';
 import type { NodeIntent } from '../wiring/open-directory.js';
 import { adminFacade } from './admin-facade.js';
+import { describeSized, type DescribedSettings } from './config/describe-settings.js';
 import { tlsDirOf, type NodeConfig } from './config/node-config.js';
 import type { NodeSizes } from './config/node-sizes.js';
 import { memoryWarning, sizeNode, sizesText, type SizedNode } from './config/size-node.js';
@@ -73,6 +76,7 @@ export interface RunningNode {
 
 export interface StartContext {
   readonly log: PinoLogger;
+  readonly settings: RawSettings;
   readonly release: string;
   readonly acceptLoss: boolean;
   readonly acceptRollback: boolean;
@@ -110,7 +114,8 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   let node: KvNode | undefined;
   let starting = new KvError('KV_NOT_READY', 'the node is starting');
   const setStartingError = (error: KvError): void => void (starting = error);
-  const state = { node: () => node, starting: () => starting };
+  const settings = (): DescribedSettings => describeSized(context.settings, sized, node);
+  const state = { settings, node: () => node, starting: () => starting };
   const listeners = await openListeners(config, { base, metrics, ...state });
   const files = new LevelDisk(config.dataDir, config.openSegments);
   const disk = new LogDisk({ ...base, setStartingError, disk: files });
@@ -301,6 +306,7 @@ async function openListeners(
     readonly base: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'metrics' | 'facts'>;
     readonly metrics: PrometheusMetrics;
     readonly node: () => KvNode | undefined;
+    readonly settings: () => DescribedSettings;
     /** The error that clients get until the node exists. */
     readonly starting: () => KvError;
   },
@@ -328,6 +334,8 @@ async function openListeners(
         node,
         starting,
         clock: base.clock,
+        diagnostics: (_, isLoggedIn = false) =>
+          diagnosticsOf(parts, isLoggedIn || config.metricsAccess !== 'certificate'),
         audit: auditCalls({ ...base, audit, starting, metadata: () => node()?.metadata }),
       }),
     },
@@ -424,6 +432,20 @@ function httpFacade(
       if (redis !== undefined) redis.isChecked = true;
       return running.readiness.refusesClients()?.message ?? (redis && running.readiness.notice());
     },
+  };
+}
+
+async function diagnosticsOf(
+  { metrics, node, settings }: Parameters<typeof openListeners>[1],
+  isAllowed: boolean,
+): Promise<DiagnosticsView> {
+  if (!isAllowed)
+    throw new KvError('KV_FORBIDDEN', 'log in to read settings and metrics (--metrics-access)');
+  await node()?.refreshHealth();
+  const { settings: given, derived } = settings();
+  return {
+    settings: [...given, ...derived].map(({ from, ...one }) => ({ source: from, ...one })),
+    metrics: await metrics.registry.metrics(),
   };
 }
 

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { deadRack, StatusCluster } from '../../../bench/size/status-cluster.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
 import { runKv, type KvRun } from '../../support/processes/kv-process.js';
+import { temporaryDir } from '../../support/temporary-dir.js';
 import { serve, type ServedCluster } from './large-cluster.js';
 
 it('kv status works for a cluster that holds more than 2^53 bytes', async () => {
@@ -10,6 +11,20 @@ it('kv status works for a cluster that holds more than 2^53 bytes', async () => 
   const { code, stdout, stderr } = await runKv(['status', ...endpoint]).finally(served.close);
   expect(code, stderr).toBe(0);
   expect(stdout).toContain('load 8.0 PiB');
+});
+
+it('kv debug bundle asks 300 nodes, 16 at a time, in a small heap', async () => {
+  const cluster = new StatusCluster({ members: 300, vnodes: 2 }, systemEnv().clock);
+  for (let count = 0; count < 5_000; count++)
+    cluster.events.emit({ kind: 'gossip', severity: 'info', message: 'n2 is up'.repeat(20) });
+  const served = await serve(cluster);
+  const endpoint = ['-e', `127.0.0.1:${served.port}`, '--timeout', '100s'];
+  const { stdout, stderr } = await runKv(['debug', 'bundle', `${temporaryDir()}/b`, ...endpoint], {
+    env: { NODE_OPTIONS: '--max-old-space-size=64' },
+  }).finally(served.close);
+  expect(stdout, stderr).toContain('from 300 of 300 nodes');
+  expect(served.forwarded.calls).toBe(5 * 300);
+  expect(served.forwarded.maxAtOnce).toBeLessThanOrEqual(5 * 16);
 });
 
 describe('with 1,200 members on 300 hosts, and a dead rack', () => {

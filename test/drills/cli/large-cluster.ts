@@ -29,7 +29,14 @@ export async function serve(cluster: StatusCluster): Promise<ServedCluster> {
     changeAudit: () => Promise.resolve({ data: 'off', keys: 'hashed' }),
   };
   const node = Object.assign(cluster, { syncWithVoters: () => Promise.resolve() });
-  const facade = adminFacade({ node: () => node as unknown as KvNode, starting, clock, audit });
+  const diagnostics = async () => ({ settings: [], metrics: 'kv_up 1\n'.repeat(10_000) });
+  const facade = adminFacade({
+    node: () => node as unknown as KvNode,
+    starting,
+    clock,
+    audit,
+    diagnostics,
+  });
   const forwarded = { calls: 0, maxAtOnce: 0 };
   let running = 0;
   const server: GrpcClientServer = new GrpcClientServer({

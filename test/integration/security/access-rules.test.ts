@@ -54,6 +54,7 @@ const ROWS: readonly Row[] = [
   ...['Status', 'Ring', 'Gossip', 'Node', 'Events', 'Tick', 'Watch', 'Storage'].map(
     (method): Row => [`Admin/${method}`, USERS],
   ),
+  ['Admin/Diagnostics', USERS],
   ['Admin/Tombstones', USERS],
   ['Admin/Hot', USERS],
   ['Admin/ReportRouter', ['router']],

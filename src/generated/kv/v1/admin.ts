@@ -1259,6 +1259,23 @@ export interface Scrub {
   readonly unreadable: number;
 }
 
+export interface DiagnosticsRequest {
+}
+
+export interface DiagnosticsResponse {
+  /** The settings that the node started with, and the sizes that it derived. */
+  readonly settings: readonly NodeSetting[];
+  /** In Prometheus's text format. */
+  readonly metrics: string;
+}
+
+export interface NodeSetting {
+  readonly name: string;
+  readonly value: string;
+  /** The flag, variable or file that set it, or "default". */
+  readonly source: string;
+}
+
 export interface TombstonesRequest {
 }
 
@@ -11290,6 +11307,166 @@ export const Scrub: MessageFns<Scrub> = {
   },
 };
 
+function createBaseDiagnosticsRequest(): DiagnosticsRequest {
+  return {};
+}
+
+export const DiagnosticsRequest: MessageFns<DiagnosticsRequest> = {
+  encode(_: DiagnosticsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DiagnosticsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDiagnosticsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDiagnosticsResponse(): DiagnosticsResponse {
+  return { settings: [], metrics: "" };
+}
+
+export const DiagnosticsResponse: MessageFns<DiagnosticsResponse> = {
+  encode(message: DiagnosticsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.settings) {
+      NodeSetting.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.metrics !== "") {
+      writer.uint32(18).string(message.metrics);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DiagnosticsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDiagnosticsResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.settings.push(NodeSetting.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.metrics = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNodeSetting(): NodeSetting {
+  return { name: "", value: "", source: "" };
+}
+
+export const NodeSetting: MessageFns<NodeSetting> = {
+  encode(message: NodeSetting, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    if (message.source !== "") {
+      writer.uint32(26).string(message.source);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeSetting {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeSetting() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.source = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseTombstonesRequest(): TombstonesRequest {
   return {};
 }
@@ -15222,6 +15399,16 @@ export const AdminService = {
     responseSerialize: (value: TombstonesResponse): Buffer => Buffer.from(TombstonesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TombstonesResponse => TombstonesResponse.decode(value),
   },
+  /** Returns this node's settings and metrics. Since release 0.4.0. */
+  diagnostics: {
+    path: "/kv.v1.Admin/Diagnostics" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DiagnosticsRequest): Buffer => Buffer.from(DiagnosticsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): DiagnosticsRequest => DiagnosticsRequest.decode(value),
+    responseSerialize: (value: DiagnosticsResponse): Buffer => Buffer.from(DiagnosticsResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): DiagnosticsResponse => DiagnosticsResponse.decode(value),
+  },
   /** Starts, queries or stops a storage job on this node. */
   storageJob: {
     path: "/kv.v1.Admin/StorageJob" as const,
@@ -15394,6 +15581,8 @@ export interface AdminServer extends UntypedServiceImplementation {
   storage: handleUnaryCall<StorageRequest, StorageResponse>;
   /** Reports the tombstones on this node and why they have not been purged. */
   tombstones: handleUnaryCall<TombstonesRequest, TombstonesResponse>;
+  /** Returns this node's settings and metrics. Since release 0.4.0. */
+  diagnostics: handleUnaryCall<DiagnosticsRequest, DiagnosticsResponse>;
   /** Starts, queries or stops a storage job on this node. */
   storageJob: handleUnaryCall<StorageJobRequest, StorageJobResponse>;
   namespaces: handleUnaryCall<NamespacesRequest, NamespacesResponse>;
@@ -15597,6 +15786,22 @@ export interface AdminClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TombstonesResponse) => void,
+  ): ClientUnaryCall;
+  /** Returns this node's settings and metrics. Since release 0.4.0. */
+  diagnostics(
+    request: DiagnosticsRequest,
+    callback: (error: ServiceError | null, response: DiagnosticsResponse) => void,
+  ): ClientUnaryCall;
+  diagnostics(
+    request: DiagnosticsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DiagnosticsResponse) => void,
+  ): ClientUnaryCall;
+  diagnostics(
+    request: DiagnosticsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DiagnosticsResponse) => void,
   ): ClientUnaryCall;
   /** Starts, queries or stops a storage job on this node. */
   storageJob(

@@ -8,7 +8,7 @@ import { formatSize } from '../../../stdx/size.js';
 import { LevelDisk } from '../../../store/io/api.js';
 import { readIdentity } from '../../identity/identity-file.js';
 import { nodeConfig, tlsDirOf } from './node-config.js';
-import { describeSizes, sizeNode, type DescribedSize } from './size-node.js';
+import { describeSizes, sizeNode, type DescribedSize, type SizedNode } from './size-node.js';
 
 /** A setting's effective value and source. */
 interface DescribedSetting {
@@ -19,17 +19,28 @@ interface DescribedSetting {
   readonly from: string;
 }
 
+export interface DescribedSettings {
+  readonly settings: readonly DescribedSetting[];
+  readonly derived: readonly DescribedSize[];
+}
+
 /**
  * Returns the effective value and source of every setting, and the sizes derived from them.
  * @throws KvError KV_CONFIG_INVALID
  */
-export async function describeSettings(raw: RawSettings): Promise<{
-  readonly settings: readonly DescribedSetting[];
-  readonly derived: readonly DescribedSize[];
-}> {
+export async function describeSettings(raw: RawSettings): Promise<DescribedSettings> {
   const config = nodeConfig(raw);
   const sized = await sizeNode(config);
-  const known = await readIdentity(new LevelDisk(config.dataDir));
+  return describeSized(raw, sized, await readIdentity(new LevelDisk(config.dataDir)));
+}
+
+/** Like `describeSettings`, for a running node, whose disk may have stalled. */
+export function describeSized(
+  raw: RawSettings,
+  sized: SizedNode,
+  known: { readonly name: string } | undefined,
+): DescribedSettings {
+  const config = nodeConfig(raw);
   const values: Readonly<Record<NodeSettingName, string>> = {
     init: String(config.init),
     join: config.join.map(formatAddress).join(','),
