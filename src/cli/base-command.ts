@@ -32,6 +32,7 @@ import {
 import { Output, ReaderGone } from './output/output.js';
 import type { RenderOptions } from './output/render-options.js';
 import { cleanText } from './output/show-key.js';
+import type { SharedConnection } from './shell/shared-connection.js';
 import { trimVariables } from './variables.js';
 
 /** A command's result and its text rendering. */
@@ -84,6 +85,8 @@ export abstract class BaseCommand extends Command {
   readonly #warnings = new Map<string, Warning>();
   /** The name of the context in use, for JSON output. */
   protected contextName: string | undefined;
+  /** Set if the command runs inside `kv shell`. */
+  protected shell: SharedConnection | undefined;
 
   /** True if the output format is JSON or NDJSON. */
   protected get wantsJson(): boolean {
@@ -140,6 +143,12 @@ export abstract class BaseCommand extends Command {
   async runKnowing(commands: () => readonly KnownCommand[]): Promise<void> {
     this.#commands = commands;
     await this._run();
+  }
+
+  async runInShell(shell: SharedConnection): Promise<void> {
+    this.shell = shell;
+    await this._run();
+    await this.output.endLine();
   }
 
   protected override async parse<

@@ -1,5 +1,6 @@
 import { closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { Socket } from 'node:net';
+import { isDeepStrictEqual } from 'node:util';
 import type { Interfaces } from '@oclif/core';
 import type { KvClient } from '../client/client.js';
 import type { SecurityOptions } from '../client/credentials.js';
@@ -12,8 +13,10 @@ import { Interrupted, type Failure } from './errors/exit-codes.js';
 import { unreachableError } from './errors/unreachable-error.js';
 import { CONNECTION_FLAGS } from './flags.js';
 import { ReaderGone } from './output/output.js';
+import { cleanText } from './output/show-key.js';
 import { chooseDestination, type Destination } from './security/destination.js';
 import { LOGIN_FLAGS } from './security/login-flags.js';
+import type { SharedConnection, ShellStart } from './shell/shared-connection.js';
 import { variableNotes } from './variables.js';
 
 const NOTICE_MS = 5_000;
@@ -40,13 +43,24 @@ export abstract class ClientCommand extends BaseCommand {
   #noticeEndMs: number | undefined;
   #destination: Destination = { endpoint: undefined, login: {} };
   #security: Promise<SecurityOptions> | undefined;
+  /** The shell's connection, unless the command's flags choose another. */
+  #shared: SharedConnection | undefined;
 
   protected override async prepareConnection(typed: GivenFlags): Promise<GivenFlags> {
     const names = ['endpoint', ...Object.keys(LOGIN_FLAGS)];
-    this.connectionFlags = Object.fromEntries(names.map((name) => [name, typed[name]]));
-    this.#destination = await chooseDestination(this.connectionFlags, process.env);
+    const { shell } = this;
+    const all = shell?.flagsWith(typed) ?? typed;
+    this.connectionFlags = Object.fromEntries(names.map((name) => [name, all[name]]));
+    this.#shared = names.some((name) => name in typed) ? undefined : shell;
+    this.#destination =
+      this.#shared?.start.destination ??
+      (await chooseDestination(this.connectionFlags, process.env));
     const { endpoint, context, skipped } = this.#destination;
     this.contextName = context;
+    if (this.#shared !== undefined) {
+      await this.checkShared(this.#shared);
+      return {};
+    }
     for (const text of variableNotes(process.env, endpoint)) await this.note(text);
     if (skipped !== undefined)
       await this.note(
@@ -55,10 +69,35 @@ export abstract class ClientCommand extends BaseCommand {
     return this.connectionFlags;
   }
 
+  /** Returns what a shell needs to connect as this command would. @throws KvError, Interrupted */
+  protected async connectionStart(flags: ConnectionFlags): Promise<ShellStart> {
+    return {
+      flags: this.connectionFlags,
+      destination: this.#destination,
+      endpoints: this.endpoints(),
+      security: await this.security(),
+      dialTimeoutMs: flags['dial-timeout'],
+      timeoutMs: flags.timeout,
+      clusterChoice: this.clusterOptions().clusterChoice,
+    };
+  }
+
+  /** Moves a shell to another node if its own has failed, and says so. @throws Interrupted */
+  protected async checkShared(shared: SharedConnection): Promise<void> {
+    try {
+      const moved = await untilInterrupted((signal) => shared.check(this.clusterOptions(), signal));
+      if (moved !== undefined) await this.note(cleanText(moved));
+    } catch (error) {
+      throw error instanceof Interrupted ? new Interrupted('nothing was done') : error;
+    }
+  }
+
   /** Reads the login once, so that a command prompts at most once. @throws KvError, Interrupted */
   protected async security(): Promise<SecurityOptions> {
     const { login } = this.#destination;
     if (Object.values(login).every((value) => value === undefined)) return {};
+    const start = this.shell?.start;
+    if (start && isDeepStrictEqual(start.destination.login, login)) return start.security;
     const { loadLogin } = await import('./security/load-login.js');
     return await (this.#security ??= loadLogin(login, process.env));
   }
@@ -71,16 +110,22 @@ export abstract class ClientCommand extends BaseCommand {
     flags: ConnectionFlags,
     use: (client: KvClient, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const client = await this.connect(flags, this.endpoints());
+    const { timeoutMs, dialTimeoutMs } = this.#shared?.start ?? {};
+    const isAlike = flags.timeout === timeoutMs && flags['dial-timeout'] === dialTimeoutMs;
+    const shared = isAlike ? this.#shared : undefined;
+    const client =
+      shared?.client(this.clusterOptions()) ?? (await this.connect(flags, this.endpoints()));
     try {
       const run = this.follows ? whileRead : untilInterrupted;
       return await run((signal) => use(client, signal));
     } catch (error) {
+      // Closing the client is what stops the work that the command leaves behind.
+      shared?.close();
       const isHeldBack =
         error instanceof Interrupted && performance.now() < (this.#noticeEndMs ?? 0);
       throw isHeldBack ? new Interrupted('that change was not made') : error;
     } finally {
-      client.close();
+      if (shared === undefined) client.close();
     }
   }
 
@@ -88,7 +133,7 @@ export abstract class ClientCommand extends BaseCommand {
   protected endpoints(): readonly Endpoint[] {
     const choice = chooseEndpoints(this.#destination.endpoint, process.env);
     this.#endpointsNamed = choice.named;
-    return choice.endpoints;
+    return this.#shared?.endpoints ?? choice.endpoints;
   }
 
   /**

@@ -5,7 +5,7 @@ import type { BaseCommand } from './base-command.js';
 import type { KnownCommand } from './errors/advice.js';
 import { reportEscaped } from './errors/escaped-error.js';
 
-interface CommandClass {
+export interface CommandClass {
   id: string;
   new (argv: string[], config: Config): BaseCommand;
 }

@@ -4,6 +4,7 @@ import { stat } from 'node:fs/promises';
 import { extname } from 'node:path';
 import type { Readable } from 'node:stream';
 import { KvError } from '../../core/errors.js';
+import { requireInput } from '../shell/standard-input.js';
 import { fileError, unlessMissing } from './file-errors.js';
 import { unpacked } from './gunzip.js';
 import { Transcoder } from './transcoder.js';
@@ -56,6 +57,7 @@ export class Input {
    */
   static async open(path: string, options: InputOptions = {}): Promise<Input> {
     if (path === '-' || path === '/dev/stdin') {
+      requireInput('name a file');
       if (!process.stdin.isTTY) return new Input('standard input', process.stdin, options);
       throw new KvError('KV_USAGE', 'standard input is a terminal: name a file, or pipe data in');
     }

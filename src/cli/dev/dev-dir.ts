@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { KvError } from '../../core/errors.js';
 import { parsePath } from '../../host/paths.js';
-import { readVariable } from '../../stdx/variables.js';
+import { readVariable, type Variables } from '../../stdx/variables.js';
 import { adminFiles } from '../security/config-dir.js';
 
 /** The name of every local cluster. */
@@ -21,9 +21,13 @@ export function devDir(
   flag: string | undefined,
   env: Readonly<Record<string, string | undefined>>,
 ): string {
-  if (flag !== undefined) return resolve(flag);
+  return flag === undefined ? join(stateDir(env), 'dev') : resolve(flag);
+}
+
+/** Normally `~/.local/state/kv`. @throws KvError KV_USAGE */
+export function stateDir(env: Variables): string {
   const state = parsePath(readVariable(env, 'XDG_STATE_HOME') ?? '~/.local/state');
-  if (typeof state === 'string') return resolve(state, 'kv', 'dev');
+  if (typeof state === 'string') return resolve(state, 'kv');
   throw new KvError('KV_USAGE', `XDG_STATE_HOME: ${state.wanted}`);
 }
 

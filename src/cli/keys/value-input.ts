@@ -4,6 +4,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { errorCode, errorMessage } from '../../stdx/as-error.js';
 import { formatSize } from '../../stdx/size.js';
+import { requireInput } from '../shell/standard-input.js';
 import { argumentBytes } from './keys.js';
 
 /** The possible sources of a `put` value. At most one may be set. */
@@ -52,6 +53,7 @@ export async function readValue(
     const value = argumentBytes(text, 'pass the value with --file or on standard input');
     return checkSize(value, 'VALUE');
   }
+  requireInput('give a VALUE or --file');
   return argument === '-'
     ? await readExplicit(input, printNote)
     : await readImplicit(input, printNote);

@@ -24,6 +24,7 @@ export class ReaderGone extends Error {
 export class Output {
   readonly #data: Sink;
   readonly #notes: Sink;
+  #isMidLine = false;
 
   constructor(data: Sink, notes: Sink) {
     this.#data = data;
@@ -32,7 +33,14 @@ export class Output {
 
   /** @throws ReaderGone, or KvError KV_IO_FAILED */
   async data(chunk: string | Uint8Array): Promise<void> {
-    if (chunk.length > 0) await write(this.#data, 'standard output', chunk);
+    if (chunk.length === 0) return;
+    this.#isMidLine = chunk.at(-1) !== (typeof chunk === 'string' ? '\n' : 0x0a);
+    await write(this.#data, 'standard output', chunk);
+  }
+
+  /** Ends an unfinished line of data, such as a value in a pipe. @throws as `data` */
+  async endLine(): Promise<void> {
+    if (this.#isMidLine) await this.data('\n');
   }
 
   /** Writes progress, warnings or errors, word-wrapped on a terminal. @throws as `data` */

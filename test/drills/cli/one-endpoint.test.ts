@@ -78,6 +78,9 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
     ['export --prefix product:', 0, /product:00417/],
   ],
   [['status', 0, /\n. n3 +up /]],
+  [['shell', 0, /^$/]],
+  [['debug bundle BACKUPS.tar.gz', 0, /from 3 of 3 nodes/]],
+  [['node join n3', 0, /^n3 has already joined/]],
   [['whoami', 0, /anonymous/]],
   [['user list', 0, /admin +enabled/]],
   [['user show admin', 0, /roles +admin/]],
@@ -136,6 +139,7 @@ const IN_TURN: readonly Row[] = [
 /** Commands on a plan that adds n4 and runs long enough to outlast them. */
 const PLAN_ROWS: readonly Row[] = [
   ['cluster commit --yes --detach', 0, /started: n4 joins/],
+  ['node join n4 --detach', 0, /job watch JOB/],
   ['job pause JOB', 0, /^Paused JOB/],
   ['job list', 0, /JOB/],
   ['job resume JOB', 0, /JOB/],

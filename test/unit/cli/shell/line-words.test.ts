@@ -1,0 +1,28 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { lineWords } from '../../../../src/cli/shell/line-words.js';
+import { shellQuote } from '../../../../src/stdx/shell-words.js';
+
+it.each([
+  [`kv put "a b" '{"c": 1}' # it's; done`, ['put', 'a b', '{"c": 1}']],
+  [String.raw`put a\ #b "x\"\n$y" ""`, ['put', 'a #b', String.raw`x"\n$y`, '']],
+  ['txn --if k>=41\r', ['txn', '--if', 'k>=41']],
+  ['  # nothing', []],
+])('splits %s', (line, words) => {
+  expect(lineWords(line)).toEqual(words);
+});
+
+it.each(['delete a; get b', 'get a|jq', 'put a >b', 'a && b', 'put a {"b":1}', 'get "a', "get 'a"])(
+  'refuses %s',
+  (line) => {
+    expect(() => lineWords(line)).toThrow(expect.objectContaining({ code: 'KV_USAGE' }));
+  },
+);
+
+it('reads back any command that kv prints', () => {
+  fc.assert(
+    fc.property(fc.array(fc.string()), (words) => {
+      expect(lineWords(['kv', ...words.map(shellQuote)].join(' '))).toEqual(words);
+    }),
+  );
+});
