@@ -1,9 +1,34 @@
-import { Errors, Help, type Interfaces } from '@oclif/core';
+import { Errors, Help, type Command, type Interfaces } from '@oclif/core';
 import { reportUnknown } from './errors/unknown-command.js';
 
+/** The first word of every command, by task. */
+const GROUPS = {
+  'READ AND WRITE': 'get put delete exists scan add txn siblings import export namespace shell',
+  'WATCH AND DIAGNOSE': 'status dashboard events gossip ring hot explain debug',
+  'RUN AND RESIZE': 'node cluster dc router job stream',
+  'PROTECT AND MAINTAIN': 'backup restore repair hints storage compact',
+  'CONNECT AND SECURE': 'context whoami user cert security',
+  'TRY AND TEST': 'dev bench sim',
+  OTHER: 'help autocomplete version',
+};
+
+const EXAMPLES = [
+  ['kv dev up', 'start a cluster on this machine'],
+  ['kv put greeting hello', 'write a key'],
+  ['kv get greeting', 'read it'],
+  ['kv status -e HOST:7400', 'check another cluster'],
+  ['kv help node', 'show the subcommands or flags of any command'],
+];
+
+/** The plugins' own summaries are in another style. */
+const SUMMARIES: Readonly<Record<string, string>> = {
+  help: 'show the help of a command',
+  autocomplete: 'set up completion for bash, zsh or PowerShell',
+};
+
 /**
- * oclif's help with two changes: usage lines list only arguments, and an unknown command gives the
- * same error as running it.
+ * oclif's help, but the first page is grouped by task, usage lines list only arguments, and an
+ * unknown command gives the same error as running it.
  */
 export class KvHelp extends Help {
   constructor(config: Interfaces.Config, options: Partial<Interfaces.HelpOptions> = {}) {
@@ -19,6 +44,32 @@ export class KvHelp extends Help {
       const rest = argv.filter((word) => word.startsWith('-'));
       reportUnknown({ words: id.split(':'), rest, wantsHelp: true }, this.config.commands);
     }
+  }
+
+  protected override async showRootHelp(): Promise<void> {
+    if (this.opts.all === true) return await super.showRootHelp();
+    const { pjson } = this.config;
+    const list = (title: string, rows: (string | undefined)[][]): string =>
+      this.section(title, this.renderList(rows, { indentation: 2 }));
+    const row = (name: string): (string | undefined)[] => [
+      name.padEnd('autocomplete'.length),
+      SUMMARIES[name] ??
+        pjson.oclif.topics?.[name]?.description ??
+        this.config.findCommand(name)?.summary,
+    ];
+    const groups = Object.entries(GROUPS).map(([task, all]) => list(task, all.split(' ').map(row)));
+    const usage = this.section('USAGE', 'kv COMMAND [SUBCOMMAND] [ARGUMENTS] [FLAGS]');
+    // The examples come last, where they stay on a small screen.
+    this.log([pjson['description'], usage, ...groups, list('START HERE', EXAMPLES)].join('\n\n'));
+  }
+
+  // oclif rewrites the ids of the commands that it formats, and the shell still needs them.
+  protected override formatCommand(command: Command.Loadable): string {
+    return super.formatCommand({ ...command });
+  }
+
+  protected override formatCommands(commands: Command.Loadable[]): string {
+    return super.formatCommands(commands.map((command) => ({ ...command })));
   }
 }
 
