@@ -58,6 +58,10 @@ export const ALERTS = {
     means: 'The nodes run different versions of kv.',
     next: 'Finish the upgrade, one node at a time.',
   },
+  KV_RACK_DIFFERS: {
+    means: "A node's --rack is not its rack in the cluster, and has no effect.",
+    next: 'Correct the setting, or change the rack with a plan.',
+  },
   KV_AWAITING_NODES: {
     means: 'A new cluster refuses writes until the number of nodes in --initial-nodes has joined.',
     next: 'Start the other nodes, or restart any node with the right --initial-nodes.',

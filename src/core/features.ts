@@ -15,6 +15,7 @@ export const FEATURES = {
   restoreShares: { format: 7, title: 'restore workers' },
   redis: { format: 7, title: 'the Redis protocol' },
   limits: { format: 7, title: 'rate limits' },
+  racks: { format: 8, title: 'rack changes' },
   inPlace: { format: 8, title: 'replacement in place' },
 } as const;
 

@@ -82,6 +82,7 @@ export class KvNode {
       env: options.env,
       clusterId: () => this.#clusterId,
       clientReport: () => options.clientReport?.() ?? { clientStreams: 0 },
+      startedRack: options.location.rack,
       hintBytes: options.hintBytes,
       redis: options.redis,
       securityReport: () => this.#peerSecurity.report(),

@@ -22,6 +22,7 @@ import { fewOf, renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { rightColumn, type Column } from '../output/table.js';
+import { changesText } from './plan-text.js';
 import { planNamespaceLines } from './render-plan-namespaces.js';
 
 /** Context for rendering a plan. */
@@ -65,7 +66,7 @@ function laterLines(
     interrupted === undefined
       ? []
       : [
-          `${jobOf(interrupted)} is interrupted and resumes: ${interrupted.changes.map(textOf).join(', ')}`,
+          `${jobOf(interrupted)} is interrupted and resumes: ${changesText(interrupted.changes)}`,
         ];
   return [
     ...labelled('then', resumes, options),

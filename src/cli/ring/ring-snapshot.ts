@@ -99,6 +99,8 @@ function plannedChange(
       return { kind: 'replication', namespace: id, replication: change.replication };
     }
     case 'rebalance': {
+      if (change.rack !== undefined)
+        return { kind: 'rack', nodeId: named(change.node)?.nodeId ?? '', rack: change.rack };
       const moves = nodes.flatMap(({ nodeId, tokens, plannedTokens }) =>
         plannedTokens
           .filter((token) => !tokens.includes(token))

@@ -17,7 +17,7 @@ export type NodeId = string;
  * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, 6 adds
  * security, scheduled backups, and the author and time of each entry, and 7 adds final plans,
  * interrupted plans, plans for data centres and the wait for initial nodes. Format 8 adds
- * replacement in place, derived replication and healing.
+ * replacement in place, rack changes, derived replication and healing.
  */
 export const METADATA_FORMAT = 8;
 
@@ -225,6 +225,7 @@ export type MetadataChange =
       readonly kind: 'stage-rebalance';
       readonly moves: readonly { readonly token: number; readonly to: NodeId }[];
     }
+  | { readonly kind: 'stage-racks'; readonly racks: readonly Pick<Member, 'nodeId' | 'rack'>[] }
   /** Discards the staged changes of one node, or all of them. */
   | { readonly kind: 'discard'; readonly nodeId: NodeId | undefined }
   | { readonly kind: 'begin-plan' }

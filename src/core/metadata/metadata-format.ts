@@ -17,6 +17,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   'stage-leave': 3,
   'stage-replication': 3,
   'stage-rebalance': 4,
+  'stage-racks': 8,
   discard: 3,
   'begin-plan': 3,
   'step-plan': 3,

@@ -14,6 +14,7 @@ import {
   pausePlan,
   stageJoin,
   stageLeave,
+  stageRacks,
   stageRebalance,
   stageReplication,
   stepPlan,
@@ -65,6 +66,7 @@ const KINDS: ReadonlySet<string> = new Set([
   'stage-leave',
   'stage-replication',
   'stage-rebalance',
+  'stage-racks',
   'discard',
   'begin-plan',
   'alter-and-begin',
@@ -147,6 +149,8 @@ function applyChange(
       return stageReplication(state, change);
     case 'stage-rebalance':
       return stageRebalance(state, change);
+    case 'stage-racks':
+      return stageRacks(state, change);
     case 'discard':
       return discardStaged(state, change.nodeId);
     case 'begin-plan':

@@ -30,6 +30,8 @@ export function describePlanned(
     case 'leave':
       if (change.isForgotten === true) return `${nameOf(change.nodeId)} is forgotten`;
       return `${nameOf(change.nodeId)} ${change.isDead ? 'is removed' : 'leaves'}`;
+    case 'rack':
+      return `${nameOf(change.nodeId)} moves to rack ${change.rack}`;
     case 'rebalance':
       return `${change.moves.length} ${change.moves.length === 1 ? 'vnode changes' : 'vnodes change'} hands`;
     case 'replication': {

@@ -17,7 +17,7 @@ export function adaptChanges(
     if (change.kind === 'replication') return [change];
     if (change.kind === 'rebalance') return adaptMoves(state, change);
     if (memberOf(state, change.nodeId)?.state === 'removed') return [];
-    if (change.kind === 'leave' || change.replaces === undefined) return [change];
+    if (change.kind !== 'join' || change.replaces === undefined) return [change];
     const dead = memberOf(state, change.replaces);
     if (dead !== undefined && dead.state !== 'removed') return [{ ...change, tokens: dead.tokens }];
     const taken = new Set(state.members.flatMap(({ tokens }) => tokens));

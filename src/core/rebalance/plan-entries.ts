@@ -10,7 +10,8 @@ import type {
   NodeId,
   PlanEnd,
 } from '../metadata/cluster-metadata.js';
-import { checkTokens } from '../metadata/member-rules.js';
+import { memberOf } from '../metadata/member-of.js';
+import { checkName, checkTokens } from '../metadata/member-rules.js';
 import { checkHome, checkReplication } from '../metadata/namespaces.js';
 import { ringMembers } from '../metadata/replication.js';
 import { afterMoves, tokensAfter } from '../ring/rebalance.js';
@@ -144,6 +145,30 @@ export function stageRebalance(
   const bare = afterMoves(normal, moves).find(({ tokens }) => tokens.length === 0);
   if (bare !== undefined) throw refused(`${bare.name} would own no vnodes: have it leave instead`);
   return stage(state, { kind: 'rebalance', moves });
+}
+
+/**
+ * Stages new racks in one entry, because a part of them may give a few nodes most of the data.
+ * @throws KvError KV_PLAN_REFUSED, KV_CONFIG_INVALID
+ */
+export function stageRacks(
+  state: ClusterMetadata,
+  { racks }: ChangeOf<'stage-racks'>,
+): ClusterMetadata {
+  // Until then, each node would put its own setting back.
+  if (!state.opened)
+    throw refused('the cluster holds no data yet, so it needs no plan: restart the nodes with their new --rack');
+  if (state.plan !== undefined) throw planRunningError(state.plan);
+  const busy = new Set(state.staged?.map(nodeOf));
+  const changes = racks.flatMap(({ nodeId, rack }): PlannedChange[] => {
+    checkName('rack', rack);
+    const member = memberOf(state, nodeId);
+    if (member?.state !== 'normal' || busy.has(nodeId))
+      throw refused(`another change is staged for ${member?.name ?? nodeId}: commit or discard it first`);
+    return member.rack === rack ? [] : [{ kind: 'rack', nodeId, rack }];
+  });
+  if (changes.length === 0) throw refused('no node would change its rack');
+  return { ...state, staged: [...(state.staged ?? []), ...changes] };
 }
 
 /** Returns the field that a staging entry needs while a plan runs. Older releases reject it. */

@@ -23,6 +23,7 @@ const REPLICATION = {
   isDerived: optional(flag),
 };
 const REBALANCE = { moves: listOf(objectOf({ token: count, to: text })) };
+const RACK = { nodeId: text, rack: text };
 const EDITS = listOf(
   objectOf({
     id: count,
@@ -45,6 +46,7 @@ export const PLAN_CHANGES = {
   'stage-leave': { ...LEAVE, duringPlan: optional(flag) },
   'stage-replication': REPLICATION,
   'stage-rebalance': REBALANCE,
+  'stage-racks': { racks: listOf(objectOf(RACK)) },
   discard: { nodeId: orUndefined(text) },
   'begin-plan': {},
   'alter-and-begin': { namespaces: EDITS },
@@ -72,6 +74,7 @@ export const readPlannedChange: Read<PlannedChange> = (reader) =>
     leave: LEAVE,
     replication: REPLICATION,
     rebalance: REBALANCE,
+    rack: RACK,
   });
 
 /** Reads a running plan. */

@@ -16,7 +16,7 @@ interface Planned {
 export function stateAfter<S extends Planned>(state: S, changes: readonly PlannedChange[]): S {
   let { namespaces } = state;
   const members = new Map(state.members.map((one) => [one.nodeId, one]));
-  const set = (nodeId: string | undefined, to: Omit<PlannedMember, 'nodeId'>): void => {
+  const set = (nodeId: string | undefined, to: Partial<Member>): void => {
     const member = members.get(nodeId ?? '');
     if (member !== undefined) members.set(member.nodeId, { ...member, ...to });
   };
@@ -28,7 +28,8 @@ export function stateAfter<S extends Planned>(state: S, changes: readonly Planne
         const { isDerived: _, ...rest } = one;
         return { ...rest, replication, ...(home && { home }), ...(isDerived && { isDerived }) };
       });
-    } else if (change.kind === 'rebalance')
+    } else if (change.kind === 'rack') set(change.nodeId, { rack: change.rack });
+    else if (change.kind === 'rebalance')
       for (const one of afterMoves([...members.values()], change.moves))
         members.set(one.nodeId, one);
     else {

@@ -19,6 +19,8 @@ export type PlannedChange =
        */
       readonly isForgotten?: boolean | undefined;
     }
+  /** Puts a member in another rack of its data centre. It keeps its tokens. */
+  | { readonly kind: 'rack'; readonly nodeId: string; readonly rack: string }
   /** Reassigns vnodes to other members without changing their tokens. */
   | {
       readonly kind: 'rebalance';

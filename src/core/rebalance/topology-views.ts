@@ -6,7 +6,7 @@ import type { PlanStep } from './topology-plan.js';
 /** One change that is staged or part of a plan. */
 export interface PlannedChangeView {
   readonly kind: 'join' | 'replace' | 'leave' | 'remove' | 'replication' | 'rebalance';
-  /** Name of the node; empty for a replication change or rebalance. */
+  /** Name of the node; empty for a replication change or vnode moves. */
   readonly node: string;
   /** Name of the dead node being replaced, or empty. */
   readonly replaces: string;
@@ -16,6 +16,8 @@ export interface PlannedChangeView {
   readonly replication: Readonly<Record<string, number>>;
   /** The new home data centre of a serial namespace; absent to keep it. */
   readonly home?: string | undefined;
+  /** The node's new rack. The kind is then `rebalance`, because older clients reject new kinds. */
+  readonly rack?: string | undefined;
   /** A summary: `n4 joins`. */
   readonly text: string;
 }
@@ -203,6 +205,8 @@ export type TopologyChange =
       readonly action: 'rebalance';
       readonly moves: readonly { readonly token: number; readonly to: string }[];
     }
+  /** The new rack of each node. */
+  | { readonly action: 'set-racks'; readonly racks: Readonly<Record<string, string>> }
   | { readonly action: 'discard'; readonly node: string | undefined }
   | { readonly action: 'commit' }
   /**

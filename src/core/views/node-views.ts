@@ -164,6 +164,8 @@ export interface NodeReport extends RepairReport {
   readonly healing?: HealingView | undefined;
   /** The new nodes that wait to replace the members of their names; absent if there are none. */
   readonly claims?: { readonly nodes: readonly NodeDescriptor[] } | undefined;
+  /** The node's own `--rack`, which need not be its rack in the cluster. Absent from older nodes. */
+  readonly startedRack?: string | undefined;
   /** Absent unless the node listens for Redis clients. */
   readonly redis?: RedisReport | undefined;
   /** Present while a key that is busy on this node raises `KV_HOT_KEY`. */

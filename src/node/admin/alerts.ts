@@ -53,6 +53,7 @@ export function* alertsOf(
   const alerts = [
     ...first,
     ...clusterAlerts(context, nodes),
+    ...rackAlerts(context.view.metadata, nodes),
     ...hotKeyAlerts(reports),
     ...backupAlerts(context.view.metadata, context.atMs),
     ...restoreAlerts(context.view.metadata),
@@ -234,6 +235,16 @@ function copiesAlerts(metadata: ClusterMetadata): AlertView[] {
       const hints = metadata.opened ? [] : ['kv help node start'];
       return alert('warn', 'KV_FEWER_COPIES', { node: undefined, message, hints });
     });
+}
+
+/** Alerts once on all nodes whose `--rack` has no effect, unless a plan is moving them. */
+function rackAlerts({ plan }: ClusterMetadata, nodes: readonly NodeView[]): AlertView[] {
+  const [first, ...more] = nodes.filter(({ rack, report }) => (report?.startedRack ?? rack) !== rack);
+  if (first === undefined || plan?.changes.some(({ kind }) => kind === 'rack') === true) return [];
+  const also = more.length === 0 ? '' : ` (also differing: ${namesText(more.map(({ name }) => name))})`;
+  const message = `${first.name} is in rack ${first.rack}, but was started with --rack ${first.report?.startedRack ?? ''}${also}: correct the setting, or change the rack with a plan`;
+  const hints = ['kv help node set-rack'];
+  return [alert('warn', 'KV_RACK_DIFFERS', { node: undefined, message, hints })];
 }
 
 /** Alerts once on each unfinished restore. */

@@ -30,6 +30,7 @@ export interface ReportParts {
   };
   readonly stats: () => { readonly reads: OperationView; readonly writes: OperationView };
   readonly hlc: { leadMs(): number };
+  readonly startedRack: string;
   readonly queuedBytes: () => number;
   readonly hints: {
     report(): readonly HintReport[];
@@ -115,6 +116,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       planStalledMs: plan.stalledMs,
       healing: plan.healing,
       claims: metadata.claims.report(),
+      startedRack: parts.startedRack,
       redis: parts.redis?.(),
       hotKey: parts.hot.report(),
       ...parts.repairs(),

@@ -59,6 +59,8 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
       return `a replication change is staged for namespace ${namespaceOf(change.namespace)}`;
     case 'stage-rebalance':
       return `${change.moves.length} vnodes are staged to move`;
+    case 'stage-racks':
+      return 'a change of racks is staged';
     case 'discard':
       return 'the staged changes are discarded';
     case 'remove-dc':

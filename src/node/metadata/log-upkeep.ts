@@ -172,8 +172,8 @@ export class LogUpkeep {
   }
 
   /**
-   * Returns this node's new descriptor if the one in the log is out of date. Its location is fixed
-   * once the cluster holds data.
+   * Returns this node's new descriptor if the one in the log is out of date. Once the cluster holds
+   * data, settings no longer change its location.
    */
   #ownUpdate(metadata: ClusterMetadata): NodeDescriptor | undefined {
     const { self } = this.#options;
@@ -191,14 +191,12 @@ export class LogUpkeep {
   #warnOfPlace(known: NodeDescriptor, wanted: NodeDescriptor): void {
     if (this.#warned) return;
     this.#warned = true;
-    this.#options.log.warn(
-      'this node was started with a different location than its data was placed for; keeping the old location',
-      {
-        host: [known.host, wanted.host],
-        rack: [known.rack, wanted.rack],
-        dc: [known.dc, wanted.dc],
-      },
-    );
+    for (const part of ['host', 'rack', 'dc'] as const)
+      if (known[part] !== wanted[part])
+        this.#options.log.warn(
+          `--${part} ${wanted[part]} has no effect, because the cluster places this node's data for ${part} ${known[part]}: correct the setting, or ${part === 'rack' ? 'change the rack with a plan' : 'decommission the node and join it anew'}`,
+          { next: `kv help node ${part === 'rack' ? 'set-rack' : 'decommission'}` },
+        );
   }
 
   #isRemoved(metadata: ClusterMetadata): boolean {

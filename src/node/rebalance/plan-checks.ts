@@ -1,7 +1,7 @@
 import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import { copiesByCentre, effectiveReplication } from '../../core/metadata/replication.js';
+import { copiesByCentre, effectiveReplication, ringMembers } from '../../core/metadata/replication.js';
 import { isCovered } from '../../core/rebalance/fencing.js';
 import { forgottenBy } from '../../core/rebalance/forgotten.js';
 import { adaptChanges } from '../../core/rebalance/later-changes.js';
@@ -9,10 +9,12 @@ import { departingIn } from '../../core/rebalance/plan-entries.js';
 import { stateAfter } from '../../core/rebalance/planned-state.js';
 import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
+import { centresOf, hostsOf, racksOf } from '../../core/views/locations.js';
 import { livenessIn } from '../../core/views/node-views.js';
 import type { Steps } from '../../stdx/steps.js';
-import { namesText } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import { diskChecks } from './disk-checks.js';
+import { warning } from './namespace-effects.js';
 import {
   countRanges,
   movesOf,
@@ -50,6 +52,7 @@ export function* checksOf(plan: CheckedPlan, inputs: PlanInputs): Steps<readonly
     ...(yield* hostChecks(plan.view, moves)),
     ...(yield* removalAdvice(plan.view, moves)),
     ...nodesChecks(plan),
+    ...rackWarnings(plan).map(warning),
     ...(yield* diskChecks(plan.view, moves, inputs.reports)),
     releaseCheck(plan, inputs),
   ];
@@ -283,6 +286,28 @@ function nodesChecks({ view, changes }: CheckedPlan): readonly PlanCheck[] {
         return [{ name: 'nodes', passed: false, message }];
       }),
     );
+}
+
+/** Warns of new racks that protect less, or load their nodes more, than an operator would expect. */
+function rackWarnings({ view: { metadata }, changes }: CheckedPlan): readonly string[] {
+  const moved = new Set(changes.flatMap((one) => (one.kind === 'rack' ? [one.nodeId] : [])));
+  if (moved.size === 0) return [];
+  const members = ringMembers(stateAfter(metadata, changes));
+  return centresOf(members).flatMap(({ name: dc, nodes }) => {
+    if (!nodes.some(({ nodeId }) => moved.has(nodeId))) return [];
+    const racks = racksOf(nodes).toSorted((a, b) => a.nodes.length - b.nodes.length);
+    const [small, large] = [racks[0]!, racks.at(-1)!];
+    const hosts = hostsOf(nodes);
+    const split = hosts.find((host) => new Set(host.nodes.map(({ rack }) => rack)).size > 1);
+    return [
+      racks.length < 3 &&
+        `${dc} will have ${countOf(racks.length, 'rack')}: it takes 3 to keep every quorum when a rack fails`,
+      large.nodes.length >= 1.5 * small.nodes.length &&
+        `rack ${small.name} will have ${countOf(small.nodes.length, 'node')} and rack ${large.name} ${large.nodes.length}: a node in a smaller rack holds more data`,
+      split !== undefined && hosts.length > 1 &&
+        `host ${split.host} will be in several racks, so it can hold several replicas of a key: give all its nodes one rack`,
+    ].filter((text) => text !== false);
+  });
 }
 
 function releaseCheck({ view }: CheckedPlan, { reports }: PlanInputs): PlanCheck {

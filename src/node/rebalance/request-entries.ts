@@ -130,6 +130,12 @@ function entryOf(state: ClusterMetadata, change: SingleChange): MetadataChange {
       });
       return { kind: 'stage-rebalance', moves };
     }
+    case 'set-racks': {
+      const racks = Object.entries(change.racks).map(([node, rack]) => {
+        return { nodeId: memberNamed(state, node).nodeId, rack };
+      });
+      return { kind: 'stage-racks', racks };
+    }
     case 'discard': {
       const { node } = change;
       const nodeId = node === undefined ? undefined : memberNamed(state, node).nodeId;

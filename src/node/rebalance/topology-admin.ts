@@ -114,6 +114,7 @@ interface RequestContext {
 /** Actions that change membership or data placement. */
 const PLANS: ReadonlySet<TopologyChangeRequest['change']['action']> = new Set([
   ...(['leave', 'remove', 'forget', 'replace', 'replicate', 'rebalance', 'commit'] as const),
+  'set-racks',
 ]);
 
 /** A placeholder id for entries that are applied locally as a trial. It is never exposed. */

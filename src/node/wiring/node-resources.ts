@@ -34,6 +34,7 @@ export interface NodeResources {
   /** Returns an empty string until the node has joined its cluster. */
   readonly clusterId: () => string;
   readonly clientReport: () => ClientReport;
+  readonly startedRack: string;
   readonly hintBytes?: number | undefined;
   readonly redis?: (() => RedisReport | undefined) | undefined;
   readonly securityReport: () => SecurityReport | undefined;

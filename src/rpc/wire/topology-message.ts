@@ -131,6 +131,7 @@ const NOTHING: Omit<ChangeTopologyRequest, 'action' | 'checks' | 'commit' | 'dry
   plan: 0,
   expected: [],
   moves: [],
+  racks: {},
   lose: [],
   isMinorityMeant: false,
 };
@@ -203,6 +204,8 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
       return { action, isMinorityMeant };
     case 'rebalance':
       return { action, moves };
+    case 'set-racks':
+      return { action, racks: message.racks };
     case 'discard':
       return { action, node: node === '' ? undefined : node };
     case 'commit':
@@ -218,7 +221,7 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
     default:
       throw new KvError(
         'KV_USAGE',
-        `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume, cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
+        `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replicate, rebalance, set-racks, discard, commit, pause, resume, cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
       );
   }
 }

@@ -60,6 +60,7 @@ function topologyAction(request: ChangeTopologyRequest): AuditedAction | undefin
     request.dc,
     option('host', request.host),
     option('to', request.to),
+    ...Object.entries(request.racks).map(([node, rack]) => option(node, rack)),
     listed('lose', request.lose),
     listed('keep', decisions?.keep),
     listed('copy', decisions?.copy),

@@ -114,6 +114,7 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
   [['cluster upgrade --check', 0, /upgrade is complete/]],
   [['cluster recover --confirm kv', 6, /no recovery is needed/]],
   [['cluster rebalance', 0, /^Already balanced/]],
+  [['node set-rack --as-started', 0, /nothing was changed/]],
   [['node replace n3 --with n9', 2, /n9/]],
 ];
 

@@ -11,6 +11,12 @@ export const DECOMMISSION: CrashedPlan = {
   members: ['n1 normal', 'n2 removed', 'n3 normal', 'n4 normal'],
 };
 
+export const INTO_ZONES: CrashedPlan = {
+  ...{ name: 'five nodes move into three racks', nodes: 5 },
+  change: { action: 'set-racks', racks: { n1: 'a', n2: 'b', n3: 'c', n4: 'a', n5: 'b' } },
+  members: ['n1 normal', 'n2 normal', 'n3 normal', 'n4 normal', 'n5 normal'],
+};
+
 /** A crash of one node and its downtime. */
 export interface Crash {
   readonly victim: string;

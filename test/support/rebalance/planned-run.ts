@@ -205,9 +205,8 @@ export class PlannedRun {
   }
 
   #hasBegun(): boolean {
-    const members = this.cluster.members(this.#requested);
-    const { plan } = this.cluster.view(this.#requested).metadata;
-    return plan !== undefined || members.join() === this.#plan.members.join();
+    const { plan, ended } = this.cluster.view(this.#requested).metadata;
+    return (plan ?? ended) !== undefined;
   }
 
   #sendRequest(): void {
