@@ -1,4 +1,5 @@
-import { closeSync, fstatSync, openSync, readSync, type Stats } from 'node:fs';
+import { closeSync, existsSync, fstatSync, openSync, readSync, type Stats } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { KvError } from '../core/errors.js';
 import { asError } from '../stdx/as-error.js';
 import { decodeText } from '../stdx/decode-text.js';
@@ -14,8 +15,11 @@ export function readSecretFile(path: string): string {
   return readText(path, (stats) => {
     if (!isExposed(stats)) return;
     const mode = (stats.mode & 0o777).toString(8);
+    const remedy = existsSync(join(dirname(path), '..data'))
+      ? "give the Secret's volume defaultMode: 0440, and the pod an fsGroup"
+      : `chmod 600 ${shellQuote(path)}`;
     throw invalid(
-      `other users have access to ${path} (mode ${mode}). Restrict it: chmod 600 ${shellQuote(path)}`,
+      `other users have access to ${path} (mode ${mode}). Restrict it: ${remedy}`,
     );
   });
 }

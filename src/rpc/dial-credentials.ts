@@ -10,6 +10,7 @@ import { ChannelCredentials } from '@grpc/grpc-js';
 import { HandshakeError } from '../core/security/handshake-error.js';
 import type { Clock } from '../env/clock.js';
 import { certificateProblem, protocolProblem, type Handshake } from './handshake-problem.js';
+import { trustAnchors } from './trust-anchors.js';
 
 /** The trusted authorities and the caller's own certificate, as PEM text. */
 export interface DialTls {
@@ -126,7 +127,7 @@ function startTls(socket: Socket, { tls, host }: SecureDial): TLSSocket {
     socket,
     host,
     // A list, because Node.js trusts the public authorities if `ca` is an empty string.
-    ca: [ca],
+    ca: [trustAnchors(ca)],
     cert,
     key,
     minVersion: 'TLSv1.3',

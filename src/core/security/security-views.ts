@@ -6,6 +6,8 @@ export interface AuthorityReport extends Validity {
   readonly name: string;
   /** SHA-256, as OpenSSL prints it. */
   readonly fingerprint: string;
+  /** Stays the same when an authority is renewed with its key. Absent from older nodes. */
+  readonly keyId?: string | undefined;
   /** Inbound connections with a certificate from this authority. */
   readonly connections: number;
 }

@@ -28,6 +28,12 @@ export function pathOf(
   return path;
 }
 
+/** Returns where chains may end: the roots in `ca.crt`, or its intermediates if it has only those. */
+export function rootsIn(trusted: readonly X509Certificate[]): readonly X509Certificate[] {
+  const roots = trusted.filter((one) => one.checkIssued(one));
+  return roots.length === 0 && trusted.every((one) => one.ca) ? trusted : roots;
+}
+
 /** Follows the signatures from the first certificate of a chain to a trusted root, if there is one. */
 export function rootOf(
   chain: readonly X509Certificate[],
@@ -35,7 +41,8 @@ export function rootOf(
 ): X509Certificate | undefined {
   const [first, ...sent] = chain;
   const path = first === undefined ? [] : pathOf(first, [...trusted, ...sent]);
-  return path.find((one) => trusted.includes(one) && one.checkIssued(one));
+  const roots = rootsIn(trusted);
+  return path.find((one) => roots.includes(one));
 }
 
 /**

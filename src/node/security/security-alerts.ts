@@ -73,7 +73,7 @@ function routerAlerts({ name, ...validity }: RouterCertificate, atMs: number): A
 }
 
 function authorityAlerts(
-  { name, nodes, trustedBy, connections, ...validity }: AuthorityUse,
+  { name, nodes, trustedBy, connections, keyId, ...validity }: AuthorityUse,
   reports: readonly NamedSecurity[],
   atMs: number,
 ): AlertView[] {
@@ -88,6 +88,7 @@ function authorityAlerts(
   const trusting = new Set(trustedBy);
   const lacking = reports
     .filter((report) => report.certificate !== undefined && !trusting.has(report.name))
+    .filter(({ authorities }) => keyId === undefined || authorities.every((one) => one.keyId !== keyId))
     .map((report) => report.name);
   if (nodes.length > 0 && lacking.length > 0) {
     const message = `new TLS connections to ${someOf(nodes)} fail: add the authority ${name} to ca.crt on ${someOf(lacking)}`;

@@ -110,7 +110,7 @@ export const NODE_SETTINGS = [
     value: 'text',
     helpValue: 'DIR',
     fallback: 'DATA-DIR/tls',
-    help: 'holds ca.crt, node.crt and node.key',
+    help: 'holds ca.crt, node.crt and node.key, or tls.crt and tls.key',
   },
   {
     name: 'metrics-access',

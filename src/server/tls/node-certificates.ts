@@ -1,11 +1,11 @@
-import type { KeyObject, X509Certificate } from 'node:crypto';
+import { createHash, type KeyObject, type X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { KvError } from '../../core/errors.js';
 import { timeFault, type Validity } from '../../core/security/certificate-times.js';
 import type { AuthorityReport } from '../../core/security/security-views.js';
-import { pathOf, rootOf, validityOf } from '../../host/security/certificate-chain.js';
+import { pathOf, rootOf, rootsIn, validityOf } from '../../host/security/certificate-chain.js';
 import {
   certificatesPem,
   keyPem,
@@ -63,13 +63,13 @@ const NODE_USAGES = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
 
 /**
  * Reads `node.crt` and `node.key`, or else the pair that is named after the node, so that nodes can
- * share a directory. A router reads `router.crt` and `router.key`, or else the only pair. Returns
- * undefined if none of the files exists.
+ * share a directory. A router reads `router.crt` and `router.key`, or else the only pair. Both fall
+ * back on `tls.crt` and `tls.key`, as in a Kubernetes Secret. Returns undefined if none of the files exists.
  * @throws KvError KV_CONFIG_INVALID
  */
 export function readNodeFiles(directory: string, { kind, name }: Owner): ReadFiles | undefined {
   const exists = (file: string): boolean => existsSync(join(directory, file));
-  const names = [kind, ...(name === undefined ? onlyStem(directory) : [name])]
+  const names = [kind, ...(name === undefined ? onlyStem(directory) : [name]), 'tls']
     .map((stem) => ({ cert: `${stem}.crt`, key: `${stem}.key` }))
     .find(({ cert, key }) => cert !== CA && (exists(cert) || exists(key)));
   if (names === undefined) {
@@ -77,7 +77,7 @@ export function readNodeFiles(directory: string, { kind, name }: Owner): ReadFil
     const named = name === undefined ? '' : `, or ${name}.crt and ${name}.key`;
     throw invalid(
       kind,
-      `${directory} has no certificate for ${name ?? 'a router'}: add ${kind}.crt and ${kind}.key${named}`,
+      `${directory} has no certificate for ${name ?? 'a router'}: add ${kind}.crt and ${kind}.key${named}, or tls.crt and tls.key`,
     );
   }
   const trusted = readCertificates(join(directory, CA));
@@ -122,7 +122,7 @@ export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles 
     );
   const holder = checkHolder(leaf, path(names.cert), expected);
   const roots = new Map(
-    trusted.filter((one) => one.checkIssued(one)).map((one) => [one.fingerprint256, one]),
+    rootsIn(trusted).map((one) => [one.fingerprint256, one]),
   );
   const root = rootOf(chain, trusted);
   if (root === undefined)
@@ -134,6 +134,7 @@ export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles 
   const authorities = [...roots].map(([fingerprint, one]) => ({
     name: /^CN=(.*)$/m.exec(one.subject)?.[1] ?? fingerprint,
     fingerprint,
+    keyId: createHash('sha256').update(one.subject).update(one.publicKey.export({ type: 'spki', format: 'der' })).digest('base64'),
     ...validityOf(one),
   }));
   return { own: { authority: root.fingerprint256, ...holder }, validities, authorities, ...files };

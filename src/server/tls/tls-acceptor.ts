@@ -2,6 +2,7 @@ import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
 import { hasRoomForConnection } from '../../host/descriptors.js';
+import { trustAnchors } from '../../rpc/trust-anchors.js';
 import { inboundOf, remoteOf, type Inbound } from './tls-inbound.js';
 
 /** The trusted authorities, a certificate and its key, as PEM text. */
@@ -131,7 +132,7 @@ export class TlsAcceptor {
     const known = this.#servers.get(files);
     if (known !== undefined) return known;
     const server = createServer({
-      ca: files.ca,
+      ca: trustAnchors(files.ca),
       cert: files.cert,
       key: files.key,
       minVersion: 'TLSv1.3',

@@ -34,8 +34,8 @@ export const RELOAD_MS = 10_000;
 export class TlsDirectory implements TlsSource {
   readonly path: string;
   readonly #parts: TlsDirectoryParts;
-  /** Fingerprints of the authorities that a reload has removed. */
-  readonly #removed = new Set<string>();
+  /** The key ids of all authorities loaded so far, by fingerprint. */
+  readonly #keyIds = new Map<string, string | undefined>();
   #files: NodeFiles | undefined;
   #generation = 0;
   #loadError = '';
@@ -64,7 +64,9 @@ export class TlsDirectory implements TlsSource {
 
   /** Whether a certificate has expired or lost its authority since it was verified. */
   hasLapsed({ authority, expiresMs }: VerifiedCertificate): boolean {
-    return this.#removed.has(authority) || expiresMs < this.#parts.clock.wallMs();
+    const known = this.#keyIds.get(authority);
+    const isKept = known === undefined || this.#files?.authorities.some(({ keyId }) => keyId === known);
+    return isKept !== true || expiresMs < this.#parts.clock.wallMs();
   }
 
   /** Why the loaded certificate is not valid now, if it is not. */
@@ -109,6 +111,15 @@ export class TlsDirectory implements TlsSource {
 
   /** Returns the new set, or undefined if nothing has changed. */
   #load(): NodeFiles | undefined {
+    try {
+      return this.#loadOnce();
+    } catch {
+      // Kubernetes swaps all files at once, but may do so between two reads.
+      return this.#loadOnce();
+    }
+  }
+
+  #loadOnce(): NodeFiles | undefined {
     const old = this.#files;
     const { kind } = this.#parts.owner;
     const read = readNodeFiles(this.path, this.#parts.owner);
@@ -125,8 +136,7 @@ export class TlsDirectory implements TlsSource {
     if (read.ca === old?.ca && read.cert === old.cert && read.key === old.key) return undefined;
     this.#files = checkNodeFiles(read, this.#expected());
     this.#generation += 1;
-    for (const { fingerprint } of old?.authorities ?? []) this.#removed.add(fingerprint);
-    for (const { fingerprint } of this.#files.authorities) this.#removed.delete(fingerprint);
+    for (const { fingerprint, keyId } of this.#files.authorities) this.#keyIds.set(fingerprint, keyId);
     return this.#files;
   }
 
