@@ -1,11 +1,11 @@
 import { KvClient } from '../client/client.js';
-import type { SecurityOptions } from '../client/credentials.js';
 import { GrpcClientTransport } from '../client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../client/grpc/system-env.js';
 import type { ClientOptions } from '../client/options.js';
 import type { Endpoint } from '../client/transport.js';
 import type { OnNotice } from '../core/releases.js';
 import { COMMAND_AGENT } from '../core/command-agent.js';
+import type { LoadedLogin } from './security/login-flags.js';
 
 /** What a client does if its endpoints belong to different clusters, or a change ends the way back. */
 export type ClusterOptions = Pick<ClientOptions, 'clusterChoice' | 'onWarning'> & {
@@ -21,11 +21,12 @@ export function connect(
     readonly endpoints: readonly Endpoint[];
     readonly dialTimeoutMs: number | undefined;
     readonly timeoutMs: number | undefined;
-    readonly security?: SecurityOptions | undefined;
+    readonly security?: LoadedLogin | undefined;
     readonly overrides?: Pick<ClientOptions, 'routing' | 'dc' | 'failFast'>;
   },
 ): KvClient {
   const env = systemEnv();
+  const { files, tls } = options.security ?? {};
   return new KvClient({
     ...env,
     endpoints: options.endpoints,
@@ -33,6 +34,8 @@ export function connect(
       agent: COMMAND_AGENT,
       dialMs: options.dialTimeoutMs,
       onNotice: options.onNotice,
+      onWarning: options.onWarning,
+      loadTls: files && tls && (async () => (await import('./security/load-login.js')).loadTls(files) ?? tls),
       ...options.security,
     }),
     timeoutMs: options.timeoutMs,

@@ -12,6 +12,11 @@ export interface TlsOptions {
 export interface SecurityOptions {
   /** Connects with TLS 1.3, and never falls back to a plain connection. */
   readonly tls?: TlsOptions | undefined;
+  /**
+   * Returns the current certificates, for a program that outlives them. The client calls it every
+   * 10 s, and moves its connections if the result has changed. `connect` then needs no `tls`.
+   */
+  readonly loadTls?: (() => TlsOptions | Promise<TlsOptions>) | undefined;
   /** Logs in with `password`, which needs `tls` and takes precedence over a certificate. */
   readonly user?: string | undefined;
   readonly password?: string | undefined;

@@ -1,5 +1,5 @@
-import { existsSync } from 'node:fs';
-import type { SecurityOptions, TlsOptions } from '../../client/credentials.js';
+import { existsSync, statSync } from 'node:fs';
+import type { TlsOptions } from '../../client/credentials.js';
 import { KvError } from '../../core/errors.js';
 import { checkUserName } from '../../core/security/security-changes.js';
 import { readTextFile } from '../../host/secret-file.js';
@@ -12,19 +12,23 @@ import {
 } from '../../host/security/pem-files.js';
 import type { Variables } from '../../stdx/variables.js';
 import { hasUser } from '../confirm.js';
-import type { Login } from './login-flags.js';
+import type { LoadedLogin, Login } from './login-flags.js';
 import { promptPassword, readPasswordFile } from './password.js';
 
 /** Reads a login's files, and prompts for a password if needed. @throws KvError, Interrupted */
-export async function loadLogin(login: Login, env: Variables): Promise<SecurityOptions> {
+export async function loadLogin(login: Login, env: Variables): Promise<LoadedLogin> {
   const tls = loadTls(login);
+  // A pipe can be read only once.
+  const paths = [login.ca, login.cert, login['cert-key']];
+  const inFiles = paths.every((path) => path === undefined || statSync(path).isFile());
+  const read = { tls, files: tls && inFiles ? login : undefined };
   const { user, 'password-file': file } = login;
-  if (user === undefined) return { tls };
-  if (file !== undefined) return { tls, user, password: readPasswordFile(file) };
+  if (user === undefined) return read;
+  if (file !== undefined) return { ...read, user, password: readPasswordFile(file) };
   // An env file from Windows leaves a carriage return.
   let password = env['KV_PASSWORD']?.replace(/\r?\n?$/, '') ?? '';
   if (password === '' && hasUser()) password = await promptPassword(`Password for ${user}: `);
-  if (password !== '') return { tls, user, password };
+  if (password !== '') return { ...read, user, password };
   throw usage(
     `no password for ${user}: pass --password-file FILE, or set KV_PASSWORD_FILE or KV_PASSWORD`,
   );

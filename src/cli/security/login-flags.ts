@@ -1,4 +1,5 @@
 import { Flags } from '@oclif/core';
+import type { SecurityOptions } from '../../client/credentials.js';
 import { pathFlag } from '../flags.js';
 
 /** The same names serve as flags and as the keys of a context. */
@@ -51,3 +52,6 @@ export const LOGIN_FLAGS = {
   }),
   ...loginFlags((name) => ({ helpGroup: 'CONNECTION', env: loginVariable(name) })),
 };
+
+/** A login that has been read, and the files that renew it. Plain data, which workers can receive. */
+export type LoadedLogin = SecurityOptions & { readonly files?: Login | undefined };

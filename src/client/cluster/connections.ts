@@ -121,14 +121,6 @@ export class Connections {
     }
   }
 
-  /** Makes later requests use new connections. The caller must close the old ones, which it gets. */
-  renew(): readonly ClientConnection[] {
-    const old = [...this.#byAddress.values()];
-    this.#byAddress.clear();
-    this.#byObject = new WeakMap();
-    return old;
-  }
-
   /** Closes all connections permanently. */
   close(): void {
     this.#closed = true;

@@ -20,7 +20,7 @@ export interface ChannelParts {
   readonly onNotice?: OnNotice | undefined;
   readonly clock: Clock;
   readonly dialMs: number | undefined;
-  readonly security: DialSecurity;
+  readonly security: () => DialSecurity;
   readonly watches: Set<StaleWatch>;
   /** Size of the operations that await a reply in the session on this channel. */
   readonly operationBytes: () => number;
@@ -47,7 +47,7 @@ export class ClientChannel extends Connection implements AdminCaller {
     super(target, clock, {
       dialMs,
       receiveBytes: LIMITS.adminReceiveBytes,
-      security: () => security,
+      security,
     });
     this.#parts = parts;
     this.staleWatch = new StaleWatch(
@@ -188,7 +188,7 @@ export class ClientChannel extends Connection implements AdminCaller {
     const trial = new Connection(this.target, clock, {
       dialMs: timeoutMs,
       receiveBytes: LIMITS.adminReceiveBytes,
-      security: () => ({ tls: security.tls, agent: security.agent }),
+      security: () => ({ ...security(), login: undefined }),
     });
     const reply = trial.unary(PROBE, undefined, timeoutMs).catch(expected);
     return {

@@ -73,10 +73,10 @@ export async function connect(
 ): Promise<KvClient> {
   const given = optionsOf(to, options);
   checkOptions(given, CONNECT_OPTIONS);
-  const { endpoints: named, tls, user, password, ...rest } = given;
+  const { endpoints: named, tls, loadTls, user, password, ...rest } = given;
   const { endpoints, advice } = named === undefined ? fromEnvironment() : chosen(named);
   const env = systemEnv();
-  const transport = new GrpcClientTransport(env, { tls, user, password });
+  const transport = new GrpcClientTransport(env, { tls: tls ?? (await loadTls?.()), loadTls, user, password, onWarning: rest.onWarning });
   const client = new KvClient({ ...env, ...rest, strict: true, endpoints, transport });
   try {
     await client.ready();

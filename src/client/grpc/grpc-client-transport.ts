@@ -29,6 +29,7 @@ import { scanPage } from './scan-call.js';
 import { dialSecurityOf } from './security-options.js';
 import { SessionStream, type SessionGroup } from './session-stream.js';
 import type { SystemEnv } from './system-env.js';
+import { TlsRenewal } from './tls-renewal.js';
 
 /** The client's gRPC transport: one connection per node, dialled on first use. */
 export class GrpcClientTransport implements ClientTransport {
@@ -36,6 +37,7 @@ export class GrpcClientTransport implements ClientTransport {
   readonly #dialMs: number | undefined;
   readonly #onNotice: OnNotice | undefined;
   readonly #security: DialSecurity;
+  readonly #renewal: TlsRenewal;
   readonly #group = { pending: 0 };
   readonly #watches = new Set<StaleWatch>();
   readonly #known = new KnownDescription();
@@ -47,12 +49,20 @@ export class GrpcClientTransport implements ClientTransport {
       readonly agent?: string | undefined;
       readonly dialMs?: number | undefined;
       readonly onNotice?: OnNotice | undefined;
+      readonly onWarning?: ((warning: KvError) => void) | undefined;
     } = {},
   ) {
     this.#env = { ...env, redials: new RedialPacer(env.clock) };
     this.#dialMs = options.dialMs;
     this.#onNotice = options.onNotice;
     this.#security = { agent: options.agent, ...dialSecurityOf(options) };
+    const warn = options.onWarning ?? this.warn.bind(this);
+    this.#renewal = new TlsRenewal(this.#security.tls, options.loadTls, warn);
+  }
+
+  /** Calls `loadTls` now. */
+  reloadTls(): Promise<void> {
+    return this.#renewal.reload();
   }
 
   connect(endpoint: Endpoint, admits?: AdmitsCluster): ClientConnection {
@@ -60,6 +70,7 @@ export class GrpcClientTransport implements ClientTransport {
       dialMs: this.#dialMs,
       onNotice: this.#onNotice,
       security: this.#security,
+      renewal: this.#renewal,
       group: this.#group,
       watches: this.#watches,
       known: this.#known,
@@ -89,6 +100,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   /** Sessions that the server has asked to leave, and that may still await replies. */
   #leaving: readonly SessionStream[] = [];
   readonly #known: KnownDescription;
+  readonly #unfollow: () => void;
 
   constructor(
     endpoint: Endpoint,
@@ -99,6 +111,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       admits,
       group,
       security,
+      renewal,
       known,
       watches,
     }: {
@@ -107,6 +120,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       readonly admits?: AdmitsCluster | undefined;
       readonly group?: SessionGroup | undefined;
       readonly security: DialSecurity;
+      readonly renewal: TlsRenewal;
       readonly known: KnownDescription;
       readonly watches: Set<StaleWatch>;
     },
@@ -115,7 +129,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       clock: env.clock,
       dialMs,
       onNotice,
-      security,
+      security: () => ({ ...security, tls: renewal.tls }),
       watches,
       operationBytes: () => this.#session.pendingBytes(),
       // The old session would refuse the retries until its backoff ends.
@@ -144,6 +158,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       if (!isIdle) this.#session.connect();
     };
     this.#session = open();
+    this.#unfollow = renewal.follow(() => this.#session.leave(this.state() === 'idle'));
   }
 
   state(): ReturnType<ClientConnection['state']> {
@@ -196,6 +211,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   }
 
   close(): void {
+    this.#unfollow();
     for (const session of [this.#session, ...this.#leaving]) session.close();
     this.#connection.close();
   }

@@ -19,6 +19,7 @@ const PEM = secret(
 
 export const SECURITY_OPTIONS: OptionChecks<SecurityOptions> = {
   tls: secret('an object such as { ca, cert, key }', (given) => typeof given === 'object'),
+  loadTls: secret('a function that returns { ca, cert, key }', (given) => typeof given === 'function'),
   user: TEXT,
   password: secret('a string', (given) => typeof given === 'string'),
 };
@@ -30,6 +31,7 @@ export const SECURITY_OPTIONS: OptionChecks<SecurityOptions> = {
 export function dialSecurityOf(options: SecurityOptions): DialSecurity {
   checkOptions(options, SECURITY_OPTIONS, { ignoreUnknown: true });
   const tls = options.tls ? checkedTls(options.tls) : undefined;
+  if (options.loadTls && tls === undefined) throw usage('loadTls has given no certificates: pass the first ones as tls');
   const { user, password } = options;
   if (!user && !password) return { tls };
   if (!user || !password) throw usage('user and password belong together: pass both');
@@ -38,7 +40,8 @@ export function dialSecurityOf(options: SecurityOptions): DialSecurity {
   return { tls, login: { user, password } };
 }
 
-function checkedTls(given: TlsOptions): DialTls {
+/** @throws KvError KV_USAGE; TypeError */
+export function checkedTls(given: TlsOptions): DialTls {
   checkOptions(given, { ca: PEM, cert: PEM, key: PEM }, { required: ['ca'] });
   const ca = textOf(given.ca);
   parsed('ca', () => new X509Certificate(ca));

@@ -155,7 +155,7 @@ export class SessionStream {
   readonly #onLeave: ((isIdle: boolean) => void) | undefined;
   #chunks = new ChunkAssembly();
   #routerDc: string | undefined;
-  /** Set once the server has sent `leave`. The session closes after its last reply. */
+  /** Set by `leave`. The session closes after its last reply. */
   #isLeaving = false;
 
   constructor(
@@ -271,6 +271,14 @@ export class SessionStream {
     this.#link.end();
   }
 
+  /** Hands further operations to a new session, and closes after the last reply. */
+  leave(isIdle: boolean): void {
+    if (this.#isLeaving || this.#onLeave === undefined) return;
+    this.#isLeaving = true;
+    this.#onLeave(isIdle);
+    this.#closeIfIdle();
+  }
+
   #closeIfIdle(): void {
     if (this.#pending.size === 0) this.end();
   }
@@ -348,11 +356,7 @@ export class SessionStream {
   #frame(bytes: Uint8Array): void {
     this.#lastFrameMs = this.#clock.monotonicMs();
     const frame = decodeServerFrame(bytes);
-    if ((frame.leave ?? frame.idle) === true && !this.#isLeaving && this.#onLeave !== undefined) {
-      this.#isLeaving = true;
-      this.#onLeave(frame.idle === true);
-      this.#closeIfIdle();
-    }
+    if ((frame.leave ?? frame.idle) === true) this.leave(frame.idle === true);
     this.#settle(frame.results);
     const whole = frame.chunk === undefined ? undefined : this.#chunks.add(frame.chunk);
     if (whole !== undefined) this.#settle(decodeServerFrame(whole).results);

@@ -1,7 +1,8 @@
+import type { TlsOptions } from '../../client/credentials.js';
 import { GrpcClientTransport } from '../../client/grpc/grpc-client-transport.js';
 import type { SystemEnv } from '../../client/grpc/system-env.js';
 import type { Dispatcher } from '../../client/operations/dispatcher.js';
-import type { ClientConnection, ClientTransport } from '../../client/transport.js';
+import type { ClientTransport } from '../../client/transport.js';
 import type { KvError } from '../../core/errors.js';
 import { CERTIFICATE_FAULTS } from '../../core/security/certificate-times.js';
 import { mergeClients } from '../../core/security/security-summary.js';
@@ -35,8 +36,6 @@ export interface SecuredParts {
   readonly gate: Pick<AccessGate, 'admitted'>;
 }
 
-/** Operations on a connection with the old certificate get this long to finish. */
-const RETIRE_MS = 30_000;
 /** Bounds the size of a recheck. */
 const HOSTS_MAX = 32;
 
@@ -48,7 +47,7 @@ export class RouterSecurity {
   readonly #parts: RouterSecurityParts;
   readonly #directory: TlsDirectory | undefined;
   readonly #reviews = new Set<() => void>();
-  readonly #retiring = new Map<Timer, readonly ClientConnection[]>();
+  #transport: GrpcClientTransport | undefined;
   #running: SecuredParts | undefined;
   #rights: ClientRights | undefined;
   #reloadTimer: Timer | undefined;
@@ -93,21 +92,14 @@ export class RouterSecurity {
     return this.#rights?.cluster.auditsData === true;
   }
 
-  /** Returns a transport whose new connections use the latest certificate. */
+  /** Returns the transport to the nodes, whose connections follow the certificate. */
   transport(env: SystemEnv): ClientTransport {
-    let generation: number | undefined;
-    let transport: GrpcClientTransport | undefined;
-    return {
-      connect: (...target) => {
-        const files = this.#directory?.current();
-        if (transport === undefined || generation !== this.#directory?.generation()) {
-          generation = this.#directory?.generation();
-          const tls = files && { ca: files.ca, cert: files.cert, key: files.key };
-          transport = new GrpcClientTransport(env, { tls });
-        }
-        return transport.connect(...target);
-      },
-    };
+    const first = this.#directory?.current();
+    const loadTls = first && ((): TlsOptions => {
+      const { ca, cert, key } = this.#directory?.current() ?? first;
+      return { ca, cert, key };
+    });
+    return (this.#transport = new GrpcClientTransport(env, { tls: loadTls?.(), loadTls }));
   }
 
   /** Watches the files and the logins until `stop`. */
@@ -130,10 +122,6 @@ export class RouterSecurity {
     this.#reloadTimer?.cancel();
     this.#reloadTimer = undefined;
     this.#running?.gate.admitted.stop();
-    for (const [timer, connections] of this.#retiring) {
-      timer.cancel();
-      for (const connection of connections) connection.close();
-    }
   }
 
   /** Takes note of an epoch. The cache serves nobody until their login has been checked at it. */
@@ -163,14 +151,7 @@ export class RouterSecurity {
     directory.reload();
     for (const inbound of running.listener.connections())
       if (inbound.certificate && directory.hasLapsed(inbound.certificate)) inbound.end();
-    if (directory.generation() === before) return;
-    // Nodes close a connection when its certificate expires or loses its authority.
-    const old = running.dispatcher.context.sources.connections.renew();
-    const timer: Timer = this.#parts.clock.after(RETIRE_MS, () => {
-      this.#retiring.delete(timer);
-      for (const connection of old) connection.close();
-    });
-    this.#retiring.set(timer, old);
+    if (directory.generation() !== before) void this.#transport?.reloadTls();
   }
 
   #reloadLater(): void {
