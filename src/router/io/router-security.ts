@@ -43,7 +43,7 @@ const HOSTS_MAX = 32;
 export class RouterSecurity {
   readonly authenticator: RouterAuthenticator;
   /** What a listener needs to accept TLS. */
-  readonly listenerEnv: Pick<ListenerEnv, 'tls' | 'handshakeFailed'>;
+  readonly listenerEnv: (port: 'client' | 'redis') => Pick<ListenerEnv, 'tls' | 'handshakeFailed'>;
   readonly #parts: RouterSecurityParts;
   readonly #directory: TlsDirectory | undefined;
   readonly #reviews = new Set<() => void>();
@@ -70,10 +70,10 @@ export class RouterSecurity {
         : new TlsDirectory({ path, isExplicit: true, owner, cluster, clock, events });
     if (this.#directory !== undefined) reportExpiries(metrics, this.#directory);
     const refusals = new Refusals({ clock, metrics }, events);
-    this.listenerEnv = {
+    this.listenerEnv = (port) => ({
       tls: this.#directory,
-      handshakeFailed: (host, why) => refusals.add('client', host, `no TLS 1.3 handshake: ${why}`),
-    };
+      handshakeFailed: (host, why) => refusals.add(port, host, why),
+    });
     this.authenticator = new RouterAuthenticator({
       clock,
       rights: () => this.#rights,

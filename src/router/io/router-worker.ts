@@ -92,7 +92,7 @@ export class RouterWorker {
       config.redis.listen &&
       new RedisPort({
         ...base,
-        ...security.listenerEnv,
+        ...security.listenerEnv('redis'),
         config: config.redis,
         release,
         logIn: (inbound) => routerLogIn(security, router, inbound),

@@ -23,7 +23,7 @@ export interface AcceptorParts {
   readonly protocol: 'h2' | 'http/1.1' | undefined;
   /** Takes a plain socket, or a TLS socket after its handshake. */
   readonly serve: (socket: Socket, inbound: Inbound) => void;
-  /** Called with OpenSSL's reason when a handshake fails. */
+  /** Called when a handshake fails, or a connection begins with the PROXY protocol. */
   readonly failed: (host: string, why: string) => void;
   /** How long the first byte and the handshake may take together. */
   readonly openingMs?: number;
@@ -34,6 +34,11 @@ export interface AcceptorParts {
 /** Every TLS connection starts with this record type. No HTTP request does. */
 const TLS_HANDSHAKE = 0x16;
 const OPENING_MS = 5_000;
+/** Versions 1 and 2 of the header that a load balancer can send ahead of its client's bytes. */
+const PROXY_HEADER = /^(PROXY (TCP[46]|UNKNOWN)|\r\n\r\n\0\r\nQUIT\n)/;
+const NO_PROXY = 'kv does not support the PROXY protocol: turn it off in the load balancer';
+/** That header comes at once. Without TLS, nothing else is worth waiting for. */
+const PROXY_WAIT_MS = 50;
 
 interface Accepted {
   readonly socket: Socket;
@@ -68,18 +73,19 @@ export class TlsAcceptor {
       clearTimeout(accepted.deadline);
       this.#accepted.delete(address);
     });
-    if (this.#parts.tls?.current() === undefined) {
-      this.#serve(socket);
-      return;
-    }
     const startDeadline = (): void => {
       accepted.deadline ??= setTimeout(() => socket.destroy(), this.#parts.openingMs ?? OPENING_MS);
     };
-    if (this.#parts.allowsIdle !== true) startDeadline();
-    socket.once('readable', () => {
+    let silence: NodeJS.Timeout | undefined;
+    const route = (): void => {
+      clearTimeout(silence);
       startDeadline();
       this.#route(socket);
-    });
+    };
+    socket.once('readable', route);
+    if (this.#parts.tls?.current() === undefined)
+      silence = setTimeout(() => this.#serve(socket.removeListener('readable', route)), PROXY_WAIT_MS);
+    else if (this.#parts.allowsIdle !== true) startDeadline();
   }
 
   /** Returns the open connection from a remote `host:port`. */
@@ -107,10 +113,22 @@ export class TlsAcceptor {
       socket.destroy();
       return;
     }
-    socket.unshift(first);
     const files = this.#parts.tls?.current();
+    if (PROXY_HEADER.test(first.toString('latin1', 0, 16))) {
+      this.#refuseProxy(socket, files === undefined);
+      return;
+    }
+    socket.unshift(first);
     if (files === undefined || first[0] !== TLS_HANDSHAKE) this.#serve(socket);
     else this.#serverFor(files).emit('connection', socket);
+  }
+
+  /** Also tells a Redis or HTTP client, unless it may be waiting for a TLS handshake. */
+  #refuseProxy(socket: Socket, isPlain: boolean): void {
+    const { protocol, failed } = this.#parts;
+    failed(socket.remoteAddress ?? '?', NO_PROXY);
+    const head = protocol === undefined ? '-ERR ' : 'HTTP/1.0 400 Bad Request\r\n\r\n';
+    socket.resume().end(isPlain && protocol !== 'h2' ? `${head}${NO_PROXY}\r\n` : '');
   }
 
   #serve(socket: Socket, ca = ''): void {
@@ -149,7 +167,7 @@ export class TlsAcceptor {
     });
     server.on('tlsClientError', (error: Error & { reason?: string }, socket) => {
       // Without a reason from OpenSSL, the other end simply hung up.
-      if (error.reason !== undefined) this.#parts.failed(socket.remoteAddress ?? '?', error.reason);
+      if (error.reason !== undefined) this.#parts.failed(socket.remoteAddress ?? '?', `no TLS 1.3 handshake: ${error.reason}`);
       socket.destroy();
     });
     this.#servers.set(files, server);

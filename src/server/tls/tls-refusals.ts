@@ -25,7 +25,7 @@ export class Refusals {
     const counter = (listener: Listener): Counter =>
       env.metrics.counter({
         name: 'kv_tls_refused_total',
-        help: 'Failed TLS handshakes, and peers or scrapes without an acceptable certificate.',
+        help: 'Failed TLS handshakes, PROXY headers, and peers or scrapes without an acceptable certificate.',
         labels: { listener },
       });
     this.#counters = {

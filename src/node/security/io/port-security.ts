@@ -89,7 +89,7 @@ export class PortSecurity implements NodeTls {
     const isForClients = name === 'client' || name === 'redis';
     return {
       tls: isForClients ? { current: () => this.#filesForClient() } : this.directory,
-      handshakeFailed: (host, why) => this.refusals.add(name, host, `no TLS 1.3 handshake: ${why}`),
+      handshakeFailed: (host, why) => this.refusals.add(name, host, why),
     };
   }
 
