@@ -214,9 +214,13 @@ export const ALERTS = {
     means: 'Some nodes have not confirmed a metadata change yet.',
     next: 'Bring back any nodes that are down; they catch up automatically.',
   },
+  KV_IRREVERSIBLE: {
+    means: 'A plan gives up the data of dead nodes, and cannot be undone.',
+    next: 'Start it only if those nodes and their disks are lost for good.',
+  },
   KV_UNDECIDED: {
     means:
-      'A plan copies a namespace to a new data centre, or makes it need the link, without a decision.',
+      'A plan copies a namespace to a new data centre, or makes it depend on another one, without a decision.',
     next: 'To choose, add --decide, --keep or --accept-link to the command.',
   },
   KV_UNNAMED_DC: {

@@ -298,7 +298,7 @@ export class DurableHlc implements HlcService {
         if (!this.#closed) this.#ceilingMs = ceilingMs;
       },
       (cause: unknown) => {
-        const message = 'cannot issue versions: the clock ceiling could not be persisted';
+        const message = 'cannot issue versions: this node could not save its clock; check its disk';
         this.#failed = new KvError('KV_STORE_FAILED', message, { cause });
       },
     );
@@ -312,7 +312,7 @@ export class DurableHlc implements HlcService {
     this.#raise();
     return new KvError(
       'KV_NOT_READY',
-      'the clock ceiling is not durable yet; retry, or use another node',
+      'this node is still saving its clock to disk; retry, or use another node',
     );
   }
 }

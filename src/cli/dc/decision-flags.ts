@@ -20,7 +20,7 @@ export const namespacesFlag = (summary: string, exclusive: string[] = []) =>
 export const ACCEPT_LINK_FLAG = {
   'accept-link': Flags.boolean({
     helpGroup,
-    summary: 'accept that default levels begin to need the link between data centres',
+    summary: 'accept that default levels will depend on the link between data centres',
     exclusive: ['stage'],
   }),
 };
@@ -29,7 +29,7 @@ export const ACCEPT_LINK_FLAG = {
 export const DECISION_FLAGS = {
   keep: namespacesFlag('namespaces that stay where they are', ['stage']),
   copy: namespacesFlag(
-    'namespaces to copy; they keep their default level, even if it then needs the link',
+    'namespaces to copy; they keep their default level, even if it then needs another data centre',
     ['stage'],
   ),
   'copy-local': namespacesFlag(

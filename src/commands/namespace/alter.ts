@@ -64,7 +64,7 @@ Each node applies the limits by itself, and refuses the excess with KV_RATE_LIMI
 
 Changing replication or the home moves data. Like \`kv cluster commit\`, the command shows the plan, asks for confirmation, then starts and watches it. Ctrl-C detaches.
 
-If the default level would begin to need the link between data centres, add --local-level or --accept-link. With --yes alone, the command warns and proceeds.`;
+If the default level would come to depend on the link between data centres, add --local-level or --accept-link. With --yes alone, the command warns and proceeds.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> sessions --default-ttl 30m',

@@ -1,4 +1,5 @@
 import { compareNames } from '../../stdx/compare-names.js';
+import { countOf } from '../../stdx/wording.js';
 import type { Namespace } from '../metadata/cluster-metadata.js';
 import { majority } from '../metadata/voters.js';
 
@@ -52,19 +53,22 @@ export function dcsBeginningToNeedLink(before: PlacedLevel, after: PlacedLevel):
   );
 }
 
-/** Explains why a data centre needs the link: `quorum needs 4 of 6 replicas, and dc1 has 3`. */
+/** Explains what happens to a data centre that needs the link when it is cut off, and why. */
 export function linkReason({ defaultLevel, home, copies }: PlacedLevel, dc: string): string {
-  if (home !== undefined) return `${dc} forwards to the home, ${home}`;
-  if (defaultLevel === 'each-quorum') return 'each-quorum needs every data centre';
-  const total = totalOf(copies);
-  return `${defaultLevel} needs ${replicasNeeded(defaultLevel, total)} of ${total} replicas, and ${dc} has ${countIn(copies, dc)}`;
+  const fails = `cut off from the others, ${dc} fails requests`;
+  if (home !== undefined) return `${fails}, because it forwards them to ${home}`;
+  if (defaultLevel === 'each-quorum') return `${fails}, because each-quorum needs every data centre`;
+  const [total, local] = [totalOf(copies), countIn(copies, dc)];
+  const needed = replicasNeeded(defaultLevel, total);
+  const when = needed > local ? '' : ` once it also loses ${countOf(local - needed + 1, 'node')}`;
+  return `${fails}${when}, because ${defaultLevel} needs ${needed} of ${total} replicas, and ${dc} has ${local}`;
 }
 
 /** Warns of a default level that counts replicas across the link. A serial home is a choice. */
 export function linkWarning(placed: PlacedLevel & Pick<Namespace, 'name'>): string | undefined {
   const [dc] = dcsNeedingLink(placed);
   if (dc === undefined || placed.home !== undefined) return undefined;
-  return `${placed.name} depends on the link between data centres: ${linkReason(placed, dc)}`;
+  return `namespace ${placed.name} depends on the link between data centres: ${linkReason(placed, dc)}`;
 }
 
 /** Returns how many of `total` replicas a level needs, if it counts them across data centres. */

@@ -22,7 +22,7 @@ import type { PeerAddress } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { Steps } from '../../stdx/steps.js';
-import { namesText } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import { backupAlerts } from '../backup/schedule-status.js';
 import { hotKeyAlerts } from '../hot/hot-key-alerts.js';
 import type { OtherNode } from '../identity/other-clusters.js';
@@ -177,7 +177,7 @@ function clockAlerts(
   if (offsetMs === undefined || Math.abs(offsetMs) < clockSkewWarnMs) return [];
   const far = Math.abs(offsetMs) >= clockSkewMaxMs;
   const sign = offsetMs > 0 ? '+' : '-';
-  const stops = far ? '; it will not coordinate until the clock is fixed' : '';
+  const stops = far ? '; it refuses client requests until the clock is fixed' : '';
   const message = `its clock is ${sign}${formatDuration(Math.abs(offsetMs))} off the median of its peers${stops}`;
   return [alert(far ? 'bad' : 'warn', 'KV_CLOCK_SKEW', { node: name, message, hints: [] })];
 }
@@ -188,7 +188,7 @@ function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertV
   alerts.push(...voterAlerts(context, nodes), ...planAlerts(context), ...healingAlerts(context));
   const { agreed, asked } = agreement(context);
   if (agreed < asked) {
-    const message = `${asked - agreed} of ${asked} nodes are at a different metadata epoch`;
+    const message = `${asked - agreed} of ${asked} nodes are at a different metadata epoch, so they may not know the latest ring or namespaces`;
     alerts.push(
       alert('warn', 'KV_RING_DISAGREES', { node: undefined, message, hints: ['kv ring show'] }),
     );
@@ -231,7 +231,7 @@ function copiesAlerts(metadata: ClusterMetadata): AlertView[] {
     .filter(({ wanted, kept }) => kept < wanted)
     .map(({ dc, wanted, kept }) => {
       const [where, there] = centres.length > 1 ? [` in ${dc}`, ' there'] : ['', ''];
-      const message = `${kept} of ${wanted} nodes${where}: each key has ${kept} of ${wanted} replicas${there}`;
+      const message = `only ${countOf(kept, 'node')}${where}: each key has ${kept} of ${wanted} replicas${there}`;
       const hints = metadata.opened ? [] : ['kv help node start'];
       return alert('warn', 'KV_FEWER_COPIES', { node: undefined, message, hints });
     });

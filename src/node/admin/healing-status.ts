@@ -8,7 +8,7 @@ export function healingView({ view, results, ownId }: ViewContext): HealingView 
   if (healing === undefined) return undefined;
   const { afterMs } = healing;
   const verdicts = [...voters, ownId].map((nodeId) => results.get(nodeId)?.report?.healing);
-  const message = 'the node that decides has not reported yet';
+  const message = 'the node in charge of healing has not reported yet';
   const unknown = { afterMs, state: 'unknown', nodes: [], message };
   return verdicts.find((one) => one?.afterMs === afterMs) ?? unknown;
 }

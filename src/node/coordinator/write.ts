@@ -237,8 +237,8 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
       this.#replan(attempt, newer);
       return;
     }
-    const { route, plan, version } = attempt;
-    const shortfall = route.planCache.shortfall(route.namespace, plan);
+    const { route, version } = attempt;
+    const shortfall = route.planCache.shortfall(route.namespace);
     this.#finish({
       version,
       route,

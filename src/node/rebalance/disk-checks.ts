@@ -55,7 +55,7 @@ export function* diskChecks(
       bytes > free * (1 - FREE_SHARE) ? '' : ` and a --disk-reserve of ${formatSize(reserve)},`;
     const message = `${name} has ${formatSize(free)} free${reserved} but would receive up to ${formatSize(bytes)}`;
     if (defaultNamespace !== undefined) return [{ name: 'disk', passed: false, message }];
-    const warning = `${message} if ${namespace.name} has most of the data`;
+    const warning = `${message} if namespace ${namespace.name} has most of the data`;
     return [{ name: WARNS, passed: false, message: warning }];
   });
   if (short.length > 0) return firstChecks(short);

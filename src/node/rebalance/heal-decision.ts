@@ -140,7 +140,7 @@ function outageObstacle({ view: { metadata }, down, refuses }: HealFacts): Obsta
       : ['rack', `all of rack ${rack} is unreachable, and ${machines} machines are down`];
   const running = near.filter((one) => one.host === host);
   if (running.length > 0) return ['alive', `host ${host} still runs ${namesOf(running)}`];
-  return [...ids].some(refuses) ? ['alive', `host ${host} runs, but is refused`] : undefined;
+  return [...ids].some(refuses) ? ['alive', `host ${host} still runs, but its connections are refused`] : undefined;
 }
 
 /** Finds what an operator has begun or decided. */
@@ -150,7 +150,7 @@ function operatorObstacle({ view, down, wallMs }: HealFacts): Obstacle | undefin
     const at = members[run.position - 1];
     if (at === undefined || run.sinceMs + run.endMs <= wallMs) continue;
     if (down.some((one) => stepKey(one, run.by) === stepKey(at, run.by)))
-      return ['restart', 'a rolling restart has claimed it'];
+      return ['restart', 'it is part of a rolling restart'];
   }
   if (plan !== undefined) return ['plan', `plan ${jobOf(plan)} must end first`];
   if (staged !== undefined) return ['staged', 'changes are staged; commit or discard them'];

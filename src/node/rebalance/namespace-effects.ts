@@ -151,18 +151,18 @@ export function decisionChecks(
       open(`${names} would ${what}: decide with --keep, --copy or --copy-local`),
     ),
     ...grouped(unaccepted.filter(isUndecided), linkOf).map(([why, names]) =>
-      open(`${names} would begin to need the link: ${why}`),
+      open(`${names} would depend on the link between data centres: ${why}`),
     ),
     ...grouped(
       unaccepted.filter((one) => !isUndecided(one)),
       linkOf,
     ).map(([why, names]) =>
       open(
-        `${names} would begin to need the link: ${why}; use a local default level, or --accept-link`,
+        `${names} would depend on the link between data centres: ${why}; use a local default level, or pass --accept-link`,
       ),
     ),
     ...grouped(effects.filter(isAccepted), linkOf).map(([why, names]) =>
-      warning(`${names} will need the link: ${why}`),
+      warning(`${names} will depend on the link between data centres: ${why}`),
     ),
   ];
 }
@@ -219,5 +219,5 @@ function grouped(
     const text = textOf(effect);
     if (text !== undefined) groups.set(text, [...(groups.get(text) ?? []), effect.before.name]);
   }
-  return [...groups].map(([text, names]) => [text, namesText(names, { separator: ', ' })]);
+  return [...groups].map(([text, names]) => [text, `namespace${names.length === 1 ? '' : 's'} ${namesText(names, { separator: ', ' })}`]);
 }

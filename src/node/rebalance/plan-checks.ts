@@ -58,6 +58,9 @@ export function* checksOf(plan: CheckedPlan, inputs: PlanInputs): Steps<readonly
   ];
 }
 
+/** Marks a check that passes only because the operator asked for the loss. It shows as a warning. */
+const IRREVERSIBLE = { code: 'KV_IRREVERSIBLE' };
+
 function runningCheck({ running, view, changes, removedDc }: CheckedPlan): PlanCheck {
   const { plan } = view.metadata;
   if (running !== undefined && removedDc !== undefined) {
@@ -65,7 +68,7 @@ function runningCheck({ running, view, changes, removedDc }: CheckedPlan): PlanC
       plan?.id === running
         ? `plan p-${running} continues without ${removedDc}, and cannot be cancelled once data moves`
         : `cancels plan p-${running}, which adds nodes to ${removedDc}`;
-    return { name: 'running', passed: true, message };
+    return { name: 'running', passed: true, message, ...IRREVERSIBLE };
   }
   if (running !== undefined && plan?.origin !== undefined) {
     const message =
@@ -76,10 +79,11 @@ function runningCheck({ running, view, changes, removedDc }: CheckedPlan): PlanC
   }
   const passed = running === undefined;
   const isFinal = forgottenBy(view.metadata, changes).size > 0;
-  const final = isFinal
-    ? '; this one forgets nodes, so it cannot be cancelled once data moves'
-    : '';
-  const message = passed ? `no other plan is running${final}` : `plan p-${running} is running`;
+  if (passed && isFinal) {
+    const message = 'this plan forgets nodes, so it cannot be cancelled once data moves';
+    return { name: 'running', passed, message, ...IRREVERSIBLE };
+  }
+  const message = passed ? 'no other plan is running' : `plan p-${running} is running`;
   return { name: 'running', passed, message };
 }
 
@@ -213,8 +217,8 @@ function* quorumCheck(
   const message =
     given === 0
       ? `every moving range has enough live owners`
-      : `${given} of ${yield* countRanges(moves)} moving ranges have too few owners left: data held only by forgotten nodes is lost`;
-  return { name: 'quorum', passed: true, message };
+      : `${given} of ${yield* countRanges(moves)} moving ranges have too few owners left: acknowledged writes that reached only ${namesText([...forgotten].map((id) => nameIn(view, id)))} will be lost for good`;
+  return { name: 'quorum', passed: true, message, ...(given > 0 && IRREVERSIBLE) };
 }
 
 const NO_LOSS = 'no namespace loses a replica';
@@ -253,7 +257,7 @@ function copiesAfter(state: ClusterMetadata, changes: readonly PlannedChange[]):
       const next = left[dc] ?? 0;
       if (next >= now) return [];
       const copies = `${next} ${next === 1 ? 'replica' : 'replicas'}${centres.length > 1 ? ` in ${dc}` : ''}`;
-      const text = `${namespace.name} ${isChanged ? 'will' : 'would'} have ${copies}, not ${now}`;
+      const text = `namespace ${namespace.name} ${isChanged ? 'will' : 'would'} have ${copies}, not ${now}`;
       return [{ isChanged, text }];
     });
   });
@@ -282,7 +286,7 @@ function nodesChecks({ view, changes }: CheckedPlan): readonly PlanCheck[] {
     .flatMap((namespace) =>
       copiesByCentre(after, namespace).flatMap(({ dc, wanted, kept }): PlanCheck[] => {
         if (kept >= wanted) return [];
-        const message = `${namespace.name} will have ${kept} of ${wanted} replicas in ${dc} until more nodes join`;
+        const message = `namespace ${namespace.name} will have ${kept} of ${wanted} replicas in ${dc} until more nodes join`;
         return [{ name: 'nodes', passed: false, message }];
       }),
     );
@@ -315,7 +319,7 @@ function releaseCheck({ view }: CheckedPlan, { reports }: PlanInputs): PlanCheck
   const passed = releases.size <= 1;
   const message = passed
     ? 'all nodes run the same release'
-    : `${view.metadata.clusterName} runs releases ${[...releases].sort().join(' and ')}`;
+    : `cluster ${view.metadata.clusterName} runs releases ${[...releases].sort().join(' and ')}: finish the upgrade first`;
   return { name: 'release', passed, message };
 }
 
@@ -341,7 +345,7 @@ function* hostChecks(
   for (const move of moves) if ((yield* countRanges([move], isCrowded)) > 0) crowded.push(move);
   if (crowded.length === 0) return [];
   const names = crowded.flatMap(({ namespaces }) => namespaces.map(({ name }) => name)).join(' ');
-  const message = `${yield* countRanges(crowded, isCrowded)} ranges of ${names} will have several replicas on one host: add a host, or its failure takes them all`;
+  const message = `${yield* countRanges(crowded, isCrowded)} ranges of ${names} will have several replicas on one host, which then fail together: add a host`;
   return [{ name: 'nodes', passed: false, message }];
 }
 

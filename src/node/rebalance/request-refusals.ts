@@ -52,7 +52,7 @@ export function* refuseOutage(
       yield* each(rangesOfOwner(view, namespace, nodeId), ({ start, owners }) => {
         if (quorumsOf(namespace, owners).some(isShort)) lost.add(view.ring.rangeIndexOf(start));
       });
-    if (lost.size > 0) short.push(`${lost.size} ranges of ${namespace.name}`);
+    if (lost.size > 0) short.push(`${lost.size} ranges of namespace ${namespace.name}`);
   }
   if (short.length === 0) return;
   throw new KvError(

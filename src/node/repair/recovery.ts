@@ -110,7 +110,7 @@ export class Recovery {
     if (!shared.every((group) => this.#isBack(group))) return;
     await store.droppedFrames.forget();
     if (this.#lossMs === undefined) {
-      const message = 'the ranges of the dropped frame are in sync on all owners';
+      const message = 'recovered from the damaged end of its log: all owners are in sync again';
       if (shared.length > 0) events.emit({ kind: 'store', severity: 'info', message });
       return;
     }

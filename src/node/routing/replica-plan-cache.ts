@@ -3,9 +3,11 @@ import { KvError } from '../../core/errors.js';
 import type { Member, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
-import { ringMembers } from '../../core/metadata/replication.js';
+import { copiesByCentre } from '../../core/metadata/replication.js';
 import { forgottenMembers } from '../../core/rebalance/forgotten.js';
 import { isMovingToken, type Owners } from '../../core/rebalance/owners.js';
+import { memoize } from '../../stdx/memoize.js';
+import { countOf } from '../../stdx/wording.js';
 import type { OperationKind } from './explain.js';
 import { makeReplicaPlan, type PlannedMove, type ReplicaPlan } from './replica-plan.js';
 import {
@@ -53,8 +55,6 @@ export class ReplicaPlanCache {
   readonly #members: ReadonlyMap<NodeId, Member>;
   readonly #namespaces: ReadonlyMap<string, Namespace>;
   readonly #forgotten: ReadonlySet<NodeId>;
-  /** The number of members that own ranges, and of their data centres. */
-  readonly #size: { readonly members: number; readonly dcs: number };
   // Keyed by identity: a view returns the same object for the same owners.
   readonly #pages = new Map<number, WeakMap<Owners, Page>>();
 
@@ -64,8 +64,6 @@ export class ReplicaPlanCache {
     this.#forgotten = forgottenMembers(view.metadata);
     this.#members = new Map(members.map((member) => [member.nodeId, member]));
     this.#namespaces = new Map(namespaces.map((namespace) => [namespace.name, namespace]));
-    const present = ringMembers(view.metadata);
-    this.#size = { members: present.length, dcs: new Set(present.map(({ dc }) => dc)).size };
     this.localDc = this.#members.get(ownId)?.dc ?? '';
   }
 
@@ -92,20 +90,17 @@ export class ReplicaPlanCache {
    * Returns a warning for the writer if the current ring has fewer replicas than the replication
    * factor.
    */
-  shortfall(namespace: Namespace, { replicas, move }: ReplicaPlan): string | undefined {
-    const wanted = this.#copiesWanted(namespace);
-    const copies = move === undefined ? replicas.length : move.old.length;
-    if (copies >= wanted) return undefined;
-    const { members } = this.#size;
-    const size = members === 1 ? '1 member' : `${members} members`;
-    return `${copies} of ${wanted} replicas: the cluster has ${size}`;
+  shortfall(namespace: Namespace): string | undefined {
+    return this.#shortfallOf(namespace) || undefined;
   }
 
-  #copiesWanted({ replication }: Namespace): number {
-    if (replication === undefined)
-      return this.#size.dcs * this.view.metadata.settings.defaultReplicationFactor;
-    return Object.values(replication).reduce((sum, copies) => sum + copies, 0);
-  }
+  readonly #shortfallOf = memoize((namespace: Namespace): string => {
+    const centres = copiesByCentre(this.view.metadata, namespace);
+    const short = centres.find(({ kept, wanted }) => kept < wanted);
+    if (short === undefined) return '';
+    const [where, there] = centres.length > 1 ? [short.dc, ' there'] : ['the cluster', ''];
+    return `${where} has only ${countOf(short.kept, 'node')}, so each key has ${short.kept} of ${short.wanted} replicas${there}: add nodes, or lower the namespace's replication`;
+  });
 
   #pageOf(namespace: Namespace, token: number): Page {
     const owners = this.view.ownersOf(namespace, token);

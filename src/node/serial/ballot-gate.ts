@@ -44,7 +44,7 @@ export class BallotGate {
       );
     hlc.observe(ballot);
     if (!hlc.isReserved(ballot))
-      throw new KvError('KV_NOT_READY', 'the clock ceiling is not durable yet');
+      throw new KvError('KV_NOT_READY', 'this node is still saving its clock to disk; retry');
   }
 
   /** Rejects ballots below `ms` from now on, even after a restart. @throws KvError */

@@ -40,7 +40,7 @@ export function votersOf(
   // If all voters of both sets are forgotten, nobody can decide.
   const next = after?.needed === 0 && before.needed === 0 ? { ...after, needed: 1 } : after;
   const requirement: Requirement = { level: 'quorum', groups: next ? [before, next] : [before] };
-  const shortfall = plans.shortfall(namespace, plan);
+  const shortfall = plans.shortfall(namespace);
   voters = {
     namespace,
     plan,

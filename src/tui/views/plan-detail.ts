@@ -36,7 +36,7 @@ export function stagedDetail(state: State, room: DetailRoom): Detail {
   const topology = topologyOf(state);
   const preview = topology?.preview;
   const checks = preview?.checks ?? [];
-  const failed = checks.filter(({ passed }) => !passed);
+  const failed = checks.filter(({ passed, code }) => !passed || code !== undefined);
   return {
     facts: [
       ...(preview === undefined ? [loadingLine()] : [movesLine(preview)]),

@@ -162,7 +162,7 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
       const forget = await kv('node', 'remove', 'n3', '--forget', '--stage');
       expect(forget.code).toBe(7);
       expect(forget.stderr).toContain('--confirm kv');
-      const reason = 'default would have 2 replicas, not 3';
+      const reason = 'namespace default would have 2 replicas, not 3';
       expect(dry).toMatchObject({ code: 6, stderr: '' });
       expect(dry.stdout).toContain(`FAIL  ${reason}\n`);
       expect(real).toMatchObject({ code: 6, stdout: '' });

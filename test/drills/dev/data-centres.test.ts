@@ -71,13 +71,13 @@ it('a data centre is added and retired, and a third outlives the first', async (
       'kv put -n accounts alice 5',
     ].join(' && '),
   );
-  expect(created).toContain('warning: audit depends on the link');
+  expect(created).toContain('warning: namespace audit depends on the link');
   expect(third.process.stderr).toContain('default depends on the link');
   expect(await run('kv namespace alter sessions --replication 1 # exits with 6')).toContain(
     'dc1=1,dc3=1',
   );
   const spread = 'kv namespace alter sessions --replication dc1=1,dc3=1 --dry-run';
-  expect(await run(spread)).toMatch(/WARN +sessions would begin to need the link/);
+  expect(await run(spread)).toMatch(/WARN +namespace sessions would depend on the link/);
   expect(await run('kv namespace alter sessions --replication 1 --dry-run --json')).toContain(
     'KV_UNNAMED_DC',
   );
@@ -87,7 +87,7 @@ it('a data centre is added and retired, and a third outlives the first', async (
   await until('kv dc add dc2 --decide keep --dry-run');
   const added = await runBlock('add-a-data-centre');
   expect(second.process.stderr).toMatch(/kv dc add dc2/);
-  expect(added).toMatch(/FAIL +default, audit, accounts would be copied to dc2/);
+  expect(added).toMatch(/FAIL +namespaces default, audit, accounts would be copied to dc2/);
   expect(added).toMatch(/default +dc1=1,dc3=1 +dc1=1,dc2=1,dc3=1 +quorum -> local-quorum/);
   expect(added).toMatch(/dc2 +up +1\/1 .* 2 +- +accounts/);
 
@@ -119,6 +119,6 @@ it('a data centre is added and retired, and a third outlives the first', async (
   const fifth = await start('n5', 'dc5', ['--commit']);
   await expect
     .poll(() => fifth.process.stderr, { timeout: 30_000 })
-    .toContain('warning: default would be copied to dc5');
+    .toContain('warning: namespace default would be copied to dc5');
   expect([...unrun]).toEqual([]);
 }, 360_000);

@@ -116,7 +116,7 @@ describe('a node that leaves', () => {
 
   it('is refused by strict checks if the replica count would drop', async () => {
     expect(await cluster.refusal('n1', { action: 'leave', node: 'n2' }, { commit: true })).toBe(
-      'the plan was not started: default would have 2 replicas, not 3',
+      'the plan was not started: namespace default would have 2 replicas, not 3',
     );
     await cluster.change(
       'n1',
@@ -240,8 +240,9 @@ describe('dead nodes that leave some ranges with one owner', () => {
     for (const node of lost) await cluster.change('n1', { action: 'forget', node });
     const { preview } = await cluster.change('n4', { action: 'commit' }, { dryRun: true });
     const quorum = preview?.checks.find(({ name }) => name === 'quorum');
+    expect(quorum).toMatchObject({ passed: true, code: 'KV_IRREVERSIBLE' });
     expect(quorum?.message).toMatch(
-      /^\d+ of \d+ moving ranges have too few owners left: data held only by forgotten nodes is lost$/,
+      /^\d+ of \d+ moving ranges have too few owners left: acknowledged writes that reached only n\d n\d will be lost for good$/,
     );
   });
 
@@ -307,7 +308,7 @@ describe('the replication factor of a namespace', () => {
     expect(preview?.checks).toContainEqual({
       name: 'copies',
       passed: true,
-      message: 'default will have 1 replica, not 3, as requested',
+      message: 'namespace default will have 1 replica, not 3, as requested',
     });
   });
 

@@ -62,7 +62,7 @@ describe('the nodes of one machine', () => {
     const cluster = await boot(2);
     await cluster.change('n1', { action: 'maintain', node: 'n3' }, { dryRun: true });
     expect(await cluster.refusal('n1', { action: 'maintain', host: 'm2' })).toMatch(
-      /^without n3 n4, \d+ ranges of default would have no quorum/,
+      /^without n3 n4, \d+ ranges of namespace default would have no quorum/,
     );
     await cluster.change('n1', { action: 'maintain', host: 'm2' }, { checks: 'skip' });
     expect(cluster.view('n1').metadata.maintenance).toHaveLength(2);

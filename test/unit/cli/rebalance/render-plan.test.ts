@@ -47,6 +47,12 @@ const views: Readonly<Record<string, (options: RenderOptions) => string>> = {
   cluster: (options) => renderCluster({ ...status, replicationFactor: 1 }, 3, options),
 };
 
+it('a check that passes by giving up data is a warning', () => {
+  const checks: PlanCheck[] = [{ name: 'quorum', passed: true, message: 'lost', code: 'KV_IRREVERSIBLE' }];
+  const view = { ...stagedPlan, preview: { ...stagedPlan.preview!, checks } };
+  expect(renderPlan(view, { checks: 'strict', next: [] }, PLAIN_OPTIONS)).toMatch(/WARN +lost/);
+});
+
 describe('plan output', () => {
   testGoldenViews(views, import.meta.url, [80]);
 

@@ -82,7 +82,7 @@ describe('missing replicas', () => {
   it('are reported for the data centre that has too few nodes', () => {
     const status = statusOf(twoCentres(1));
     expect(status).toMatchObject({ replicationFactor: 3, effectiveReplication: 1 });
-    expect(fewer(status)).toEqual(['1 of 3 nodes in dc2: each key has 1 of 3 replicas there']);
+    expect(fewer(status)).toEqual(['only 1 node in dc2: each key has 1 of 3 replicas there']);
     expect(fewer(statusOf(twoCentres(3)))).toEqual([]);
   });
 
@@ -92,7 +92,7 @@ describe('missing replicas', () => {
       { kind: 'open' },
       { kind: 'stage-join', member: nodeOf(3), tokens: [409_600], replaces: undefined },
     );
-    expect(fewer(statusOf(views))).toEqual(['2 of 3 nodes: each key has 2 of 3 replicas']);
+    expect(fewer(statusOf(views))).toEqual(['only 2 nodes: each key has 2 of 3 replicas']);
   });
 
   it('are not reported when the replication factor is lowered', () => {

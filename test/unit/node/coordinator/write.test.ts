@@ -151,7 +151,7 @@ describe('a write', () => {
   it('warns of missing replicas if the cluster is smaller than the replication factor', async () => {
     const small = await TestCluster.start({ nodes: 2 });
     const { warnings } = written(await small.run('n1', put('k', 'v')));
-    expect(warnings).toEqual(['2 of 3 replicas: the cluster has 2 members']);
+    expect(warnings).toEqual([expect.stringContaining('the cluster has only 2 nodes, so each key has 2 of 3')]);
   });
 
   it('opens the cluster first, once', async () => {

@@ -174,8 +174,8 @@ describe('a plan that reaches a new data centre', () => {
       { name: 'audit', replicasAfter: { dc1: 2 }, newDcs: [], needsLinkIn: [] },
     ]);
     expect(failed(view)).toEqual([
-      'default would be copied to dc2: decide with --keep, --copy or --copy-local',
-      'default would begin to need the link: quorum needs 3 of 5 replicas, and dc1 has 3',
+      'namespace default would be copied to dc2: decide with --keep, --copy or --copy-local',
+      'namespace default would depend on the link between data centres: cut off from the others, dc1 fails requests once it also loses 1 node, because quorum needs 3 of 5 replicas, and dc1 has 3',
     ]);
   });
 
@@ -278,7 +278,7 @@ describe('a default level that begins to need the link', () => {
     'needs a decision: %s',
     async (defaultLevel) => {
       const cluster = home(defaultLevel === 'serial' ? SERIAL : { defaultLevel });
-      expect(await cluster.refusal(spread)).toContain('one would begin to need the link');
+      expect(await cluster.refusal(spread)).toContain('one would depend on the link');
       expect(
         (await cluster.request(spread, { decisions: { acceptsLink: true } })).plan,
       ).toBeDefined();

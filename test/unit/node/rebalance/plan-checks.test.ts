@@ -43,9 +43,9 @@ describe('replicas lost', () => {
         { kind: 'create-namespace', namespace: { ...ORDERS, replication: { dc1: 3, dc2: 1 } } },
         { kind: 'stage-replication', namespace: 8, replication },
       ),
-    ).toBe('orders will have 1 replica in dc1, not 3, as requested');
+    ).toBe('namespace orders will have 1 replica in dc1, not 3, as requested');
     expect(messages({ kind: 'stage-leave', nodeId: idOf(5), isDead: false })).toBe(
-      'default would have 2 replicas in dc2, not 3',
+      'namespace default would have 2 replicas in dc2, not 3',
     );
   });
 });
@@ -94,7 +94,7 @@ describe('the disk space check', () => {
   it('only warns for another namespace, which may be nearly empty', () => {
     const checks = checked(50 * GIB);
     expect(checks.map(({ message }) => message)).toContain(
-      'n1 has 50 GiB free but would receive up to 60 GiB if orders has most of the data',
+      'n1 has 50 GiB free but would receive up to 60 GiB if namespace orders has most of the data',
     );
     expect(blockersOf(checks, 'strict')).toEqual([]);
     expect(checked(80 * GIB)).toEqual([

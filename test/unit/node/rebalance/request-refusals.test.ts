@@ -22,7 +22,7 @@ it('an outage is refused if a data centre would lose a quorum that the default l
   expect(request('quorum', 'n4')).not.toThrow();
   for (const level of ['local-quorum', 'each-quorum']) {
     expect(request(level, 'n4')).toThrow(
-      'without n4, 6 ranges of orders would have no quorum: bring the other nodes back first',
+      'without n4, 6 ranges of namespace orders would have no quorum: bring the other nodes back first',
     );
     expect(request(level, 'n1')).not.toThrow();
   }

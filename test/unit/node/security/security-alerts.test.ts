@@ -3,6 +3,7 @@ import { renderStatus } from '../../../../src/cli/cluster/render-status.js';
 import { renderSecurity } from '../../../../src/cli/security/render-security.js';
 import type { NamedSecurity } from '../../../../src/core/security/security-summary.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
+import { missingTrust } from '../../../../src/node/security/sampled-checks.js';
 import { securityAlerts } from '../../../../src/node/security/security-alerts.js';
 import { frame } from '../../../../src/tui/frame.js';
 import { plain } from '../../../../src/tui/line.js';
@@ -44,6 +45,21 @@ function statusWith({ name, ...security }: NamedSecurity): StatusView {
   }));
   return { ...tick.status, nodes, alerts: securityAlerts('prod', [{ name, ...security }], 0) };
 }
+
+it.each([
+  ['K', 0],
+  ['other', 2],
+  [undefined, 2],
+])('a renewed authority is the same one only with the same key: %s', (keyId, problems) => {
+  const reports = ['K', keyId].map((id, at) => {
+    const { certificate, authorities, ...rest } = secured(300, 3000);
+    const name = `n${at}`;
+    const own = { ...authorities[0]!, fingerprint: name, keyId: id };
+    return { ...rest, name, node: name, certificate: { ...certificate!, authority: name }, authorities: [own] };
+  });
+  expect(securityAlerts('prod', reports, 0)).toHaveLength(problems);
+  expect(missingTrust(reports)).toHaveLength(problems);
+});
 
 describe('expiry alerts', () => {
   it.each([
