@@ -1,4 +1,5 @@
 import { Client, credentials, Metadata, type StatusObject } from '@grpc/grpc-js';
+import type { ClientConnection } from '../../../src/client/transport.js';
 import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata.js';
 import type { ObservedCall } from '../../../src/server/grpc/call-observer.js';
 import { openClientPort, type ClientPortOptions } from '../rpc/grpc-fixtures.js';
@@ -48,6 +49,12 @@ export async function openSecuredPort(options: ClientPortOptions = {}) {
       port.close();
     },
   };
+}
+
+/** Reads a key in a connection's session, and resolves to the result or the error. */
+export function readThrough(connection: ClientConnection): Promise<unknown> {
+  const read = { namespace: 'default', key: Uint8Array.of(1), level: 'quorum', trace: false };
+  return new Promise((resolve) => connection.operate({ kind: 'get', ...read }, 60_000, resolve));
 }
 
 export interface RawCall {
