@@ -105,7 +105,8 @@ export class StaleWatch {
     const readBefore = socket.bytesRead;
     const isSilent = (): boolean =>
       socket.bytesRead === readBefore && !socket.destroyed && !signal.aborted;
-    if (!isSilent()) return;
+    // A socket that is only finishing its calls gets no probe, so its silence proves nothing.
+    if (!isSilent() || socket !== watched.socket()) return;
     // Until the first response, the handshake is the probe.
     if (readBefore > 0) {
       watched.probe();

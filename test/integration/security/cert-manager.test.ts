@@ -75,7 +75,7 @@ async function logIn(node: TlsFiles, user: TlsFiles): Promise<string> {
     port.close();
   });
   const result = await readThrough(connection);
-  return result instanceof KvError ? result.code : (port.server.connections()[0]?.certificate?.name ?? '');
+  return result instanceof KvError ? result.message : (port.server.connections()[0]?.certificate?.name ?? '');
 }
 
 describe("cert-manager's Secret", () => {
@@ -89,8 +89,8 @@ describe("cert-manager's Secret", () => {
 
   it('with an intermediate in ca.crt trusts no other under the same root', async () => {
     const node = await secret(N1, team);
-    expect(await logIn(node, await secret(ADMIN, team, other))).toBe('KV_FORBIDDEN');
-    expect(await logIn(node, await secret(ADMIN, other))).toBe('KV_TLS_FAILED');
+    expect(await logIn(node, await secret(ADMIN, team, other))).toContain('from another authority');
+    expect(await logIn(node, await secret(ADMIN, other))).toContain('from another authority');
   });
 
   it('is renewed, and connections outlive an authority only if it keeps its key', async () => {

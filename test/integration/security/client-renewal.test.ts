@@ -25,7 +25,9 @@ async function connected(options?: ClientPortOptions) {
   const loadTls = vi.fn<() => Promise<TlsOptions>>();
   const warnings: string[] = [];
   const onWarning = ({ message }: KvError): void => void warnings.push(message);
-  const transport = new GrpcClientTransport(realEnv(), { tls: await lasting(port, 1), loadTls, onWarning });
+  // The client's time stands still, so that a held reply is never late.
+  const clock = { wallMs: () => Date.now(), monotonicMs: () => 0, after: () => ({ cancel: () => undefined }) };
+  const transport = new GrpcClientTransport({ ...realEnv(), clock }, { tls: await lasting(port, 1), loadTls, onWarning });
   const connection = transport.connect({ host: '127.0.0.1', port: port.port });
   onTestFinished(() => {
     connection.close();

@@ -512,6 +512,10 @@ export interface NodeReport {
   readonly claims?:
     | NameClaims
     | undefined;
+  /** The node's own --rack, which need not be its rack in the cluster. Absent from older nodes. */
+  readonly startedRack?:
+    | string
+    | undefined;
   /**
    * False until the node has counted hints from earlier runs, so `hints` may be incomplete. Absent
    * from older nodes.
@@ -634,7 +638,11 @@ export interface SecurityReport_Authority {
   /** Inbound connections with a certificate from this authority. */
   readonly connections: number;
   /** Absent from older nodes. */
-  readonly validFromMs?: number | undefined;
+  readonly validFromMs?:
+    | number
+    | undefined;
+  /** Stays the same when an authority is renewed with its key. Absent from older nodes. */
+  readonly keyId?: string | undefined;
 }
 
 export interface SecurityReport_AnonymousClient {
@@ -1521,7 +1529,11 @@ export interface PlannedChange {
   /** Target replicas per data centre. */
   readonly replication: { [key: string]: number };
   /** The new home data centre, if it changes. */
-  readonly home?: string | undefined;
+  readonly home?:
+    | string
+    | undefined;
+  /** For a rebalance that puts `node` in another rack: that rack. */
+  readonly rack?: string | undefined;
 }
 
 export interface PlannedChange_ReplicationEntry {
@@ -1656,7 +1668,7 @@ export interface DrainResponse {
 export interface ChangeTopologyRequest {
   /**
    * One of: leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume,
-   * cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc.
+   * cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc, set-racks.
    */
   readonly action: string;
   /** Node name. For discard, empty means all staged changes. */
@@ -1708,6 +1720,8 @@ export interface ChangeTopologyRequest {
   readonly decisions?:
     | DcDecisions
     | undefined;
+  /** For set-racks: the new rack of each node, by name. */
+  readonly racks: { [key: string]: string };
   /** For heal: how long a machine may be down before it is removed. Absent turns healing off. */
   readonly afterMs?: number | undefined;
 }
@@ -1715,6 +1729,11 @@ export interface ChangeTopologyRequest {
 export interface ChangeTopologyRequest_ReplicationEntry {
   readonly key: string;
   readonly value: number;
+}
+
+export interface ChangeTopologyRequest_RacksEntry {
+  readonly key: string;
+  readonly value: string;
 }
 
 /** Decides where a plan copies namespaces, and whether default levels may need another data centre. */
@@ -4873,6 +4892,7 @@ function createBaseNodeReport(): NodeReport {
     planStalledMs: undefined,
     healing: undefined,
     claims: undefined,
+    startedRack: undefined,
     hintsRecovered: undefined,
     diskBytes: undefined,
     log: undefined,
@@ -5009,6 +5029,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.claims !== undefined) {
       NameClaims.encode(message.claims, writer.uint32(722).fork()).join();
+    }
+    if (message.startedRack !== undefined) {
+      writer.uint32(970).string(message.startedRack);
     }
     if (message.hintsRecovered !== undefined) {
       writer.uint32(288).bool(message.hintsRecovered);
@@ -5381,6 +5404,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.claims = NameClaims.decode(reader, reader.uint32());
+            continue;
+          }
+          case 121: {
+            if (tag !== 970) {
+              break;
+            }
+
+            message.startedRack = reader.string();
             continue;
           }
           case 36: {
@@ -5924,7 +5955,7 @@ export const SecurityReport_Certificate: MessageFns<SecurityReport_Certificate> 
 };
 
 function createBaseSecurityReport_Authority(): SecurityReport_Authority {
-  return { name: "", fingerprint: "", expiresAtMs: 0, connections: 0, validFromMs: undefined };
+  return { name: "", fingerprint: "", expiresAtMs: 0, connections: 0, validFromMs: undefined, keyId: undefined };
 }
 
 export const SecurityReport_Authority: MessageFns<SecurityReport_Authority> = {
@@ -5943,6 +5974,9 @@ export const SecurityReport_Authority: MessageFns<SecurityReport_Authority> = {
     }
     if (message.validFromMs !== undefined) {
       writer.uint32(41).double(message.validFromMs);
+    }
+    if (message.keyId !== undefined) {
+      writer.uint32(50).string(message.keyId);
     }
     return writer;
   },
@@ -5998,6 +6032,14 @@ export const SecurityReport_Authority: MessageFns<SecurityReport_Authority> = {
             }
 
             message.validFromMs = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.keyId = reader.string();
             continue;
           }
         }
@@ -13316,7 +13358,16 @@ export const EndedPlan: MessageFns<EndedPlan> = {
 };
 
 function createBasePlannedChange(): PlannedChange {
-  return { kind: "", node: "", replaces: "", namespace: "", text: "", replication: {}, home: undefined };
+  return {
+    kind: "",
+    node: "",
+    replaces: "",
+    namespace: "",
+    text: "",
+    replication: {},
+    home: undefined,
+    rack: undefined,
+  };
 }
 
 export const PlannedChange: MessageFns<PlannedChange> = {
@@ -13341,6 +13392,9 @@ export const PlannedChange: MessageFns<PlannedChange> = {
     });
     if (message.home !== undefined) {
       writer.uint32(58).string(message.home);
+    }
+    if (message.rack !== undefined) {
+      writer.uint32(66).string(message.rack);
     }
     return writer;
   },
@@ -13415,6 +13469,14 @@ export const PlannedChange: MessageFns<PlannedChange> = {
             }
 
             message.home = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.rack = reader.string();
             continue;
           }
         }
@@ -14569,6 +14631,7 @@ function createBaseChangeTopologyRequest(): ChangeTopologyRequest {
     to: undefined,
     lose: [],
     decisions: undefined,
+    racks: {},
     afterMs: undefined,
   };
 }
@@ -14632,6 +14695,9 @@ export const ChangeTopologyRequest: MessageFns<ChangeTopologyRequest> = {
     if (message.decisions !== undefined) {
       DcDecisions.encode(message.decisions, writer.uint32(154).fork()).join();
     }
+    globalThis.Object.entries(message.racks).forEach(([key, value]: [string, string]) => {
+      ChangeTopologyRequest_RacksEntry.encode({ key: key as any, value }, writer.uint32(162).fork()).join();
+    });
     if (message.afterMs !== undefined) {
       writer.uint32(240).uint64(message.afterMs);
     }
@@ -14806,6 +14872,17 @@ export const ChangeTopologyRequest: MessageFns<ChangeTopologyRequest> = {
             message.decisions = DcDecisions.decode(reader, reader.uint32());
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            const entry20 = ChangeTopologyRequest_RacksEntry.decode(reader, reader.uint32());
+            if (entry20.value !== undefined) {
+              message.racks[entry20.key] = entry20.value;
+            }
+            continue;
+          }
           case 30: {
             if (tag !== 240) {
               break;
@@ -14869,6 +14946,63 @@ export const ChangeTopologyRequest_ReplicationEntry: MessageFns<ChangeTopologyRe
             }
 
             message.value = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseChangeTopologyRequest_RacksEntry(): ChangeTopologyRequest_RacksEntry {
+  return { key: "", value: "" };
+}
+
+export const ChangeTopologyRequest_RacksEntry: MessageFns<ChangeTopologyRequest_RacksEntry> = {
+  encode(message: ChangeTopologyRequest_RacksEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeTopologyRequest_RacksEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeTopologyRequest_RacksEntry() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string();
             continue;
           }
         }
