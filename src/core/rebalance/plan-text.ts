@@ -37,6 +37,7 @@ function waiting({
   namespace,
   replication,
   home,
+  rack,
   text,
 }: PlannedChangeView): string {
   switch (kind) {
@@ -49,7 +50,7 @@ function waiting({
     case 'remove':
       return `${node} is staged to be removed`;
     case 'rebalance':
-      return `${text} on commit`;
+      return rack === undefined ? `${text} on commit` : `${node} is staged for rack ${rack}`;
     case 'replication':
       return `namespace ${namespace} is staged to have ${copiesText(replication)} replicas${home === undefined ? '' : ` and home ${home}`}`;
     default:
