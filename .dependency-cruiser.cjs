@@ -166,7 +166,16 @@ const packageRules = [
   ),
 ];
 
+const s3Thread = '^src/host/objects/s3-(worker|operations|requests)';
+
 const otherRules = [
+  {
+    name: 'sdk-in-s3-thread',
+    comment: 'Only the bundle of the S3 thread has the AWS SDK. Use s3-store.ts.',
+    severity: 'error',
+    from: { path: '^src/', pathNot: s3Thread },
+    to: { path: s3Thread },
+  },
   {
     name: 'store-through-api',
     comment: 'The rest of the store is private. Import from store/api/ or store/io/api.ts.',
@@ -236,7 +245,7 @@ const otherRules = [
     name: 'no-dev-dependency',
     comment: 'Shipped code must run without the development dependencies.',
     severity: 'error',
-    from: { path: '^src/' },
+    from: { path: '^src/', pathNot: s3Thread },
     to: {
       dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'],
       dependencyTypesNot: ['type-only'],

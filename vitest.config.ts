@@ -35,6 +35,7 @@ const PROJECTS: readonly (readonly [name: string, options: Options, folders: str
   ['full-timed', EXCLUSIVE, 'drills/timed'],
   ['deploy', WAITING, 'deploy'],
   ['redis', { ...WAITING, maxWorkers: 1, sequence: { groupOrder: 3 } }, 'redis'],
+  ['s3', WAITING, 's3'],
   ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, 'slow'],
 ];
 

@@ -93,6 +93,15 @@ await Promise.all([
   bundle(resolve(dist, servers.BUNDLE), servers.COMMANDS, {
     plugins: [lazyStringWidth, moduleUrls],
   }),
+  // Users do not install the AWS SDK, because its newer parts refuse Node.js 20.
+  bundle(resolve(dist, 'host/objects/s3-worker.js'), [], {
+    stdin: { contents: "import './src/host/objects/s3-worker.ts';", resolveDir: root },
+    format: 'esm',
+    mainFields: ['module', 'main'],
+    conditions: ['module'],
+    supported: {},
+    banner: { js: "const require = (await import('node:module')).createRequire(import.meta.url);" },
+  }),
 ]);
 
 // The caches of other Node.js releases belong to the previous bundle.

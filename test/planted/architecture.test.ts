@@ -109,6 +109,7 @@ const breaches: readonly Breach[] = [
   ['src/node/io/f.ts', '../../generated/target.js', 'generated-in-grpc'],
   ['src/sim/c.ts', '../client/through.js', 'sim-reaches-no-socket'],
   ['src/cli/d.ts', '../tui/target.js', 'dashboard-on-demand'],
+  ['src/host/s.ts', './objects/s3-requests.js', 'sdk-in-s3-thread'],
   ['src/node/io/g.ts', '../../../test/support/target.js', 'source-stands-alone'],
   ['test/e2e/store/a.ts', '../../unit/target.js', 'suites-stand-alone'],
   ['test/support/a.ts', '../unit/target.js', 'suites-stand-alone'],

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import { createRequire } from 'node:module';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import type { Timer } from '../../env/clock.js';
+import { startThread } from '../../host/start-thread.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
 import { SCRIPT_LIMITS } from '../scripts/script-limits.js';
 import type { ScriptJob, ScriptOutcome, ScriptRunner } from '../scripts/script-runner.js';
@@ -97,7 +97,7 @@ class LuaThread {
   }
 
   #start(): Worker {
-    const worker = startWorker();
+    const worker = startThread('lua-worker', import.meta.url);
     worker.on('message', ({ id, outcome }: LuaResponse) => {
       const pending = this.#pending.get(id);
       this.#pending.delete(id);
@@ -139,16 +139,6 @@ class LuaThread {
     for (const [, { done }] of pending.entries()) done(outcome);
     await worker?.terminate();
   }
-}
-
-function startWorker(): Worker {
-  const options = { env: {}, execArgv: [] };
-  if (!import.meta.url.endsWith('.ts'))
-    return new Worker(new URL('./lua-worker.js', import.meta.url), options);
-  // Tests and bin/dev.js run from the sources, and a thread does not inherit their loader.
-  const loader = JSON.stringify(createRequire(import.meta.url).resolve('tsx/esm/api'));
-  const entry = JSON.stringify(new URL('./lua-worker.ts', import.meta.url));
-  return new Worker(`require(${loader}).register(); import(${entry});`, { eval: true, ...options });
 }
 
 function sizeOf({ body, args, basis }: ScriptJob): number {

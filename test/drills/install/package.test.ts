@@ -74,6 +74,7 @@ it('`npm ci` in a clone has nothing to warn about', async () => {
 it.each([
   ['dist/key-commands.cjs', ['@grpc/grpc-js', '@oclif/core', '@bufbuild/protobuf']],
   ['dist/servers.cjs', ['@grpc/grpc-js', 'pino', 'prom-client']],
+  ['dist/host/objects/s3-worker.js', ['@aws-sdk/client-s3', '@smithy/core']],
   ['dist/tui/main.mjs', ['ink', 'react', 'yoga-layout']],
 ])('the package has the licences of what %s bundles', (bundle, some) => {
   expect(read('THIRD_PARTY_NOTICES.md')).toContain(`${bundle}.LICENSES.txt`);
