@@ -17,6 +17,8 @@ export const CLI_VARIABLES: readonly string[] = [
   'KV_TIMEOUT',
   'KV_CONSISTENCY',
   'KV_NAMESPACE',
+  'KV_S3_ENDPOINT',
+  'KV_BACKUP_KEY_FILE',
   'KV_NO_COLOR',
   'KV_DEBUG',
 ];

@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import { Flags } from '@oclif/core';
-import { dirArg } from '../cli/backup/backup-flags.js';
+import { ACCESS_FLAGS, accessOf, dirArg } from '../cli/backup/backup-flags.js';
 import { ClientCommand, untilInterrupted } from '../cli/client-command.js';
 import { Interrupted } from '../cli/errors/exit-codes.js';
 import { pathFlag } from '../cli/flags.js';
@@ -44,7 +44,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
 
   static override readonly args = {
     dir: dirArg({
-      description: "backup directory, with every node's folder",
+      description: "backup directory or s3://BUCKET/PREFIX, with every node's folder",
       required: true,
     }),
   };
@@ -91,6 +91,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
       summary:
         "where to sort the keys and keep progress [default: the system's temporary directory]",
     }),
+    ...ACCESS_FLAGS,
   };
 
   async run(): Promise<void> {
@@ -111,6 +112,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
       tempDir,
       dryRun,
       share: shareOf(flags),
+      ...accessOf(flags),
     };
     const endpoints = this.endpoints();
     const { withBackup } = await import('../restore/io/open-backup.js');

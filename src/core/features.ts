@@ -10,6 +10,7 @@ export const FEATURES = {
   modes: { format: 5, title: 'serial and siblings mode' },
   scan: { format: 6, title: 'scans' },
   backup: { format: 6, title: 'backups' },
+  objects: { format: 8, title: 'encrypted backups or S3' },
   security: { format: 6, title: 'security' },
   routers: { format: 7, title: "routers' certificates" },
   restoreShares: { format: 7, title: 'restore workers' },

@@ -1,10 +1,10 @@
+import type { BackupSpec } from '../core/backup/backup-spec.js';
 import type { PartProgress } from '../core/backup/backup-views.js';
 import type { BackupSegment, Manifest } from '../core/backup/manifest.js';
 import type { Pacer } from './pacer.js';
 
 /** One node's place in a backup directory. */
-export interface BackupPlace {
-  readonly dir: string;
+export interface BackupPlace extends Pick<BackupSpec, 'dir' | 's3Endpoint' | 'keyId'> {
   readonly nodeId: string;
   readonly name: string;
 }
@@ -47,6 +47,8 @@ export interface Pruned {
 export interface BackupFiles {
   /** Returns a new backup id that starts with this time. */
   newId(wallMs: number): string;
+  /** Checks a new backup against this node's settings, and adds the key that they name. */
+  resolve(spec: BackupSpec): Promise<BackupSpec>;
   /** Creates the node's folder and checks that it is writable. */
   prepare(place: BackupPlace): Promise<void>;
   /** Durably stores the manifest as an unfinished backup, which replaces earlier unfinished ones. */

@@ -24,3 +24,9 @@ export function parsePath(text: string, home = homedir()): string | { readonly w
     return { wanted: 'the home directory (HOME) is unknown: use the full path' };
   return join(home, rest);
 }
+
+/** Returns an S3 server's URL in a form that can be compared, or advice if it is invalid. */
+export function parseS3Endpoint(text: string): string | { readonly wanted: string } {
+  if (/^https?:\/\/[^/\\@?#]+\/?$/i.test(text) && URL.canParse(text)) return new URL(text).origin;
+  return { wanted: 'use a URL such as https://s3.example.com:9000, without a user or a bucket' };
+}

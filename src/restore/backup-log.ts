@@ -31,6 +31,8 @@ export interface BackupLogs {
   readonly upToMs: number;
   readonly metadata: ClusterMetadata;
   readonly logs: readonly BackupLog[];
+  /** Whether segments are cheap to read only from front to back, one at a time. */
+  readonly isStreamed?: boolean;
 }
 
 /** Builds the error for a file that makes a node's whole part unusable: it may hide removals. */

@@ -1,7 +1,8 @@
+import { readU16be } from '../stdx/bytes.js';
 import { ItemBuffer } from '../stdx/sort/item-buffer.js';
 import type { Item } from '../stdx/sort/item-format.js';
-import { BLOCK_BYTES, BlockWriter, pagesOf, runIn, SPOOL_FORMAT, type Run } from './spool.js';
-import type { Scratch } from './work-folder.js';
+import { BLOCK_BYTES, BlockWriter, pagesOf, runIn, SectionWriter, SPOOL_FORMAT, type Run } from './spool.js';
+import type { NewFile, Scratch } from './work-folder.js';
 
 interface SortLimits {
   /** Bytes that are sorted in memory. */
@@ -57,6 +58,18 @@ export class ExternalSort {
   async *sorted(): AsyncGenerator<readonly Item[], void, undefined> {
     if (this.#buffer.sizeBytes > 0) await this.spill();
     yield* pagesOf(this.#levels.flat());
+  }
+
+  /** Instead of `sorted`, writes each item to the section that its key starts with, as u16be. */
+  async writeSections(target: NewFile, sections: number): Promise<void> {
+    const file = new SectionWriter(target, sections);
+    for await (const page of this.sorted())
+      for (const item of page) {
+        const section = readU16be(item.key, 0);
+        if (file.needsFlush(section)) await file.flush(section);
+        file.add(item);
+      }
+    await file.commit();
   }
 
   async #keep(run: Run, level: number): Promise<void> {

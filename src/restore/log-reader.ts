@@ -45,6 +45,8 @@ interface LogReaderParts {
   readonly source: number;
   readonly sort: ExternalSort;
   readonly namespaces: ReadonlySet<number>;
+  /** The namespaces whose large records are sorted too. */
+  readonly inlined: ReadonlySet<number>;
   /** Later changes are left out. Infinity reads everything. */
   readonly atMs: number;
   readonly pieces: number;
@@ -229,7 +231,7 @@ export class LogReader {
     if (record === 'corrupt') this.#corruptValues += 1;
     else if (record.version.ms <= atMs) {
       const { length } = value;
-      const isLarge = length > INLINE_BYTES;
+      const isLarge = length > INLINE_BYTES && !this.#parts.inlined.has(namespaceOfData(key));
       const { segment } = within.place;
       const position =
         within.place.position + (isLarge ? value.byteOffset - within.value.byteOffset : 0);

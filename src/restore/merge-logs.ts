@@ -5,6 +5,7 @@ import type {
   SnapshotKey,
   SnapshotValue,
 } from '../core/backup/snapshot.js';
+import { FieldReader, FieldWriter } from '../core/fields.js';
 import { LIMITS } from '../core/limits.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
 import { forgottenAgeMs } from '../core/repair/forgotten-age.js';
@@ -18,6 +19,7 @@ import type { StoredRecord } from '../core/version/record.js';
 import { assert } from '../stdx/assert.js';
 import { byteText } from '../stdx/byte-text.js';
 import { equalBytes, fromHex, toHex } from '../stdx/bytes.js';
+import type { Item } from '../stdx/sort/item-format.js';
 import type { Origin } from '../store/api/format.js';
 import { damagedPart, type BackupLogs } from './backup-log.js';
 import { BackupOwners } from './backup-owners.js';
@@ -46,6 +48,7 @@ interface MergeOptions extends ReadParts {
 type Tally = Record<keyof KeyCounts, number> & { readonly unreadableKeys: string[] };
 
 const UNREADABLE_KEYS_KEPT = 100;
+const WRITE_ORDER_BYTES = 12;
 
 /**
  * Merges the logs of a backup into the value of each key, in bounded memory. Each worker sorts a
@@ -94,7 +97,10 @@ export async function mergeLogs(parts: MergeOptions): Promise<Snapshot> {
       .filter(({ values }) => values > 0),
     eachPiece: (name, run) =>
       runner.runOwnTasks({ name, tasks: pieces, run: (at) => run(pieceOf(at)) }),
-    forget: (name, { index }) => runner.forget(name, index),
+    forget: (name, { index }) => backup.isStreamed ? runner.forgetAll(name, pieces) : runner.forget(name, index),
+    streamed: backup.isStreamed
+      ? { read: ({ index }) => writesOf(options, index), meet: (name) => runner.exchange(name, 0) }
+      : undefined,
   };
 }
 
@@ -117,6 +123,28 @@ function sumOf(lists: readonly (readonly Tally[])[], namespaces: readonly Namesp
 /** Names the file of a piece's winning records, with one section for each namespace. */
 function keysFile(piece: number): string {
   return `keys-${piece}`;
+}
+
+/** Names the file with the same records of a streamed backup, by the task that writes them. */
+function writesFile(piece: number): string {
+  return `writes-${piece}`;
+}
+
+/** Gives all large records of a segment to one task, in their order. Small ones stay in their piece. */
+function writeOrderOf({ backup, pieces }: MergeOptions, piece: number, event: KeyEvent): FieldWriter {
+  const { source = 0, segment = 0, position = 0 } = event.file ? event : {};
+  const task = event.file ? segment + Math.floor((source * pieces) / backup.logs.length) : piece;
+  return new FieldWriter().u16(task % pieces).u16(source).u32(segment).u32(position);
+}
+
+/** Merges one section of every task's file. */
+async function gather({ folder, pieces }: MergeOptions, fileOf: (task: number) => string, section: number): Promise<ExternalSort> {
+  const sort = new ExternalSort(folder.scratch);
+  for (let task = 0; task < pieces; task++) {
+    const run = await openSection(folder, fileOf(task), { section, sections: pieces });
+    if (run !== undefined) await sort.addRun(run);
+  }
+  return sort;
 }
 
 /** The key or partition whose events are being merged. */
@@ -159,11 +187,8 @@ class LogMerge {
     const tasks = runner.tasksOfWorker(pieces);
     const total = (tasks.length * this.#events) / pieces;
     let done = (tasks.indexOf(piece) * this.#events) / pieces;
-    const sort = new ExternalSort(folder.scratch);
-    for (let task = 0; task < pieces; task++) {
-      const run = await openSection(folder, eventsFile(task), { section: piece, sections: pieces });
-      if (run !== undefined) await sort.addRun(run);
-    }
+    const sort = await gather(this.#options, eventsFile, piece);
+    const writes = this.#options.backup.isStreamed ? new ExternalSort(folder.scratch) : undefined;
     const tallies = sumOf([], namespaces);
     const file = new SectionWriter(await folder.create(keysFile(piece)), namespaces.length);
     const finish = async (ended: Group): Promise<void> => {
@@ -174,6 +199,10 @@ class LogMerge {
       tally.keys += 1;
       tally.sizeBytes += key.length + kept.length;
       file.add({ key, value: encodeKeyEvent(kept) });
+      if (writes === undefined) return;
+      const order = writeOrderOf(this.#options, piece, kept).u16(ended.section).raw(key).copy();
+      writes.add({ key: order, value: encodeKeyEvent(kept) });
+      if (writes.isFull) await writes.spill();
     };
     let group: Group | undefined;
     for await (const page of sort.sorted()) {
@@ -197,6 +226,7 @@ class LogMerge {
     }
     if (group !== undefined) await finish(group);
     await file.commit();
+    await writes?.writeSections(await folder.create(writesFile(piece)), pieces);
     return tallies;
   }
 
@@ -283,15 +313,27 @@ async function* keysOf(
   const run = await openSection(folder, keysFile(piece), { section, sections: namespaces.length });
   if (run === undefined) return;
   for await (const page of pagesOf([run]))
-    for (const { key: dataKey, value } of page) {
-      const { token, key } = decodeDataKey(dataKey);
-      const event = decodeKeyEvent(value);
-      const values = async (): Promise<readonly SnapshotValue[]> => {
-        const record = await load(backup, dataKey, event);
-        return isSetRecord(record) ? setOf(record).values : [record];
-      };
-      yield { token, key, sizeBytes: dataKey.length + event.length, values };
+    for (const item of page) yield keyOf(backup, section, item);
+}
+
+async function* writesOf(options: MergeOptions, task: number): AsyncGenerator<SnapshotKey, void> {
+  for await (const page of (await gather(options, writesFile, task)).sorted())
+    for (const { key, value } of page) {
+      const fields = new FieldReader(key.subarray(WRITE_ORDER_BYTES));
+      const one = keyOf(options.backup, fields.u16(), { key: fields.raw(), value });
+      const values = await one.values();
+      yield Object.assign(one, { values: async () => values });
     }
+}
+
+function keyOf(backup: BackupLogs, section: number, { key: dataKey, value }: Item): SnapshotKey {
+  const { token, key } = decodeDataKey(dataKey);
+  const event = decodeKeyEvent(value);
+  const values = async (): Promise<readonly SnapshotValue[]> => {
+    const record = await load(backup, dataKey, event);
+    return isSetRecord(record) ? setOf(record).values : [record];
+  };
+  return { section, token, key, sizeBytes: dataKey.length + event.length, values };
 }
 
 async function load(

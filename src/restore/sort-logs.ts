@@ -1,10 +1,8 @@
 import type { OnProgress } from '../core/backup/snapshot.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
-import { readU16be } from '../stdx/bytes.js';
 import { framesOf, type BackupLogs, type SegmentName } from './backup-log.js';
 import { ExternalSort } from './external-sort.js';
 import { joinNotes, LogReader, type LogNotes } from './log-reader.js';
-import { SectionWriter } from './spool.js';
 import type { TaskRunner } from './task-runner.js';
 import type { WorkFolder } from './work-folder.js';
 
@@ -82,6 +80,9 @@ async function* segmentsOf(
 async function sortSegments(parts: ReadParts, task: number): Promise<SortedLogs> {
   const { backup, atMs = Infinity, pieces, folder, runner, onProgress } = parts;
   const namespaces = new Set(parts.namespaces.map(({ id }) => id));
+  // The merge needs every replica's siblings, in the order of the keys.
+  const sets = parts.namespaces.filter(({ mode }) => backup.isStreamed && mode === 'siblings');
+  const inlined = new Set(sets.map(({ id }) => id));
   const taskBytes = backup.logs.reduce((sum, { bytes }) => sum + bytes, 0) / pieces;
   const tasks = runner.tasksOfWorker(pieces);
   const totalBytes = tasks.length * taskBytes;
@@ -90,7 +91,7 @@ async function sortSegments(parts: ReadParts, task: number): Promise<SortedLogs>
   const notes: LogNotes[] = [];
   for await (const { source, segments } of segmentsOf(parts, task)) {
     const log = backup.logs[source]!;
-    const logReader = new LogReader({ source, sort, namespaces, atMs, pieces });
+    const logReader = new LogReader({ source, sort, namespaces, inlined, atMs, pieces });
     for (const segment of segments) {
       for await (const { frame, reader } of framesOf(log, segment)) {
         await logReader.add(frame, reader, segment);
@@ -101,13 +102,6 @@ async function sortSegments(parts: ReadParts, task: number): Promise<SortedLogs>
     }
     notes.push(logReader.notes());
   }
-  const file = new SectionWriter(await folder.create(eventsFile(task)), pieces);
-  for await (const page of sort.sorted())
-    for (const item of page) {
-      const piece = readU16be(item.key, 0);
-      if (file.needsFlush(piece)) await file.flush(piece);
-      file.add(item);
-    }
-  await file.commit();
+  await sort.writeSections(await folder.create(eventsFile(task)), pieces);
   return { events: sort.count, notes };
 }

@@ -16,6 +16,8 @@ export const SPOOL_FORMAT = new ItemFormat({ hasKind: false, sortsValues: true }
 /** `from u48be | to u48be | crc32c u32be`. */
 const SECTION_ENTRY = 16;
 const PAGE_ITEMS = 1024;
+/** A larger item ends its page, which bounds the page's memory. */
+const LARGE_BYTES = 16 * 1024;
 export const BLOCK_BYTES = 128 * 1024;
 
 /** Sorted items in a file. */
@@ -137,7 +139,8 @@ export async function* pagesOf(runs: readonly Run[]): AsyncGenerator<readonly It
     );
     const page: Item[] = [];
     for (let item = merge.first; item !== undefined; item = merge.first) {
-      if (page.push({ key: item.key(), value: item.value() }) === PAGE_ITEMS) yield page.splice(0);
+      const value = item.value();
+      if (page.push({ key: item.key(), value }) === PAGE_ITEMS || value.length > LARGE_BYTES) yield page.splice(0);
       if (!merge.advance()) await merge.load();
     }
     yield page;

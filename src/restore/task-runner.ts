@@ -75,6 +75,12 @@ export class TaskRunner {
     await this.#folder.remove(`${stage}-${task}`);
   }
 
+  /** Makes all workers repeat a stage that ended with an exchange. */
+  async forgetAll(stage: string, tasks: number): Promise<void> {
+    for (let at = 1; at <= this.#share.workers; at++) await this.forget(`${stage}-worker`, at);
+    for (let task = 0; task < tasks; task++) await this.forget(stage, task);
+  }
+
   /** Writes `crc32c u32be | JSON`. */
   async store(name: string, result: unknown): Promise<void> {
     const bytes = utf8Encode(' '.repeat(CHECKSUM) + JSON.stringify(result));

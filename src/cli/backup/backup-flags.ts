@@ -1,12 +1,13 @@
 import { posix, resolve } from 'node:path';
 import { Args, Flags, type Interfaces } from '@oclif/core';
-import { BACKUP_LIMITS, checkBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.js';
+import { BACKUP_LIMITS, checkBackupSpec, isBucket, usesBucket, type BackupSpec } from '../../core/backup/backup-spec.js';
 import { KvError } from '../../core/errors.js';
-import { parsePath } from '../../host/paths.js';
+import type { BackupAccess } from '../../host/backup/backup-target.js';
+import { parsePath, parseS3Endpoint } from '../../host/paths.js';
 import { formatSize, parseSize } from '../../stdx/size.js';
 import { pathFlag } from '../flags.js';
 
-/** A backup directory on this machine, as an absolute path. */
+/** A backup directory on this machine, as an absolute path, or a bucket. */
 export const dirArg = Args.custom({
   ignoreStdin: true,
   parse: async (text) => localPath(expanded(text)),
@@ -15,12 +16,32 @@ export const dirArg = Args.custom({
 /** A backup directory on each node, for `specOf`. */
 export const nodeDirArg = Args.custom({ ignoreStdin: true, parse: async (text) => expanded(text) });
 
+/** The flags of the commands that read backups themselves. */
+export const ACCESS_FLAGS = {
+  's3-endpoint': Flags.string({
+    helpValue: 'URL',
+    env: 'KV_S3_ENDPOINT',
+    summary: 'S3 server, if it is not AWS',
+    parse: async (text) => {
+      const endpoint = parseS3Endpoint(text);
+      if (typeof endpoint === 'string') return endpoint;
+      throw new KvError('KV_USAGE', `--s3-endpoint or KV_S3_ENDPOINT: ${endpoint.wanted}`);
+    },
+  }),
+  'backup-key-file': pathFlag({ env: 'KV_BACKUP_KEY_FILE', summary: 'keys of encrypted backups' }),
+};
+
+export function accessOf(flags: Record<keyof typeof ACCESS_FLAGS, string | undefined>): BackupAccess {
+  return { s3Endpoint: flags['s3-endpoint'], backupKeyFile: flags['backup-key-file'] };
+}
+
 /** The flags that manual and scheduled backups share. */
 export const SPEC_FLAGS = {
   to: pathFlag({
     helpValue: 'DIR',
-    summary: 'also copy the backup to this directory on each node',
+    summary: 'also copy the backup to this directory on each node, or to s3://BUCKET/PREFIX',
   }),
+  's3-endpoint': { ...ACCESS_FLAGS['s3-endpoint'], summary: 'S3 server; the nodes must have the same setting' },
   // KV_NAMESPACE is ignored, because it would silently leave data out.
   namespace: Flags.string({
     char: 'n',
@@ -43,7 +64,7 @@ export const SPEC_FLAGS = {
 /** @throws KvError KV_USAGE */
 export function specOf(
   dir: string,
-  flags: Pick<Interfaces.InferredFlags<typeof SPEC_FLAGS>, keyof typeof SPEC_FLAGS>,
+  flags: Partial<Interfaces.InferredFlags<typeof SPEC_FLAGS>>,
 ): BackupSpec {
   const spec = {
     dir: nodePath(dir),
@@ -52,7 +73,7 @@ export function specOf(
     bytesPerSecond: flags.rate ?? BACKUP_LIMITS.bytesPerSecond.default,
   };
   checkBackupSpec(spec);
-  return spec;
+  return usesBucket(spec) ? { s3Endpoint: flags['s3-endpoint'], ...spec } : spec;
 }
 
 function expanded(text: string): string {
@@ -63,7 +84,7 @@ function expanded(text: string): string {
 
 /** No node runs on Windows, so a path there says nothing about a node's directories. */
 function nodePath(path: string): string {
-  if (process.platform !== 'win32') return localPath(path);
+  if (process.platform !== 'win32' || isBucket(path)) return localPath(path);
   if (posix.isAbsolute(path)) return posix.resolve(path);
   throw new KvError(
     'KV_USAGE',
@@ -71,13 +92,16 @@ function nodePath(path: string): string {
   );
 }
 
-/** Refuses `s3://bucket` and `host:/path`, which would otherwise become local folders. */
+/** Refuses `gs://bucket` and `host:/path`, which would otherwise become local folders. */
 function localPath(path: string): string {
+  if (/^s3:\/\/[^/]*[:@]/.test(path))
+    throw new KvError('KV_USAGE', 'use s3://BUCKET/PREFIX: the server goes in --s3-endpoint, and credentials in AWS_* variables');
+  if (isBucket(path)) return path.replace(/(?<=[^/:])\/+$/, '');
   const hasDrive = process.platform === 'win32' && /^[a-z]:/i.test(path);
   if (hasDrive || !/^[^/]+:\//.test(path)) return resolve(path);
   throw new KvError(
     'KV_USAGE',
-    `${JSON.stringify(path)} is not a directory: mount the remote storage and use its path`,
+    `${JSON.stringify(path)} is not a directory: use s3://BUCKET/PREFIX, or mount the remote storage and use its path`,
   );
 }
 

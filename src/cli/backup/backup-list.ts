@@ -21,13 +21,15 @@ interface BackupRow {
   readonly bytes: number;
   /** The bytes that no older backup in the directory has. */
   readonly addedBytes: number;
+  /** Undefined if it is not encrypted. */
+  readonly keyId?: string | undefined;
   readonly problem: string | undefined;
 }
 
 /** Expects the oldest backup first. @throws KvError KV_IO_FAILED */
 export async function backupRows(backups: readonly StoredBackup[]): Promise<readonly BackupRow[]> {
   const added = await addedBytesOf(backups);
-  return backups.map(({ id, state, summary, parts, problem }) => {
+  return backups.map(({ id, state, summary, parts, files, problem }) => {
     return {
       id,
       state,
@@ -40,6 +42,7 @@ export async function backupRows(backups: readonly StoredBackup[]): Promise<read
       members: summary === undefined ? 0 : summary.parts.length + summary.absent.length,
       bytes: parts.reduce((sum, { node }) => sum + node.bytes, 0),
       addedBytes: added.get(id) ?? 0,
+      keyId: files[0]?.folder.keyId,
       problem: problem?.message,
     };
   });
@@ -68,6 +71,7 @@ export function backupTable(rows: readonly BackupRow[], options: RenderOptions):
       drop: 1,
       wide: !rows.some(({ scheduled }) => scheduled),
     },
+    { title: 'KEY', cell: ({ keyId }) => keyId ?? 'none', wide: rows.every(({ keyId }) => !keyId) },
     { title: 'CLUSTER', cell: ({ cluster }) => cluster ?? UNKNOWN, wide: clusters.size < 2 },
     {
       title: 'NAMESPACES',

@@ -1,4 +1,4 @@
-import type { BackupSpec } from '../../core/backup/backup-spec.js';
+import { isBucket, type BackupSpec } from '../../core/backup/backup-spec.js';
 import {
   scheduleStateText,
   type BackupJobView,
@@ -66,11 +66,13 @@ function bytesLeft(part: BackupPartView, { to }: BackupSpec): number {
   return Math.max(0, bytes * (to === undefined ? 1 : 2) - linkedBytes - copiedBytes - reusedBytes);
 }
 
-function placeLines({ dir, to, namespaces }: BackupSpec): readonly string[] {
+function placeLines({ dir, to, namespaces, keyId }: BackupSpec): readonly string[] {
+  const where = (path: string): string => (isBucket(path) ? path : `${path} on each node`);
   return [
     ...(namespaces.length === 0 ? [] : [`  only   ${namespaces.join(', ')}`]),
-    `  in     ${dir} on each node`,
-    ...(to === undefined ? [] : [`  copy   ${to} on each node`]),
+    `  in     ${where(dir)}`,
+    ...(to === undefined ? [] : [`  copy   ${where(to)}`]),
+    ...(keyId === undefined ? [] : [`  key    ${keyId} encrypts it`]),
   ].map(cleanText);
 }
 

@@ -1,16 +1,14 @@
-import { stat } from 'node:fs/promises';
 import type { BackupSegment } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import { addedBytesOf } from '../../host/backup/added-bytes.js';
-import { manifestPath, segmentFileName, segmentPath } from '../../host/backup/layout.js';
-import { readSegmentList } from '../../host/backup/manifest-files.js';
+import { segmentFileName, segmentPath } from '../../host/backup/layout.js';
+import { listManifests, readSegmentList } from '../../host/backup/manifest-files.js';
 import {
   backupCalled,
   partsByFolder,
   type StoredBackup,
   type StoredPart,
 } from '../../host/backup/read-backups.js';
-import { fileFailure, unlessMissing } from '../../host/file-errors.js';
 import { verifySegment } from '../../restore/io/verify-segment.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { shortened } from '../../stdx/nearest.js';
@@ -130,25 +128,22 @@ async function verifyPart(
   await eachAtOnce(segments, SEGMENTS_AT_ONCE, async (segment) => {
     const name = segmentFileName(segment);
     if (damage.has(name)) return;
-    damage.set(name, await verifySegment(segmentPath(folder, segment), segment));
+    damage.set(name, await verifySegment(folder.store, segmentPath(folder.name, segment), segment));
     await advance(segment.bytes);
   });
   const damageOf = (segment: BackupSegment): string | undefined =>
     damage.get(segmentFileName(segment));
   const bad = segments.filter((segment) => damageOf(segment) !== undefined);
   if (bad.length === 0) return [];
-  // A deletion renames the manifest before it removes any segment.
-  const path = manifestPath(folder, id, 'manifest');
-  const manifest = await unlessMissing(stat(path)).catch((error: unknown) => {
-    throw fileFailure(`read ${path}`, error);
-  });
-  if (manifest === undefined) return undefined;
+  // A deletion moves the manifest before it removes any segment.
+  const left = await listManifests(folder);
+  if (!left.some((file) => file.id === id && file.stage === 'manifest')) return undefined;
   const messages = bad
     .slice(0, PROBLEMS_SHOWN)
-    .map((segment) => `${segmentPath(folder, segment)} ${damageOf(segment) ?? ''}`);
+    .map((segment) => `${segmentPath(folder.path, segment)} ${damageOf(segment) ?? ''}`);
   if (bad.length > PROBLEMS_SHOWN) {
     const more = countOf(bad.length - PROBLEMS_SHOWN, 'more segment');
-    messages.push(`${folder} has ${more} missing or damaged`);
+    messages.push(`${folder.path} has ${more} missing or damaged`);
   }
   return messages.map((message) => new KvError('KV_BACKUP_DAMAGED', message));
 }

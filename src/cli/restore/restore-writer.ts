@@ -25,7 +25,12 @@ const RETRY_MS = { alone: 30_000, workers: 600_000 };
 /** A batch takes longer than an ordinary request, and waits for clients' writes. */
 const LOAD_MS = 20_000;
 
-interface WriteTarget extends Omit<LoadBatch, 'records'> {
+interface BatchTarget extends Omit<LoadBatch, 'records' | 'namespaceId'> {
+  /** By the keys' section. */
+  readonly namespaceIds: readonly number[];
+}
+
+interface WriteTarget extends BatchTarget {
   readonly keys: AsyncIterable<SnapshotKey>;
   /** The number of leading keys to leave out. */
   readonly skip: number;
@@ -74,7 +79,14 @@ export class RestoreWriter {
     }
   }
 
-  async #send(header: Omit<LoadBatch, 'records'>, keys: readonly SnapshotKey[]): Promise<void> {
+  async #send({ namespaceIds, ...header }: BatchTarget, keys: readonly SnapshotKey[]): Promise<void> {
+    for (const at of new Set(keys.map(({ section }) => section))) {
+      const own = keys.filter(({ section }) => section === at);
+      await this.#load({ namespaceId: namespaceIds[at]!, ...header }, own);
+    }
+  }
+
+  async #load(header: Omit<LoadBatch, 'records'>, keys: readonly SnapshotKey[]): Promise<void> {
     const values = await Promise.all(keys.map((key) => key.values()));
     const all = keys.flatMap(({ key }, at): LoadedRecord[] =>
       values[at]!.map(({ value, expiresAtMs }, sibling) => ({ key, value, expiresAtMs, sibling })),

@@ -44,6 +44,7 @@ export async function writeShare(
     runId,
     keys: await writePiece(task, piece),
   }));
+  await snapshot.streamed?.meet(stage);
   const checks = await snapshot.eachPiece(`check-${stage}`, async (piece) => {
     const found = await comparePiece(task, piece, 'verifying');
     const at = found.findIndex(({ missing }) => missing !== undefined);
@@ -69,22 +70,24 @@ export async function writeShare(
 
 async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
   const { writer, snapshot, clusterId, targets, version, isResumed, onProgress } = task;
-  const found = isResumed ? await comparePiece(task, piece, 'resuming') : [];
+  const found = isResumed && !snapshot.streamed ? await comparePiece(task, piece, 'resuming') : [];
   const totalBytes = snapshot.namespaces.reduce((sum, { own }) => sum + own.sizeBytes, 0);
   let [done, doneBytes, written] = [piece.keysBefore, piece.bytesBefore, 0];
   const onKeys = (count: number, sizeBytes: number): void => {
     written += count;
-    done += count;
+    // A streamed piece has only about as many keys as its range.
+    done = Math.min(done + count, ownKeys(snapshot));
     doneBytes += sizeBytes;
     // Keys differ in size, so the total is projected from their bytes.
     if (count > 0) onProgress('writing', done, done / Math.min(1, doneBytes / totalBytes));
   };
-  for (const [at, { read }] of snapshot.namespaces.entries()) {
+  const sources = snapshot.streamed ? [snapshot.streamed] : snapshot.namespaces;
+  const namespaceIds = targets.map(({ id }) => id);
+  for (const [at, { read }] of sources.entries()) {
     // The last keys of the earlier run may lack replicas or siblings.
     const skip = Math.max(0, (found[at]?.reached ?? 0) - writer.windowKeys);
     done += skip;
-    const namespaceId = targets[at]!.id;
-    await writer.write({ clusterId, namespaceId, version, keys: read(piece), skip, onKeys });
+    await writer.write({ clusterId, namespaceIds, version, keys: read(piece), skip, onKeys });
   }
   return written;
 }

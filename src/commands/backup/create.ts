@@ -17,16 +17,18 @@ export default class BackupCreate extends ClientCommand {
 
 Links share a disk with the data, so use --to for a copy that survives the disk. Segments that an earlier backup put there are not copied again.
 
+Nodes upload to S3 with their own credentials. If they have a --backup-key-file, they encrypt everything and link nothing.
+
 Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /var/backups/kv',
     '<%= config.bin %> <%= command.id %> /var/backups/kv --to /mnt/nfs/kv',
-    '<%= config.bin %> <%= command.id %> /mnt/nfs/kv --rate 20MiB --detach',
+    '<%= config.bin %> <%= command.id %> s3://backups/kv --rate 20MiB --detach',
   ];
 
   static override readonly args = {
-    dir: nodeDirArg({ description: 'backup directory on each node', required: true }),
+    dir: nodeDirArg({ description: 'directory on each node, or s3://BUCKET/PREFIX', required: true }),
   };
 
   static override readonly flags = {

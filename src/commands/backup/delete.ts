@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core';
-import { dirArg } from '../../cli/backup/backup-flags.js';
+import { ACCESS_FLAGS, accessOf, dirArg } from '../../cli/backup/backup-flags.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { confirmYes, hasUser } from '../../cli/confirm.js';
 import type { Warning } from '../../cli/output/envelope.js';
@@ -20,7 +20,7 @@ export default class BackupDelete extends BaseCommand {
   ];
 
   static override readonly args = {
-    dir: dirArg({ description: 'backup directory on this machine', required: true }),
+    dir: dirArg({ description: 'local directory, or s3://BUCKET/PREFIX', required: true }),
     id: Args.string({
       description: 'backup id, from `kv backup list`',
       required: true,
@@ -30,14 +30,16 @@ export default class BackupDelete extends BaseCommand {
 
   static override readonly flags = {
     yes: Flags.boolean({ char: 'y', summary: 'do not ask for confirmation' }),
+    ...ACCESS_FLAGS,
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(BackupDelete);
     const { dir, id } = args;
-    const all = await readBackups(dir);
+    const all = await readBackups(dir, accessOf(flags));
     const { files, state, problem } = backupCalled(all, id, dir);
     if (problem?.code === 'KV_FORMAT_UNKNOWN') throw problem;
+    for (const { folder } of files) if (folder.locked !== undefined) throw folder.locked;
     const isLast = state === 'complete' && all.filter((one) => one.state === state).length === 1;
     await confirmYes({
       what: `Delete backup ${id}${isLast ? ', the only complete one here' : ''}`,
@@ -59,7 +61,7 @@ export default class BackupDelete extends BaseCommand {
         });
     });
     await this.print({
-      result: { dir, id, folders, freedBytes },
+      result: { dir, id, folders: folders.map(({ path }) => path), freedBytes },
       warnings,
       text: () =>
         `deleted backup ${id} from ${countOf(folders.length, 'node folder')}; freed ${formatSize(freedBytes)}\n`,

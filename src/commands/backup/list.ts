@@ -1,4 +1,4 @@
-import { dirArg } from '../../cli/backup/backup-flags.js';
+import { ACCESS_FLAGS, accessOf, dirArg } from '../../cli/backup/backup-flags.js';
 import { backupRows, backupTable } from '../../cli/backup/backup-list.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
@@ -13,16 +13,19 @@ export default class BackupList extends BaseCommand {
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /mnt/nfs/kv',
-    '<%= config.bin %> <%= command.id %> /mnt/nfs/kv --json',
+    '<%= config.bin %> <%= command.id %> s3://backups/kv --json',
   ];
 
   static override readonly args = {
-    dir: dirArg({ description: 'backup directory on this machine', required: true }),
+    dir: dirArg({ description: 'local directory, or s3://BUCKET/PREFIX', required: true }),
   };
 
+  static override readonly flags = ACCESS_FLAGS;
+
   async run(): Promise<void> {
-    const { dir } = (await this.parse(BackupList)).args;
-    const backups = await readBackups(dir);
+    const { args, flags } = await this.parse(BackupList);
+    const { dir } = args;
+    const backups = await readBackups(dir, accessOf(flags));
     const rows = await backupRows(backups);
     // On one of several hosts every backup is partial, so each state is explained once.
     const problems = new Map(backups.map(({ state, problem }) => [state, problem]));

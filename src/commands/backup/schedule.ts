@@ -39,7 +39,7 @@ Without arguments, prints the schedule.`;
   ];
 
   static override readonly args = {
-    dir: nodeDirArg({ description: 'backup directory on each node' }),
+    dir: nodeDirArg({ description: 'directory on each node, or s3://BUCKET/PREFIX' }),
   };
 
   static override readonly flags = FLAGS;

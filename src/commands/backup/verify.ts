@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core';
-import { dirArg } from '../../cli/backup/backup-flags.js';
+import { ACCESS_FLAGS, accessOf, dirArg } from '../../cli/backup/backup-flags.js';
 import { partsToVerify, verifiedLines, verifyBackups } from '../../cli/backup/verify-backups.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { document } from '../../cli/output/lines.js';
@@ -26,7 +26,7 @@ One command uses one core. To verify a large backup sooner, run one for each nod
   ];
 
   static override readonly args = {
-    dir: dirArg({ description: 'backup directory on this machine', required: true }),
+    dir: dirArg({ description: 'local directory, or s3://BUCKET/PREFIX', required: true }),
     id: Args.string({
       description: 'one backup; default: all finished backups',
       ignoreStdin: true,
@@ -41,12 +41,13 @@ One command uses one core. To verify a large backup sooner, run one for each nod
       multiple: true,
       multipleNonGreedy: true,
     }),
+    ...ACCESS_FLAGS,
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(BackupVerify);
     const { dir, id } = args;
-    const all = await readBackups(dir);
+    const all = await readBackups(dir, accessOf(flags));
     const chosen = partsToVerify(all, { dir, id, nodes: flags.node ?? [] });
     await loadNativeChecksum(undefined);
     const progress = new Progress(
@@ -89,7 +90,7 @@ One command uses one core. To verify a large backup sooner, run one for each nod
         ]),
     });
     if (
-      verified.some(({ problems }) => problems.some(({ message }) => message.includes('.seg has ')))
+      verified.some(({ problems }) => problems.some(({ message }) => /\.seg (?!is missing)/.test(message)))
     )
       await this.note(
         'New backups would reuse a damaged segment: move it away, then back up again.',

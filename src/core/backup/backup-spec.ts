@@ -20,10 +20,29 @@ export interface BackupSpec {
   /** Empty for all namespaces. */
   readonly namespaces: readonly string[];
   readonly bytesPerSecond: number;
+  /** If set, a node refuses the backup unless this is its own setting. */
+  readonly s3Endpoint?: string | undefined;
+  /** The fingerprint of the key that every node encrypts with. The node that begins a backup sets it. */
+  readonly keyId?: string | undefined;
+}
+
+export const S3_SCHEME = 's3://';
+
+export function isBucket(dir: string): boolean {
+  return dir.startsWith(S3_SCHEME);
+}
+
+export function usesBucket({ dir, to = '' }: Pick<BackupSpec, 'dir' | 'to'>): boolean {
+  return isBucket(dir) || isBucket(to);
 }
 
 /** @throws KvError KV_USAGE */
-export function checkBackupSpec({ dir, to, namespaces, bytesPerSecond }: BackupSpec): void {
+export function checkBackupSpec(spec: BackupSpec): void {
+  const { dir, to, namespaces, bytesPerSecond, s3Endpoint, keyId } = spec;
+  if (s3Endpoint !== undefined && !usesBucket(spec))
+    throw new KvError('KV_USAGE', '--s3-endpoint needs a target such as s3://bucket/prefix');
+  if (keyId !== undefined && !/^[0-9a-f]{8}$/.test(keyId))
+    throw new KvError('KV_USAGE', "a key's fingerprint has eight hex digits");
   checkPath(dir);
   if (to !== undefined) checkPath(to);
   if (to === dir) throw new KvError('KV_USAGE', `--to must name another directory than ${dir}`);
@@ -43,7 +62,7 @@ function checkPath(path: string): void {
     throw new KvError('KV_USAGE', `a backup path has at most ${pathLength} characters`);
   if (/\p{Cc}/u.test(path))
     throw new KvError('KV_USAGE', 'a backup path cannot contain control characters');
-  if (!path.startsWith('/'))
+  if (!path.startsWith('/') && !isBucket(path))
     throw new KvError('KV_USAGE', `${JSON.stringify(path)} is not an absolute path`);
 }
 
@@ -52,4 +71,6 @@ export const readBackupSpec: Read<BackupSpec> = objectOf({
   to: orUndefined(text),
   namespaces: listOf(text),
   bytesPerSecond: count,
+  s3Endpoint: orUndefined(text),
+  keyId: orUndefined(text),
 });

@@ -8,6 +8,8 @@ export interface SnapshotValue {
 
 /** A key that has a value in a backup. */
 export interface SnapshotKey {
+  /** The index of its namespace in the snapshot. */
+  readonly section: number;
   readonly token: number;
   readonly key: Uint8Array;
   /** The size of its record. */
@@ -72,6 +74,15 @@ export interface Snapshot {
   ) => Promise<readonly T[]>;
   /** Drops such a result. */
   readonly forget: (stage: string, piece: Piece) => Promise<void>;
+  /** Set if values must be read in the order of the logs. `forget` then drops every piece's result. */
+  readonly streamed?: StreamedKeys | undefined;
+}
+
+interface StreamedKeys {
+  /** Yields keys of any namespace and token. All pieces together yield each key once. */
+  readonly read: (piece: Piece) => AsyncIterable<SnapshotKey>;
+  /** Waits until all workers have finished a stage. */
+  readonly meet: (stage: string) => Promise<unknown>;
 }
 
 /**

@@ -1,3 +1,4 @@
+import { usesBucket } from '../backup/backup-spec.js';
 import { hasLimits } from '../rate-limit.js';
 import type { ClusterMetadata, MetadataChange, MetadataEntry } from './cluster-metadata.js';
 
@@ -51,6 +52,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
 export function formatOf(change: MetadataChange): number {
   if (change.kind === 'stage-join' && change.alias !== undefined) return 8;
   if (withoutDerived(change) !== change) return DERIVED_SINCE;
+  if (change.kind === 'schedule-backups' && change.schedule && usesBucket(change.schedule.order)) return 8;
   if (change.kind === 'init' && change.initialNodes !== undefined) return 7;
   if (change.kind === 'revoke-certs' && change.holder === 'router') return 7;
   if ('duringPlan' in change && change.duringPlan !== undefined) return 7;

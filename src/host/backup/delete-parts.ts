@@ -1,11 +1,13 @@
-import { lstat, rename, unlink } from 'node:fs/promises';
-import { join } from 'node:path';
+import { lstat } from 'node:fs/promises';
 import { KvError } from '../../core/errors.js';
 import { trySyncDirectory } from '../directories.js';
 import { fileFailure, unlessMissing } from '../file-errors.js';
+import type { BackupFolder } from './backup-target.js';
 import { COPY_SUFFIX, manifestPath, segmentFileOf, segmentsFolder } from './layout.js';
-import { readManifests, readSegmentList } from './manifest-files.js';
-import { eachFileName, poolNames } from './segment-pool.js';
+import { moveManifest, readManifests, readSegmentList } from './manifest-files.js';
+import { eachFileName, listPool, type Pool } from './segment-pool.js';
+
+const REMOVED_AT_ONCE = 1000;
 
 export interface Deleted {
   /** Leaves out files that have another hard link, such as one in a data directory. */
@@ -17,34 +19,32 @@ export interface Deleted {
 /**
  * Deletes backups from one node's folder, with the segments that no other backup lists.
  *
- * The manifests are renamed first, so an interrupted deletion leaves nothing that looks complete.
+ * The manifests are moved first, so an interrupted deletion leaves nothing that looks complete.
  * That also orders it with a running backup, which writes its manifest and then waits for deletions:
- * either this function sees that manifest, or the backup sees the renamed one.
+ * either this function sees that manifest, or the backup sees the moved one.
  * @throws KvError KV_IO_FAILED
  */
-export async function deleteParts(folder: string, ids: readonly string[]): Promise<Deleted> {
+export async function deleteParts(folder: BackupFolder, ids: readonly string[]): Promise<Deleted> {
   await markDeleting(folder, ids);
   try {
     const deleted = await sweep(folder);
-    for (const id of ids) await unlessMissing(unlink(manifestPath(folder, id, 'deleting')));
+    await folder.store.remove(ids.map((id) => manifestPath(folder.name, id, 'deleting')));
     return deleted;
   } catch (error) {
-    throw fileFailure(`delete from ${folder}`, error);
+    throw fileFailure(`delete from ${folder.path}`, error);
   }
 }
 
 /** Takes the first step of `deleteParts`, which is quick. @throws KvError KV_IO_FAILED */
-export async function markDeleting(folder: string, ids: readonly string[]): Promise<void> {
+export async function markDeleting(folder: BackupFolder, ids: readonly string[]): Promise<void> {
   try {
     for (const id of ids)
       for (const stage of ['pending', 'manifest'] as const)
-        await unlessMissing(
-          rename(manifestPath(folder, id, stage), manifestPath(folder, id, 'deleting')),
-        );
+        await moveManifest({ folder, id, stage }, 'deleting');
     // Commands delete too, on any system. A node writes no backup where it cannot sync.
-    await trySyncDirectory(folder);
+    if (folder.isDirectory) await trySyncDirectory(folder.path);
   } catch (error) {
-    throw fileFailure(`delete from ${folder}`, error);
+    throw fileFailure(`delete from ${folder.path}`, error);
   }
 }
 
@@ -54,11 +54,11 @@ export async function markDeleting(folder: string, ids: readonly string[]): Prom
  * @param ignoredId a backup whose unfinished manifest does not count
  */
 export async function unlistedFiles(
-  folder: string,
+  folder: BackupFolder,
   ignoredId?: string,
-): Promise<readonly string[] | KvError> {
+): Promise<Pool | KvError> {
   // List the files first, so that none can be newer than the manifests.
-  const names = await poolNames(folder);
+  const names = await listPool(folder);
   for (const file of await readManifests(folder)) {
     if (file.stage === 'deleting' || (file.stage === 'pending' && file.id === ignoredId)) continue;
     const segments =
@@ -73,19 +73,22 @@ export async function unlistedFiles(
       });
     else if (file.stage === 'manifest') return segments;
   }
-  return [...names].filter((name) => segmentFileOf(name) !== undefined);
+  return new Map([...names].filter(([name]) => segmentFileOf(name) !== undefined));
 }
 
-async function sweep(folder: string): Promise<Deleted> {
+async function sweep(folder: BackupFolder): Promise<Deleted> {
   const names = await unlistedFiles(folder);
   if (names instanceof KvError) return { freedBytes: 0, blockedBy: names };
   let freedBytes = 0;
-  for (const name of names) {
-    const path = join(segmentsFolder(folder), name);
-    const found = await unlessMissing(lstat(path));
-    if (found?.isFile() !== true) continue;
-    await unlessMissing(unlink(path));
-    if (found.nlink === 1) freedBytes += found.size;
+  const unused: string[] = [];
+  for (const [file, bytes] of names) {
+    const name = `${segmentsFolder(folder.name)}/${file}`;
+    const found = folder.isDirectory ? await unlessMissing(lstat(folder.store.locate(name))) : undefined;
+    if (found?.isFile() === false) continue;
+    freedBytes += bytes ?? (found?.nlink === 1 ? found.size : 0);
+    // A waiting backup takes a deletion that removes nothing to have crashed.
+    if (unused.push(name) === REMOVED_AT_ONCE) await folder.store.remove(unused.splice(0));
   }
+  await folder.store.remove(unused);
   return { freedBytes, blockedBy: undefined };
 }

@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { isBackupId, type BackupSegment } from '../../core/backup/manifest.js';
 
 export const PRIVATE_FOLDER = 0o700;
@@ -10,27 +10,39 @@ export const COPY_SUFFIX = '.copying';
 const STAGES = ['manifest', 'pending', 'deleting'] as const;
 export type ManifestStage = (typeof STAGES)[number];
 
-/** Names the folder that holds one node's parts of all backups in a directory. */
-export function nodeFolder(dir: string, node: { name: string; nodeId: string }): string {
-  return join(dir, `${node.name}-${node.nodeId}`);
+interface FolderOwner {
+  readonly name: string;
+  readonly nodeId: string;
+  readonly keyId?: string | undefined;
 }
 
-export function isNodeFolderName(name: string): boolean {
-  return /^.+-[0-9a-f]{16}$/.test(name);
+/** Names the folder of a node's parts. Each key has its own, so a backup never needs an older key. */
+export function nodeFolder(dir: string, { name, nodeId, keyId }: FolderOwner): string {
+  return join(dir, `${name}-${nodeId}${keyId === undefined ? '' : `.key-${keyId}`}`);
 }
 
+export function parseFolderName(name: string): Omit<FolderOwner, 'name'> | undefined {
+  const [, nodeId, keyId] = /^.+-([0-9a-f]{16})(?:\.key-([0-9a-f]{8}))?$/.exec(name) ?? [];
+  return nodeId === undefined ? undefined : { nodeId, keyId };
+}
+
+/** Here and below, `folder` is a path, a URL or a name in a store. */
 export function manifestPath(folder: string, id: string, stage: ManifestStage): string {
-  return join(folder, `${id}.${stage}`);
+  return `${folder}/${id}.${stage}`;
 }
 
 /** Names a manifest until it is whole. A node writes one at a time. */
 export function draftPath(folder: string): string {
-  return join(folder, 'manifest.new');
+  return `${folder}/manifest.new`;
+}
+
+export function draftOf(path: string): string {
+  return path.endsWith('.seg') ? `${path}${COPY_SUFFIX}` : draftPath(dirname(path));
 }
 
 /** Names the file that lists the backups which retention deleted last, one id on each line. */
 export function expiredPath(folder: string): string {
-  return join(folder, 'EXPIRED');
+  return `${folder}/EXPIRED`;
 }
 
 /** Returns undefined for any file that is not a manifest. */
@@ -41,7 +53,7 @@ export function parseManifestName(name: string): { id: string; stage: ManifestSt
 }
 
 export function segmentsFolder(folder: string): string {
-  return join(folder, 'segments');
+  return `${folder}/segments`;
 }
 
 /** Equal names mean equal content, even if a node that lost its log has reused a number. */
@@ -50,7 +62,7 @@ export function segmentFileName({ number, seed, bytes }: BackupSegment): string 
 }
 
 export function segmentPath(folder: string, segment: BackupSegment): string {
-  return join(segmentsFolder(folder), segmentFileName(segment));
+  return `${segmentsFolder(folder)}/${segmentFileName(segment)}`;
 }
 
 /** Returns the name of the segment that a file is or will be, or undefined for any other file. */

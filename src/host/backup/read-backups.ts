@@ -1,6 +1,6 @@
-import { readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { isBucket } from '../../core/backup/backup-spec.js';
 import {
   coversNamespaces,
   scopeOf,
@@ -11,12 +11,16 @@ import {
 } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
+import { utf8Decode } from '../../stdx/bytes.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { namesText } from '../../stdx/wording.js';
-import { fileFailure, unlessMissing } from '../file-errors.js';
-import { expiredPath, isNodeFolderName } from './layout.js';
+import { fileFailure } from '../file-errors.js';
+import { openTarget, type BackupAccess, type BackupFolder } from './backup-target.js';
+import { expiredPath } from './layout.js';
 import {
+  readBytes,
   readManifests,
+  readPiece,
   readSegmentList,
   readSummary,
   type ManifestFile,
@@ -24,11 +28,13 @@ import {
 
 /** Hides the latency of a network mount. */
 export const FOLDERS_AT_ONCE = 8;
+/** Heads need little memory, and a bucket takes tens of milliseconds for each. */
+const HEADS_AT_ONCE = 32;
 
 /** A finished part. `readSegments` lists its segments, and `segmentPath` locates their files. */
 export interface StoredPart {
   readonly node: PartSummary;
-  readonly folder: string;
+  readonly folder: BackupFolder;
   readonly head: ManifestHead;
 }
 
@@ -53,14 +59,12 @@ export interface StoredBackup {
  * summary for each backup.
  * @throws KvError KV_IO_FAILED
  */
-export async function readBackups(dir: string): Promise<readonly StoredBackup[]> {
-  const entries = await readdir(dir, { withFileTypes: true }).catch((error: unknown) => {
-    throw fileFailure(`read the backup directory ${dir}`, error);
-  });
-  const folders = entries
-    .filter((entry) => !entry.isFile() && isNodeFolderName(entry.name))
-    .map(({ name }) => join(dir, name))
-    .sort();
+export async function readBackups(dir: string, access?: BackupAccess): Promise<readonly StoredBackup[]> {
+  if (!isBucket(dir))
+    await stat(dir).catch((error: unknown) => {
+      throw fileFailure(`read the backup directory ${dir}`, error);
+    });
+  const folders = await (await openTarget(dir, access)).folders();
   const backups: StoredBackup[] = [];
   for (const [id, files] of await manifestsById(folders)) {
     const found = await withSummary(files);
@@ -93,14 +97,14 @@ export async function readSegments({
   const segments = await readSegmentList({ folder, id: head.id, stage: 'manifest' });
   if (segments instanceof KvError) throw segments;
   if (segments !== undefined) return segments;
-  throw damaged(`backup ${head.id} has just been deleted from ${folder}`);
+  throw damaged(`backup ${head.id} has just been deleted from ${folder.path}`);
 }
 
 /** Groups the parts by folder, each group in the order of the backups. */
 export function partsByFolder(
   backups: readonly StoredBackup[],
 ): readonly (readonly StoredPart[])[] {
-  const byFolder = new Map<string, StoredPart[]>();
+  const byFolder = new Map<BackupFolder, StoredPart[]>();
   for (const part of backups.flatMap(({ parts }) => parts)) {
     if (!byFolder.has(part.folder)) byFolder.set(part.folder, []);
     byFolder.get(part.folder)?.push(part);
@@ -109,10 +113,10 @@ export function partsByFolder(
 }
 
 async function manifestsById(
-  folders: readonly string[],
+  folders: readonly BackupFolder[],
 ): Promise<readonly (readonly [string, readonly ManifestFile[]])[]> {
-  const byFolder = new Map<string, readonly ManifestFile[]>();
-  await eachAtOnce(folders, FOLDERS_AT_ONCE, async (folder) => {
+  const byFolder = new Map<BackupFolder, readonly ManifestFile[]>();
+  await eachAtOnce(folders, HEADS_AT_ONCE, async (folder) => {
     byFolder.set(folder, await readManifests(folder));
   });
   const byId = new Map<string, ManifestFile[]>();
@@ -153,14 +157,12 @@ function sharingMembers(summary: BackupSummary, older: BackupSummary | undefined
   return { ...summary, metadata: { ...summary.metadata, members } };
 }
 
-async function expiredIn(folders: readonly string[]): Promise<ReadonlySet<string>> {
+async function expiredIn(folders: readonly BackupFolder[]): Promise<ReadonlySet<string>> {
   const ids = new Set<string>();
-  await eachAtOnce(folders, FOLDERS_AT_ONCE, async (folder) => {
-    const path = expiredPath(folder);
-    const text = await unlessMissing(readFile(path, 'utf8')).catch((error: unknown) => {
-      throw fileFailure(`read ${path}`, error);
-    });
-    for (const id of text?.split('\n') ?? []) ids.add(id);
+  await eachAtOnce(folders, HEADS_AT_ONCE, async (folder) => {
+    const note = await readPiece({ folder }, () => readBytes(folder, expiredPath(folder.name)));
+    if (note !== undefined && !(note instanceof KvError))
+      for (const id of utf8Decode(note.start).split('\n')) ids.add(id);
   });
   return ids;
 }

@@ -1,17 +1,18 @@
-import { opendir } from 'node:fs/promises';
 import type { BackupSegment } from '../../core/backup/manifest.js';
-import { unlessMissing } from '../file-errors.js';
 import { nextTurn } from '../turn.js';
+import type { BackupFolder } from './backup-target.js';
 import { segmentFileName, segmentsFolder } from './layout.js';
 
 const NAMES_PER_TURN = 2048;
 
-/** Lists the files in a node's pool of segments, without a long pause of the event loop. */
-export async function poolNames(folder: string): Promise<Set<string>> {
-  const names = new Set<string>();
-  const pool = await unlessMissing(opendir(segmentsFolder(folder), { bufferSize: NAMES_PER_TURN }));
-  for await (const { name } of pool ?? []) names.add(name);
-  return names;
+/** The names in a node's pool of segments, with their sizes if the listing has them. */
+export type Pool = Map<string, number | undefined>;
+
+export async function listPool(folder: BackupFolder): Promise<Pool> {
+  const pool: Pool = new Map();
+  for await (const page of folder.store.list(segmentsFolder(folder.name)))
+    for (const { name, bytes } of page) pool.set(name, bytes);
+  return pool;
 }
 
 /** Visits the file name of each segment, without a long pause of the event loop. */

@@ -36,19 +36,6 @@ export class UncachedFile {
     return (await this.#file.stat()).size;
   }
 
-  /** Returns the bytes at a position, which are fewer at the end of the file. */
-  async read(position: number, length: number): Promise<Uint8Array> {
-    const bytes = new Uint8Array(length);
-    let filled = 0;
-    while (filled < length) {
-      const part = await this.borrow(position + filled, length - filled);
-      if (part.length === 0) break;
-      bytes.set(part, filled);
-      filled += part.length;
-    }
-    return bytes.subarray(0, filled);
-  }
-
   /** Returns up to `length` bytes, and none at the end. They are valid until the next call. */
   async borrow(position: number, length: number): Promise<Uint8Array> {
     if (this.#window === undefined) {

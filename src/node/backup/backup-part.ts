@@ -1,4 +1,4 @@
-import type { BackupSpec } from '../../core/backup/backup-spec.js';
+import { isBucket, type BackupSpec } from '../../core/backup/backup-spec.js';
 import {
   decodeManifest,
   withoutNodes,
@@ -85,14 +85,14 @@ export class BackupPart {
 
   constructor(env: PartEnv, { id, spec, driverTerm }: PartSpec) {
     const { ownId: nodeId, name } = env;
-    const { dir, to, bytesPerSecond } = spec;
+    const { dir, to, bytesPerSecond, s3Endpoint, keyId } = spec;
     this.id = id;
     this.spec = spec;
     this.#env = env;
     this.#driverTerm = driverTerm;
     const pacer = new Pacer(env, { bytesPerSecond, ...PACE.backup });
     this.#destinations = (to === undefined ? [dir] : [dir, to]).map((path, at) => ({
-      place: { dir: path, nodeId, name },
+      place: { dir: path, nodeId, name, s3Endpoint, keyId },
       transfer: this.#transfer(at === 0, pacer),
     }));
   }
@@ -226,7 +226,8 @@ export class BackupPart {
       for (const [at, { place }] of this.#destinations.entries()) {
         const scope = {
           namespaces: this.spec.namespaces,
-          departed,
+          // All nodes see the same bucket, and would each delete every object.
+          departed: isBucket(place.dir) && this.#driverTerm?.driver !== place.nodeId ? [] : departed,
           keptFromMs: keptFromMs[at] ?? 0,
         };
         const pruned = await files.prune(place, retention, scope);

@@ -39,7 +39,7 @@ export interface SchedulerEnv {
   readonly stopping: AbortSignal;
   /** Whether this node drives or takes part in a backup. */
   readonly isBusy: () => boolean;
-  readonly begin: (id: string, spec: BackupSpec) => BackupJob;
+  readonly begin: (id: string, spec: BackupSpec) => Promise<BackupJob>;
   /** Returns this node's job for a backup, which it may have taken over. */
   readonly jobOf: (id: string) => BackupJob | undefined;
   /** Whether a backup goes on without the node that began it. */
@@ -144,7 +144,7 @@ export class BackupScheduler {
   async #run(id: string, state: ScheduleState): Promise<void> {
     let job: BackupJob;
     try {
-      job = this.#env.begin(id, state.schedule.order);
+      job = await this.#env.begin(id, state.schedule.order);
     } catch (error) {
       await this.#fail(id, asError(error).message);
       return;

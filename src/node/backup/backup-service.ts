@@ -1,4 +1,4 @@
-import { checkBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.js';
+import { checkBackupSpec, usesBucket, type BackupSpec } from '../../core/backup/backup-spec.js';
 import type { BackupResult, BackupCall } from '../../core/backup/backup-views.js';
 import { checkSchedule, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
@@ -99,8 +99,7 @@ export class BackupService {
     switch (call.action) {
       case 'create':
         checkBackupSpec(call.order);
-        await refuseUnreadable(this.#env, this.#view().metadata, 'backup');
-        job = this.#begin(files.newId(clock.wallMs()), call.order, false);
+        job = await this.#begin(files.newId(clock.wallMs()), call.order, false);
         break;
       case 'status':
       case 'cancel':
@@ -109,7 +108,7 @@ export class BackupService {
         break;
       case 'schedule':
         checkSchedule(call.schedule);
-        await refuseUnreadable(this.#env, this.#view().metadata, 'backup');
+        await this.#resolve(call.schedule.order);
         await this.#schedule(call.schedule, remainingMs, by);
         break;
       case 'unschedule':
@@ -152,7 +151,16 @@ export class BackupService {
     return jobs.findLast((job) => id === undefined || job.id === id);
   }
 
-  #begin(id: string, spec: BackupSpec, isScheduled: boolean): BackupJob {
+  /** A schedule names no key, so that each run takes the one that is current. */
+  async #resolve(order: BackupSpec): Promise<BackupSpec> {
+    const spec = await this.#within(STEP_MS, this.#env.files.resolve(order));
+    const isPlain = spec.keyId === undefined && !usesBucket(spec);
+    await refuseUnreadable(this.#env, this.#view().metadata, isPlain ? 'backup' : 'objects');
+    return spec;
+  }
+
+  async #begin(id: string, order: BackupSpec, isScheduled: boolean): Promise<BackupJob> {
+    const spec = await this.#resolve(order);
     const refusal = this.#env.refusal();
     if (refusal !== undefined) throw refusal;
     const last = this.#jobOf(undefined);

@@ -13,6 +13,7 @@ import { StoreDamage } from '../../env/store-damage.js';
 import { within } from '../../env/within.js';
 import { awaitedShortage } from '../../host/descriptors.js';
 import type { HostPort } from '../../host/host-port.js';
+import { readKeyFile } from '../../host/objects/key-file.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { AuditLog } from '../../server/audit/audit-log.js';
 import {
@@ -104,6 +105,7 @@ const CLIENT_DRAIN_MS = 10_000;
  * left open
  */
 export async function startNode(given: NodeConfig, context: StartContext): Promise<RunningNode> {
+  if (given.backupKeyFile !== undefined) await readKeyFile(given.backupKeyFile);
   const sized = await sizeNode(given);
   const config = { ...given, ...sized.sizes };
   const metrics = processMetrics();

@@ -2,6 +2,7 @@ import { unfinishedRestore } from '../../core/backup/restore-state.js';
 import type { NamespaceSnapshot, RestoreSource, Share } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import { hasPlainFiles, type BackupAccess } from '../../host/backup/backup-target.js';
 import { readBackups, type StoredBackup } from '../../host/backup/read-backups.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
 import { formatShare } from '../../stdx/figures.js';
@@ -22,7 +23,7 @@ import {
 import { DiskWorkFolder } from './disk-work-folder.js';
 import { RestoreFiles } from './restore-files.js';
 
-export interface BackupRequest extends BackupChoice {
+export interface BackupRequest extends BackupChoice, BackupAccess {
   readonly tempDir: string;
   readonly share: Share;
   readonly dryRun: boolean;
@@ -65,7 +66,7 @@ export async function withBackup<T>(
     return result;
   } catch (error) {
     const isFinal = error instanceof KvError && !error.row.retryable && error.outcome !== 'unknown';
-    if (isFinal && share.job === 0 && share.workers === 1) await folder.delete();
+    if (isFinal && !files.hadOutage && share.job === 0 && share.workers === 1) await folder.delete();
     throw error;
   } finally {
     await Promise.all([files.close(), folder.close()]);
@@ -77,15 +78,10 @@ async function openBackup(
   { files, folder, complete }: OpenParts,
 ): Promise<RestoreSource> {
   const { dir, atMs, without, pieceBytes = PIECE_BYTES } = request;
-  const all = await readBackups(dir);
+  const all = await readBackups(dir, request);
   const found = chooseBackup(all, request);
   const namespaces = chooseNamespaces(found, request);
-  const series = found.series.map(({ id, summary: { upToMs, metadata }, parts }) => {
-    const logs = parts
-      .filter(({ node }) => !without.includes(node.name))
-      .map((part) => files.logOf(part));
-    return { id, upToMs, metadata, logs };
-  });
+  const series = seriesOf(found, request, files);
   const chosen = series[found.series.indexOf(found.chosen)]!;
   const losses = checkCoverage(chosen, namespaces, request);
   const { workers, jobs } = request.share;
@@ -106,7 +102,7 @@ async function openBackup(
     `the namespaces ${namespaces.map(({ name }) => name).join()}`,
     without.length === 0 ? 'all nodes' : `--without ${[...new Set(without)].sort().join()}`,
     request.dryRun ? '--dry-run' : 'no --dry-run',
-    `format ${WORK_FORMAT} and ${countOf(pieces, 'piece')}`,
+    `format ${WORK_FORMAT} and ${countOf(pieces, chosen.isStreamed ? 'streamed piece' : 'piece')}`,
   ];
   return {
     id: chosen.id,
@@ -129,6 +125,23 @@ async function openBackup(
     },
     complete,
   };
+}
+
+function seriesOf(
+  { series, chosen }: ReturnType<typeof chooseBackup>,
+  { atMs, without }: BackupRequest,
+  files: RestoreFiles,
+): readonly BackupLogs[] {
+  const used = (atMs === undefined ? [chosen] : series).flatMap(({ parts }) => parts);
+  const owners = [...new Map(used.map(({ folder, node }) => [folder, node.nodeId]))];
+  const isStreamed = owners.some(([folder]) => !hasPlainFiles(folder));
+  const foldersOf = (nodeId: string) => owners.filter(([, id]) => id === nodeId).map(([one]) => one);
+  return series.map(({ id, summary: { upToMs, metadata }, parts }) => {
+    const logs = parts
+      .filter(({ node }) => !without.includes(node.name))
+      .map((part) => isStreamed ? files.streamedLogOf(part, foldersOf(part.node.nodeId)) : files.logOf(part));
+    return { id, upToMs, metadata, logs, isStreamed };
+  });
 }
 
 function timeText(ms: number): string {
@@ -167,6 +180,8 @@ function choiceWarnings(
 ): readonly string[] {
   const { summary } = chosen;
   const warnings: string[] = [];
+  if (request.backupKeyFile !== undefined && chosen.parts.some(({ folder }) => !folder.keyId))
+    warnings.push(`backup ${chosen.id} is not encrypted, so the key file does not vouch for it`);
   const newest = all.at(-1) ?? chosen;
   if (newest !== chosen && (request.id ?? request.atMs) === undefined) {
     const why =

@@ -2,33 +2,35 @@ import { read } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { KvError } from '../../core/errors.js';
+import type { BackupFolder } from '../../host/backup/backup-target.js';
 import { segmentPath } from '../../host/backup/layout.js';
 import { readSegments, type StoredPart } from '../../host/backup/read-backups.js';
 import { fileFailure, systemCode } from '../../host/file-errors.js';
+import { openObject, type ObjectReader } from '../../host/objects/object-reader.js';
 import { OpenFiles } from '../../host/open-files.js';
-import { damagedPart, type BackupLog } from '../backup-log.js';
+import { damagedPart, type BackupLog, type SegmentName } from '../backup-log.js';
 
 const readAt = promisify(read);
 const OPEN_SEGMENTS = 256;
 
 /** The segment files of a backup, which a restore only reads. */
 export class RestoreFiles {
+  /** Whether a stream failed although it may be intact, so that another run can go on from here. */
+  hadOutage = false;
   readonly #segments = new OpenFiles('', OPEN_SEGMENTS);
+  /** The one segment that is being streamed, and the position of its latest read. */
+  #stream: { readonly path: string; readonly reader: ObjectReader; position: number } | undefined;
 
   logOf(part: StoredPart): BackupLog {
     const { nodeId, name, segments: count, bytes } = part.node;
-    const pathOf: BackupLog['pathOf'] = (segment) => segmentPath(part.folder, segment);
+    const pathOf: BackupLog['pathOf'] = (segment) => segmentPath(part.folder.path, segment);
     return {
       nodeId,
       name,
       count,
       bytes,
       pathOf,
-      segments: () =>
-        readSegments(part).catch((error: unknown) => {
-          const isDamage = error instanceof KvError && error.code === 'KV_BACKUP_DAMAGED';
-          throw isDamage ? damagedPart(name, error.message) : error;
-        }),
+      segments: () => readSegments(part).catch(blaming(name)),
       read: (segment, position, length) => {
         const path = pathOf(segment);
         return this.#segments
@@ -46,9 +48,55 @@ export class RestoreFiles {
     };
   }
 
+  /**
+   * Like `logOf`, but with one request for each pass over a segment. Reads must not overlap.
+   * @param folders all those of the node, because older segments may have another key
+   */
+  streamedLogOf(part: StoredPart, folders: readonly BackupFolder[]): BackupLog {
+    const log = this.logOf(part);
+    const readNext: BackupLog['read'] = async (segment, position, length) => {
+      const path = log.pathOf(segment);
+      if (this.#stream?.path !== path || position < this.#stream.position) {
+        await this.#stream?.reader.close();
+        this.#stream = undefined;
+        const reader = await openSegment([...new Set([part.folder, ...folders])], segment);
+        if (reader === undefined) throw new KvError('KV_BACKUP_DAMAGED', `${path} is missing`);
+        this.#stream = { path, reader, position };
+      }
+      const { reader } = Object.assign(this.#stream, { position });
+      if (reader.bytes >= segment.bytes) return await reader.read(position, length);
+      throw new KvError('KV_BACKUP_DAMAGED', `${path} has only ${reader.bytes} of its ${segment.bytes} bytes`);
+    };
+    return {
+      ...log,
+      read: (...range) => readNext(...range).catch((error: unknown) => {
+ this.hadOutage = !isDamage(error);
+ return blaming(log.name)(error);
+}),
+      checkSizes: () => Promise.resolve(),
+    };
+  }
+
   async close(): Promise<void> {
+    await this.#stream?.reader.close();
     await this.#segments.close();
   }
+}
+
+async function openSegment(folders: readonly BackupFolder[], segment: SegmentName): Promise<ObjectReader | undefined> {
+  let reader: ObjectReader | undefined;
+  for (const { store, name } of folders) reader ??= await openObject(store, segmentPath(name, segment));
+  return reader;
+}
+
+function isDamage(error: unknown): error is KvError {
+ return error instanceof KvError && error.code === 'KV_BACKUP_DAMAGED';
+}
+
+function blaming(node: string): (error: unknown) => never {
+  return (error) => {
+    throw isDamage(error) ? damagedPart(node, error.message) : error;
+  };
 }
 
 /** A truncated file has no code. */

@@ -1,6 +1,8 @@
 import type { BackupSegment } from '../../core/backup/manifest.js';
-import { UncachedFile } from '../../host/backup/uncached-file.js';
-import { fileFailure, isMissing, systemCode } from '../../host/file-errors.js';
+import { KvError } from '../../core/errors.js';
+import { isMissing, systemCode } from '../../host/file-errors.js';
+import { forwardReads } from '../../host/objects/object-reader.js';
+import type { Content, ObjectStore } from '../../host/objects/object-store.js';
 import {
   decodeSegmentHeader,
   frameEntries,
@@ -15,28 +17,29 @@ import {
  * @throws KvError KV_IO_FAILED if the file may be intact but cannot be read
  */
 export async function verifySegment(
-  path: string,
+  store: ObjectStore,
+  name: string,
   segment: BackupSegment,
 ): Promise<string | undefined> {
-  let file: UncachedFile | undefined;
   try {
-    file = await UncachedFile.open(path);
-    return await damageIn(file, segment);
+    const check = async (content: Content) => ({ damage: await damageIn(content, segment) });
+    const found = await store.read(name, check, { isUncached: true });
+    return found === undefined ? 'is missing' : found.damage;
   } catch (error) {
-    if (isMissing(error)) return 'is missing';
-    if (systemCode(error) === 'EIO') return 'has an unreadable block';
-    throw fileFailure(`read ${path}`, error);
-  } finally {
-    await file?.close();
+    if (!(error instanceof KvError)) throw error;
+    if (isMissing(error.cause)) return 'is missing';
+    if (systemCode(error.cause) === 'EIO') return 'has an unreadable block';
+    if (error.code !== 'KV_BACKUP_DAMAGED') throw error;
+    return error.message.replace(`${store.locate(name)} `, '');
   }
 }
 
-async function damageIn(file: UncachedFile, segment: BackupSegment): Promise<string | undefined> {
+async function damageIn(content: Content, segment: BackupSegment): Promise<string | undefined> {
   const { number, seed, bytes } = segment;
-  const size = await file.size();
+  const [size, read] = [content.bytes, forwardReads(content)];
   if (size < bytes) return `has ${size} of its ${bytes} bytes`;
   const reader = new SegmentReader(
-    { read: (_name, position, length) => file.read(position, length) },
+    { read: (_name, position, length) => read(position, length) },
     segment,
     { bytes, skipsBadBlocks: false },
   );

@@ -28,7 +28,8 @@ export function backupCallFromMessage({ action, order, id, schedule }: BackupReq
   );
 }
 
-function withRate(spec: BackupSpec): BackupSpec {
+/** A caller does not choose the key. */
+function withRate({ keyId: _, ...spec }: BackupSpec): BackupSpec {
   return { ...spec, bytesPerSecond: spec.bytesPerSecond || BACKUP_LIMITS.bytesPerSecond.default };
 }
 

@@ -97,6 +97,7 @@ export function gather<Name extends string>(
   sources: SettingSources,
 ): Partial<Record<Name, GivenSetting>> {
   const found = [
+    fromCommandVariables(sources.env),
     ...(sources.file === undefined ? [] : [fromFile(schema, ConfigFile.read(sources.file))]),
     fromEnv(schema, sources.env),
     fromFlags(sources.flags),
@@ -122,14 +123,25 @@ export function gather<Name extends string>(
 /** Sorts errors in variables and flags after errors in the file. */
 const PLACELESS = Number.MAX_SAFE_INTEGER;
 
+/** Hides the credentials in a URL. */
 function shown(text: string): string {
-  return text === '' ? 'an empty string' : JSON.stringify(text);
+  return text === '' ? 'an empty string' : JSON.stringify(text.replace(/\/\/.*@/, '//***@'));
 }
 
 function fromFlags(flags: Readonly<Record<string, string | undefined>>): Found {
   const settings: Record<string, Candidate> = {};
   for (const [name, text] of Object.entries(flags))
     if (text !== undefined) settings[name] = candidate(`--${name}`, text);
+  return { settings, problems: [] };
+}
+
+/** A node shares these with the commands that read its backups. Any setting of its own wins. */
+function fromCommandVariables(env: Variables): Found {
+  const settings: Record<string, Candidate> = {};
+  for (const name of ['s3-endpoint', 'backup-key-file']) {
+    const text = readVariable(env, variableOf(name, 'KV_'));
+    if (text !== undefined) settings[name] = candidate(variableOf(name, 'KV_'), text);
+  }
   return { settings, problems: [] };
 }
 

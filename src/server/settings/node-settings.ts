@@ -183,6 +183,20 @@ export const NODE_SETTINGS = [
     help: 'disk space for writes that other nodes missed; one node gets up to a quarter',
   },
   {
+    name: 's3-endpoint',
+    value: 'text',
+    helpValue: 'URL',
+    fallback: 'KV_S3_ENDPOINT, or AWS',
+    help: 'S3 server for backups to s3://',
+  },
+  {
+    name: 'backup-key-file',
+    value: 'text',
+    helpValue: 'FILE',
+    fallback: 'KV_BACKUP_KEY_FILE',
+    help: 'encrypt backups with the first key in this file',
+  },
+  {
     name: 'scrub-interval',
     value: 'text',
     helpValue: 'DURATION',

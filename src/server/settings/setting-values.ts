@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import { isStrictName } from '../../core/metadata/names.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { isWildcard, parseAddress, splitList, type HostPort } from '../../host/host-port.js';
-import { parsePath } from '../../host/paths.js';
+import { parsePath, parseS3Endpoint } from '../../host/paths.js';
 import { formatDuration, parseDuration } from '../../stdx/duration.js';
 import { formatSize, parseSize } from '../../stdx/size.js';
 import { REDIS_PARSERS } from '../redis/redis-settings.js';
@@ -109,6 +109,8 @@ const PARSERS = {
   'cache-size': parseCacheSize,
   'max-clients': wholeNumber(1, 1_000_000),
   'hint-space': parseBytes,
+  's3-endpoint': parseS3Endpoint,
+  'backup-key-file': parsePath,
   'scrub-interval': parseScrubInterval,
   'gossip-interval': parseGossipInterval,
   'ready-file': parsePath,

@@ -132,7 +132,7 @@ it('restores the newer backup in full after the older one is deleted', async () 
 
 it('finds a corrupt record in a backup', async () => {
   const part = (await readBackups(copies))[0]!.parts[0]!;
-  const path = segmentPath(part.folder, (await readSegments(part))[0]!);
+  const path = segmentPath(part.folder.path, (await readSegments(part))[0]!);
   writeFileSync(path, readFileSync(path).fill(0, 500_000, 500_100));
   const { code, stdout } = await offline('verify', copies);
   expect(stdout).toContain(`${path} has a corrupt record`);

@@ -23,6 +23,7 @@ import {
 } from '../../../src/core/backup/manifest.js';
 import type { ClusterMetadata } from '../../../src/core/metadata/cluster-metadata.js';
 import type { BackupPlace, Transfer } from '../../../src/env/backup-files.js';
+import { openTarget } from '../../../src/host/backup/backup-target.js';
 import { deleteParts } from '../../../src/host/backup/delete-parts.js';
 import {
   manifestPath,
@@ -32,6 +33,7 @@ import {
 } from '../../../src/host/backup/layout.js';
 import { readBackups } from '../../../src/host/backup/read-backups.js';
 import { UncachedFile } from '../../../src/host/backup/uncached-file.js';
+import { DirectoryStore } from '../../../src/host/objects/directory-store.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { DiskBackupFiles } from '../../../src/node/backup/io/disk-backup-files.js';
 import { verifySegment } from '../../../src/restore/io/verify-segment.js';
@@ -91,6 +93,8 @@ function filesWith(
   });
 }
 
+const deleteOwn = async (ids: readonly string[]) =>
+  await deleteParts((await openTarget(place.dir)).folder(nodeFolder('', NODE)), ids);
 const idOf = (second: number): string => `20260101-00000${second}-abcd`;
 const pathOf = (number: number): string => segmentPath(folder, segments[number - 1]!);
 
@@ -283,7 +287,7 @@ it('deletes neither foreign files nor segments of finished or running backups', 
   await store(manifestOf(3, [3]));
   const foreign = [join(folder, 'notes.manifest'), join(segmentsFolder(folder), '1.seg')];
   for (const path of foreign) writeFileSync(path, 'mine');
-  expect((await deleteParts(folder, [idOf(1)])).freedBytes).toBe(segments[0]!.bytes);
+  expect((await deleteOwn([idOf(1)])).freedBytes).toBe(segments[0]!.bytes);
   await files.commit(place, manifestOf(3, [3]));
   expect(await verdicts()).toEqual([idOf(2), idOf(3)]);
   expect(foreign.filter((path) => existsSync(path))).toEqual(foreign);
@@ -336,7 +340,7 @@ it('counts the bytes that each backup adds to the one before it, whichever that 
     (await backupRows(await readBackups(place.dir))).map((row) => row.addedBytes);
   const [a, b = 0, c = 0] = segments.map(({ bytes }) => bytes);
   expect(await added()).toEqual([a, b, 0, 0, c]);
-  await deleteParts(folder, [2, 3, 4].map(idOf));
+  await deleteOwn([2, 3, 4].map(idOf));
   expect(await added()).toEqual([a, b + c]);
 });
 
@@ -403,7 +407,7 @@ describe('a backup of two nodes, followed by a newer one', () => {
     const summary = withoutNodes(manifest.summary, [{ ...other, reason: 'n2 stopped responding' }]);
     await files.commit(place, { ...manifest, summary });
     expect(await readBackups(place.dir)).toMatchObject([
-      { state: 'complete', parts: [{ folder }] },
+      { state: 'complete', parts: [{ folder: { path: folder } }] },
     ]);
     await files.discard({ ...place, ...other }, idOf(1), { mayLink: false });
     expect(await states()).toEqual(['complete']);
@@ -419,7 +423,7 @@ describe('a backup of two nodes, followed by a newer one', () => {
   it('is partial if a part is lost for another reason', async () => {
     await backUpOn(1, [NODE, other]);
     await backUpOn(2, [NODE, other]);
-    await deleteParts(folder, [idOf(1)]);
+    await deleteOwn([idOf(1)]);
     expect(await states()).toEqual(['partial', 'complete']);
   });
 });
@@ -429,9 +433,9 @@ it('an uncached file gives the same bytes at any position', async () => {
   writeFileSync(join(root, 'file'), content);
   const file = await UncachedFile.open(join(root, 'file'));
   for (const position of [0, 1, 65_535, 65_536, 1_200_000, 1_300_000])
-    for (const length of [1, 65_536, 1_100_000]) {
+    for (const length of [1, 65_536, 900_000]) {
       const wanted = content.subarray(position, position + length);
-      expect(Buffer.compare(await file.read(position, length), wanted)).toBe(0);
+      expect(Buffer.compare(await file.borrow(position, length), wanted)).toBe(0);
     }
   await file.close();
 });
@@ -447,7 +451,7 @@ it.each([
   const path = manifestPath(folder, idOf(1), 'manifest');
   writeFileSync(path, readFileSync(path, 'utf8').replace(from, to));
   expect(await verdicts()).toEqual([expect.stringContaining(problem), idOf(2)]);
-  expect((await deleteParts(folder, [idOf(2)])).blockedBy?.message).toContain(problem);
+  expect((await deleteOwn([idOf(2)])).blockedBy?.message).toContain(problem);
   expect(existsSync(pathOf(1))).toBe(true);
 });
 
@@ -468,9 +472,9 @@ it('finds a flipped bit in any byte of a segment', async () => {
   const content = contents.get('1.seg');
   assert(content !== undefined);
   const path = join(root, 'log-0/1.seg');
-  expect(await verifySegment(path, segments[0]!)).toBeUndefined();
+  expect(await verifySegment(new DirectoryStore(''), path, segments[0]!)).toBeUndefined();
   for (const [at, byte] of content.entries()) {
     writeFileSync(path, content.with(at, byte ^ (1 << (at % 8))), { flag: 'r+' });
-    expect(await verifySegment(path, segments[0]!), `byte ${at}`).toBeDefined();
+    expect(await verifySegment(new DirectoryStore(''), path, segments[0]!), `byte ${at}`).toBeDefined();
   }
 });

@@ -7,6 +7,7 @@ import { specOf } from '../../../src/cli/backup/backup-flags.js';
 import { writeAtomically } from '../../../src/cli/data/atomic-file.js';
 import { Authority } from '../../../src/cli/security/authority.js';
 import { saveFile } from '../../../src/cli/security/save-file.js';
+import { openTarget } from '../../../src/host/backup/backup-target.js';
 import { deleteParts } from '../../../src/host/backup/delete-parts.js';
 import { parsePath } from '../../../src/host/paths.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
@@ -60,7 +61,7 @@ describe('where a directory cannot be synced', () => {
     const dir = temporaryDir();
 
     await Authority.create(join(dir, 'a', 'b'), 'prod');
-    await deleteParts(dir, ['20260301-023000-9f3a']);
+    await deleteParts((await openTarget(dir)).folder('.'), ['20260301-023000-9f3a']);
 
     expect(readdirSync(join(dir, 'a', 'b')).sort()).toEqual(['ca.crt', 'ca.key']);
   });

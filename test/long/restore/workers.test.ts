@@ -223,6 +223,19 @@ describe('the workers of a restore', () => {
     await workers.expectRestored();
   });
 
+  it('write the keys of a streamed backup by segment, and check them once all have', async () => {
+    const backup = { ...(await (made ??= backUp())), isStreamed: true };
+    const workers = new Workers(backup, await loggedCluster(3, { seed: 2 }));
+    const { target } = workers;
+    const first = workers.start(1, 2);
+    await workers.kill(2, 2, ['writing', 1]);
+    await target.execute('n1', { kind: 'delete', key: 'k7', namespace: 'lww' });
+    await target.scheduler.advance(4_000);
+    const reports = await target.run(Promise.all([first, workers.start(2, 2)]));
+    expect(sumOf(reports, 'verified')).toBe(119);
+    await workers.expectRestored('k7');
+  });
+
   it('notice a damaged temporary file', async () => {
     const workers = await Workers.of();
     await workers.kill(1, 1, ['writing', 1]);

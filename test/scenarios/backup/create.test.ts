@@ -171,6 +171,27 @@ describe('a backup of three nodes', () => {
     );
   });
 
+  it('uses neither a bucket nor a key while a node runs release 0.3.0', async () => {
+    cluster.kill('n3');
+    cluster.observer = olderNodes(new Map([['n3', { wireMin: 1, wireMax: 4, format: 7 }]]));
+    await cluster.start('n3');
+    await cluster.scheduler.advance(3_000);
+    await expect(backUp(cluster, 'n1', { ...SPEC, to: 's3://bucket' })).rejects.toThrow('n3 runs');
+    mount.keyId = '0123abcd';
+    await expect(backUp(cluster, 'n1')).rejects.toThrow('n3 runs');
+  });
+
+  it('needs metadata format 8 only for a schedule with a bucket, and stores no key', async () => {
+    mount.keyId = '0123abcd';
+    for (const dir of ['/backups', 's3://bucket']) {
+      const schedule = { order: { ...SPEC, dir }, everyMs: 60_000, offsetMs: 0, keep: 1 };
+      await cluster.call('n1', { action: 'schedule', schedule });
+      expect((await cluster.outcome()).order.keyId).toBe(mount.keyId);
+      const { minFormat, backup } = cluster.view('n1').metadata;
+      expect([minFormat === 8, backup?.schedule]).toEqual([dir !== '/backups', schedule]);
+    }
+  });
+
   it.each(['backups', '/a\u001b[2J', `/${'a'.repeat(800)}`])(
     'refuses the bad path %#',
     async (dir) => {

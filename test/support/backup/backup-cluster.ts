@@ -41,10 +41,16 @@ export class MemoryMount implements BackupFiles {
   /** Each finished copy, as `node number`. */
   readonly copies: string[] = [];
   onCopy: ((node: string, segment: BackupSegment, transfer: Transfer) => Promise<void>) | undefined;
+  /** The key that the nodes encrypt with. */
+  keyId: string | undefined;
   #ids = 0;
 
   newId(): string {
     return `20260101-000000-${String(this.#ids++).padStart(4, '0')}`;
+  }
+
+  async resolve(spec: BackupSpec): Promise<BackupSpec> {
+    return { ...spec, keyId: this.keyId };
   }
 
   prepare(): Promise<void> {

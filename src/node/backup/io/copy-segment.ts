@@ -6,10 +6,7 @@ import type { Transfer } from '../../../env/backup-files.js';
 import { COPY_SUFFIX, PRIVATE_FILE } from '../../../host/backup/layout.js';
 import { UncachedFile } from '../../../host/backup/uncached-file.js';
 import { unlessMissing } from '../../../host/file-errors.js';
-
-const CHUNK_BYTES = 512 * 1024;
-/** Syncing a whole segment at once would stall the store's syncs on a shared disk. */
-const SYNC_BYTES = 16 * CHUNK_BYTES;
+import { CHUNK_BYTES, SYNC_BYTES } from '../../../host/objects/directory-store.js';
 
 interface Copy {
   readonly source: string;

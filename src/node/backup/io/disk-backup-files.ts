@@ -1,7 +1,9 @@
-import { access, constants, link, mkdir, readdir, rename, stat } from 'node:fs/promises';
+import { access, constants, link, mkdir, stat } from 'node:fs/promises';
 import { join, relative, sep } from 'node:path';
+import type { BackupSpec } from '../../../core/backup/backup-spec.js';
 import { type BackupSegment, type Manifest } from '../../../core/backup/manifest.js';
 import { KvError } from '../../../core/errors.js';
+import { PACE } from '../../../core/pace-limits.js';
 import type {
   BackupFiles,
   BackupPlace,
@@ -12,26 +14,23 @@ import type {
 } from '../../../env/backup-files.js';
 import type { NodeEnv } from '../../../env/env.js';
 import { pause } from '../../../env/pause.js';
+import { hasPlainFiles, openTarget, type BackupAccess, type BackupFolder, type BackupTarget } from '../../../host/backup/backup-target.js';
 import { deleteParts, unlistedFiles } from '../../../host/backup/delete-parts.js';
 import { noteBackupDir } from '../../../host/backup/known-dirs.js';
 import {
+  draftPath,
   manifestPath,
   nodeFolder,
-  parseManifestName,
   PRIVATE_FOLDER,
   segmentFileName,
   segmentPath,
   segmentsFolder,
 } from '../../../host/backup/layout.js';
-import {
-  readManifests,
-  readSegmentList,
-  readSummary,
-  writeManifest,
-} from '../../../host/backup/manifest-files.js';
-import { eachFileName, poolNames } from '../../../host/backup/segment-pool.js';
+import { listManifests, moveManifest, nameOf, readManifests, readPiece, readSegmentList, readSummary, writeBytes, writeManifest } from '../../../host/backup/manifest-files.js';
+import { eachFileName, listPool } from '../../../host/backup/segment-pool.js';
 import { makeDirectory, syncDirectory } from '../../../host/directories.js';
 import { fileFailure, systemCode, unlessMissing } from '../../../host/file-errors.js';
+import { readKeyFile } from '../../../host/objects/key-file.js';
 import { nextTurn } from '../../../host/turn.js';
 import { volumeOf } from '../../../host/volume.js';
 import { toHex } from '../../../stdx/bytes.js';
@@ -39,6 +38,7 @@ import { formatSize } from '../../../stdx/size.js';
 import { LOG_FOLDER, LOG_LIMITS, segmentName } from '../../../store/api/format.js';
 import { copySegment } from './copy-segment.js';
 import { pruneBackups } from './prune-backups.js';
+import { uploadSegment } from './upload-segment.js';
 
 /** Errors of `link` after which a copy may work. */
 const NOT_LINKABLE = ['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'ENOSYS', 'EEXIST'];
@@ -46,18 +46,20 @@ const NOT_LINKABLE = ['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'ENOSYS', 'EEXIST']
 const STORE_FOLDER = /^(LOCK|meta|(log|shard)-\d+)$/;
 /** A deletion that has removed nothing for this long is taken to have crashed. */
 const DELETION_MS = 60_000;
-const DELETION_POLL_MS = 100;
+const DELETION_POLL_MS = 500;
 const SEGMENTS_PER_TURN = 1024;
 
-interface DiskParts extends Pick<NodeEnv, 'clock' | 'random'> {
+interface DiskParts extends BackupAccess, Pick<NodeEnv, 'clock' | 'random'> {
   readonly dataDir: string;
   /** The free space below which the node rejects writes. */
   readonly diskReserveBytes: number;
 }
 
-/** Backup directories on the file system. */
+/** Backup directories and buckets. */
 export class DiskBackupFiles implements BackupFiles {
   readonly #parts: DiskParts;
+  /** Each backup has its own places, so it reads the key file anew. */
+  readonly #targets = new WeakMap<BackupPlace, BackupTarget>();
 
   constructor(parts: DiskParts) {
     this.#parts = parts;
@@ -68,32 +70,35 @@ export class DiskBackupFiles implements BackupFiles {
     return `${time.replace('T', '-')}-${toHex(this.#parts.random.bytes(2))}`;
   }
 
+  async resolve(spec: BackupSpec): Promise<BackupSpec> {
+    for (const dir of [spec.dir, spec.to ?? spec.dir]) await this.#open({ ...spec, dir });
+    const { backupKeyFile } = this.#parts;
+    const keys = backupKeyFile === undefined ? [] : await readKeyFile(backupKeyFile);
+    return { ...spec, keyId: keys[0]?.id };
+  }
+
   async prepare(place: BackupPlace): Promise<void> {
-    const { dir } = place;
-    if (STORE_FOLDER.test(relative(this.#parts.dataDir, dir).split(sep)[0]!))
-      throw new KvError('KV_USAGE', `${dir} is inside the node's store: choose another directory`);
-    await writing(place, async (folder) => {
-      await makeDirectory(dir);
-      // A hard link has the mode of its original, so the folder is what keeps other users out.
-      await mkdir(folder, PRIVATE_FOLDER).catch((error: unknown) => {
-        if (systemCode(error) !== 'EEXIST') throw error;
-      });
-      await syncDirectory(dir);
-      await makeDirectory(segmentsFolder(folder));
-      await access(folder, constants.W_OK);
-      await noteBackupDir(this.#parts.dataDir, dir);
+    await this.#writing(place, async (folder, target) => {
+      if (folder.isDirectory) await this.#prepareDirectory(place.dir, folder.path);
+ else {
+// Missing rights must not show only after hours of copying.
+      await writeBytes(folder, draftPath(folder.name), new Uint8Array(0));
+      await folder.store.remove([draftPath(folder.name)]);
+}
+      if (place.keyId === undefined) await this.#refusePlain(place, target);
     });
   }
 
   async store(place: BackupPlace, manifest: Manifest, transfer: Transfer): Promise<void> {
-    await writing(place, async (folder) => {
+    await this.#writing(place, async (folder, target) => {
       await writeManifest(folder, manifest, 'pending');
-      await this.#removeLeftovers(folder, manifest.summary.id, transfer);
+ for (const own of await target.folders([place]))
+ if (own.locked === undefined) await this.#removeLeftovers(own, manifest.summary.id, transfer);
     });
   }
 
   async load(place: BackupPlace, id: string): Promise<Manifest> {
-    const folder = nodeFolder(place.dir, place);
+    const folder = await this.#writing(place, async (own) => own);
     for (const stage of ['pending', 'manifest'] as const) {
       const summary = await readSummary({ folder, id, stage });
       const segments = await readSegmentList({ folder, id, stage });
@@ -102,7 +107,7 @@ export class DiskBackupFiles implements BackupFiles {
       if (summary !== undefined && segments !== undefined)
         return { summary, nodeId: place.nodeId, segments };
     }
-    throw deletedConcurrently(manifestPath(folder, id, 'pending'));
+    throw deletedConcurrently(manifestPath(folder.path, id, 'pending'));
   }
 
   link(
@@ -110,22 +115,26 @@ export class DiskBackupFiles implements BackupFiles {
     segments: readonly BackupSegment[],
     transfer: Transfer,
   ): Promise<readonly BackupSegment[]> {
-    return writing(place, async (folder) => {
-      const present = await poolNames(folder);
+    return this.#writing(place, async (folder) => {
+      const present = await listPool(folder);
       const missing: BackupSegment[] = [];
-      const mayLink = transfer.mayLink && (await this.#isOnDataDisk(folder));
+      const mayLink = transfer.mayLink && hasPlainFiles(folder) && (await this.#isOnDataDisk(folder));
       for (const [at, segment] of segments.entries()) {
         transfer.signal.throwIfAborted();
-        const paths = { source: this.#sourceOf(segment), target: segmentPath(folder, segment) };
-        const isPresent = present.has(segmentFileName(segment));
-        if (isPresent && (await isUsable(paths, segment.bytes, transfer.mayLink)))
+        const paths = { source: this.#sourceOf(segment), target: segmentPath(folder.path, segment) };
+        const name = segmentFileName(segment);
+        const isWhole = async (): Promise<boolean> =>
+          hasPlainFiles(folder)
+            ? await isUsable(paths, segment.bytes, transfer.mayLink)
+            : (present.get(name) ?? (await sizeOf(folder, segment))) === segment.bytes;
+        if (present.has(name) && (await isWhole()))
           transfer.count('reusedBytes', segment.bytes);
         else if (mayLink && (await tryLink(paths, segment.bytes)))
           transfer.count('linkedBytes', segment.bytes);
         else missing.push(segment);
         if (at % SEGMENTS_PER_TURN === 0) await nextTurn();
       }
-      await syncDirectory(segmentsFolder(folder));
+      if (folder.isDirectory) await syncDirectory(segmentsFolder(folder.path));
       return missing;
     });
   }
@@ -136,28 +145,30 @@ export class DiskBackupFiles implements BackupFiles {
     await stat(source).catch((error: unknown) => {
       throw fileFailure(`read ${source}`, error);
     });
-    await writing(place, async (folder) => {
-      if (await this.#isOnDataDisk(folder)) await this.#checkReserve(folder, bytes);
-      await copySegment({ source, target: segmentPath(folder, segment), bytes }, transfer);
-      await syncDirectory(segmentsFolder(folder));
+    await this.#writing(place, async (folder) => {
+      const isOnDataDisk = await this.#isOnDataDisk(folder);
+      if (isOnDataDisk) await this.#checkReserve(folder.path, bytes);
+      const weight = isOnDataDisk ? PACE.backup.dataDiskWeight : 1;
+      if (hasPlainFiles(folder)) {
+        await copySegment({ source, target: segmentPath(folder.path, segment), bytes }, transfer);
+        await syncDirectory(segmentsFolder(folder.path));
+      } else await uploadSegment({ source, folder, segment, weight }, transfer);
     });
   }
 
   async commit(place: BackupPlace, manifest: Manifest): Promise<void> {
     const { id, parts } = manifest.summary;
-    await writing(place, async (folder) => {
-      const present = await poolNames(folder);
-      await eachFileName(manifest.segments, (name) => {
-        if (!present.has(name)) throw deletedConcurrently(join(segmentsFolder(folder), name));
-      });
-      const [pending, finished] = stagesOf(folder, id);
+    await this.#writing(place, async (folder) => {
+      await checkNotDeleted(folder, manifest);
+      const gone = deletedConcurrently(manifestPath(folder.path, id, 'pending'));
       const own = (await readManifests(folder)).filter((file) => file.id === id);
       const file = own.find(({ stage }) => stage === 'pending') ?? own[0];
-      if (file === undefined || file.stage === 'deleting') throw deletedConcurrently(pending);
+      if (file === undefined || file.stage === 'deleting') throw gone;
       if (file.head instanceof KvError || file.head.parts !== parts.length)
         await writeManifest(folder, manifest, file.stage);
-      if (file.stage === 'pending') await rename(pending, finished);
-      await syncDirectory(folder);
+      if (file.stage === 'pending' && !(await moveManifest(file, 'manifest'))) throw gone;
+      // A move in a bucket is not atomic, so a deletion may have missed the new name.
+      await (folder.isDirectory ? syncDirectory(folder.path) : checkNotDeleted(folder, manifest));
     });
   }
 
@@ -166,51 +177,91 @@ export class DiskBackupFiles implements BackupFiles {
     id: string,
     { mayLink }: Pick<Transfer, 'mayLink'>,
   ): Promise<void> {
-    await writing(place, async (folder) => {
-      const [pending, finished] = stagesOf(folder, id);
-      await unlessMissing(rename(finished, pending));
-      if (await this.#isWorthKeeping(folder, id, mayLink)) await syncDirectory(folder);
-      else await deleteParts(folder, [id]);
+    await this.#writing(place, async (folder) => {
+      await moveManifest({ folder, id, stage: 'manifest' }, 'pending');
+      if (!(await this.#isWorthKeeping(folder, id, mayLink && hasPlainFiles(folder)))) await deleteParts(folder, [id]);
+      else if (folder.isDirectory) await syncDirectory(folder.path);
     });
   }
 
   prune(place: BackupPlace, retention: Retention, scope: RetentionScope): Promise<Pruned> {
-    return pruneBackups(place, retention, scope);
+    return this.#writing(place, (_, target) => pruneBackups({ place, target }, retention, scope));
+  }
+
+  async #writing<T>(
+    place: BackupPlace,
+    write: (folder: BackupFolder, target: BackupTarget) => Promise<T>,
+  ): Promise<T> {
+    try {
+      const target = this.#targets.get(place) ?? (await this.#open(place));
+      const folder = target.folder(nodeFolder('', place));
+      if (folder.locked !== undefined) throw folder.locked;
+      this.#targets.set(place, target);
+      return await write(folder, target);
+    } catch (error) {
+      throw fileFailure(`write to ${place.dir}`, error);
+    }
+  }
+
+  /** The caller's endpoint is only compared: requests go to the node's own. */
+  async #open({ dir, s3Endpoint }: Pick<BackupPlace, 'dir' | 's3Endpoint'>): Promise<BackupTarget> {
+    const own = this.#parts.s3Endpoint;
+    if ((s3Endpoint ?? own) === own) return await openTarget(dir, this.#parts);
+    throw new KvError(
+      'KV_CONFIG_INVALID',
+      `the node's s3-endpoint is ${own ?? 'not set'}, and a command cannot choose another: start every node with the same --s3-endpoint as the command`,
+    );
+  }
+
+  /** A setting that some or all nodes have lost must not end the encryption. */
+  async #refusePlain(place: BackupPlace, target: BackupTarget): Promise<void> {
+    const refusal = (why: string): KvError =>
+      new KvError('KV_CONFIG_INVALID', `${why}: start every node with --backup-key-file`);
+    if (this.#parts.backupKeyFile !== undefined)
+      throw refusal('this node encrypts its backups, but the node that began this one does not');
+    for (const folder of await target.folders([place]))
+      if (folder.keyId !== undefined && (await listManifests(folder)).length > 0)
+        throw refusal(`${place.dir} holds encrypted backups, so it takes no plain ones`);
+  }
+
+  async #prepareDirectory(dir: string, folder: string): Promise<void> {
+    if (STORE_FOLDER.test(relative(this.#parts.dataDir, dir).split(sep)[0]!))
+      throw new KvError('KV_USAGE', `${dir} is inside the node's store: choose another directory`);
+    await makeDirectory(dir);
+    // A hard link has the mode of its original, so the folder is what keeps other users out.
+    await mkdir(folder, PRIVATE_FOLDER).catch((error: unknown) => {
+      if (systemCode(error) !== 'EEXIST') throw error;
+    });
+    await syncDirectory(dir);
+    await makeDirectory(segmentsFolder(folder));
+    await access(folder, constants.W_OK);
+    await noteBackupDir(this.#parts.dataDir, dir);
   }
 
   /**
    * Waits for running deletions, then removes what crashes left. The new manifest is already there,
    * so the segments that an interrupted backup copied are kept.
    */
-  async #removeLeftovers(folder: string, ownId: string, transfer: Transfer): Promise<void> {
+  async #removeLeftovers(folder: BackupFolder, ownId: string, transfer: Transfer): Promise<void> {
     const { clock } = this.#parts;
-    let change = { mtimeMs: NaN, seenMs: 0 };
-    for (;;) {
-      const left = (await readdir(folder))
-        .flatMap((name) => parseManifestName(name) ?? [])
-        .filter(({ id, stage }) => stage !== 'manifest' && id !== ownId);
-      const { mtimeMs } = await stat(segmentsFolder(folder));
-      if (mtimeMs !== change.mtimeMs) change = { mtimeMs, seenMs: clock.monotonicMs() };
-      const hasCrashed = clock.monotonicMs() - change.seenMs > DELETION_MS;
-      if (hasCrashed || left.every(({ stage }) => stage === 'pending')) {
-        await this.#removeUnfinished(
-          folder,
-          left.map(({ id }) => id),
-        );
-        return;
+    const others = async () => (await listManifests(folder)).filter(({ id }) => id !== ownId);
+    let files = await others();
+    let pool = { size: NaN, seenMs: -Infinity };
+    for (; files.some(({ stage }) => stage === 'deleting'); files = await others()) {
+      if (clock.monotonicMs() - pool.seenMs > DELETION_MS) {
+        const { size } = await listPool(folder);
+        if (size === pool.size) break;
+        pool = { size, seenMs: clock.monotonicMs() };
       }
       transfer.count('reusedBytes', 0);
       await pause(clock, DELETION_POLL_MS, transfer.signal);
       transfer.signal.throwIfAborted();
     }
-  }
-
-  /** A folder that was copied twice can have both manifests of a backup, which is then finished. */
-  async #removeUnfinished(folder: string, ids: readonly string[]): Promise<void> {
-    const unfinished: string[] = [];
-    for (const id of ids)
-      if ((await unlessMissing(stat(manifestPath(folder, id, 'manifest')))) === undefined)
-        unfinished.push(id);
+    // After an interrupted move, or in a folder that was copied twice, a finished backup has two names.
+    const finished = new Set(files.flatMap(({ id, stage }) => (stage === 'manifest' ? id : [])));
+    const left = files.filter(({ stage }) => stage !== 'manifest');
+    await folder.store.remove(left.filter(({ id }) => finished.has(id)).map(nameOf));
+    const unfinished = left.map(({ id }) => id).filter((id) => !finished.has(id));
     if (unfinished.length > 0) await deleteParts(folder, unfinished);
   }
 
@@ -218,18 +269,19 @@ export class DiskBackupFiles implements BackupFiles {
     return join(this.#parts.dataDir, LOG_FOLDER, segmentName(number));
   }
 
-  async #isOnDataDisk(folder: string): Promise<boolean> {
-    return (await stat(folder)).dev === (await stat(join(this.#parts.dataDir, LOG_FOLDER))).dev;
+  async #isOnDataDisk({ isDirectory, path }: BackupFolder): Promise<boolean> {
+ if (!isDirectory) return false;
+    return (await stat(path)).dev === (await stat(join(this.#parts.dataDir, LOG_FOLDER))).dev;
   }
 
   /** Links are quick to make again, and neither they nor copies may keep the data disk full. */
-  async #isWorthKeeping(folder: string, id: string, mayLink: boolean): Promise<boolean> {
+  async #isWorthKeeping(folder: BackupFolder, id: string, mayLink: boolean): Promise<boolean> {
     if (await this.#isOnDataDisk(folder)) {
-      const spareBytes = (await volumeOf(folder)).freeBytes - this.#parts.diskReserveBytes;
+      const spareBytes = (await volumeOf(folder.path)).freeBytes - this.#parts.diskReserveBytes;
       if (mayLink || spareBytes < LOG_LIMITS.segmentBytes.max) return false;
     }
     const own = await unlistedFiles(folder, id);
-    return !(own instanceof KvError) && own.length > 0;
+    return !(own instanceof KvError) && own.size > 0;
   }
 
   /** A copy on the data disk must not make the node reject writes. */
@@ -243,16 +295,20 @@ export class DiskBackupFiles implements BackupFiles {
   }
 }
 
-async function writing<T>(place: BackupPlace, write: (folder: string) => Promise<T>): Promise<T> {
-  try {
-    return await write(nodeFolder(place.dir, place));
-  } catch (error) {
-    throw fileFailure(`write to ${place.dir}`, error);
-  }
+/** A deletion keeps its mark until the segments are gone, so one of the two checks finds it. */
+async function checkNotDeleted(folder: BackupFolder, { summary, segments }: Manifest): Promise<void> {
+  for (const { id, stage } of await listManifests(folder))
+    if (id === summary.id && stage === 'deleting')
+      throw deletedConcurrently(manifestPath(folder.path, id, 'pending'));
+  const present = await listPool(folder);
+  await eachFileName(segments, (name) => {
+    if (!present.has(name)) throw deletedConcurrently(`${segmentsFolder(folder.path)}/${name}`);
+  });
 }
 
-function stagesOf(folder: string, id: string): readonly [pending: string, finished: string] {
-  return [manifestPath(folder, id, 'pending'), manifestPath(folder, id, 'manifest')];
+function sizeOf(folder: BackupFolder, segment: BackupSegment): Promise<number | KvError | undefined> {
+  const name = segmentPath(folder.name, segment);
+  return readPiece({ folder }, () => folder.store.read(name, async ({ bytes }) => bytes, { maxBytes: 0 }));
 }
 
 function deletedConcurrently(path: string): KvError {

@@ -1,45 +1,43 @@
-import { rm, rmdir, writeFile } from 'node:fs/promises';
+import { rmdir } from 'node:fs/promises';
 import { coversNamespaces, type ManifestHead } from '../../../core/backup/manifest.js';
 import { KvError } from '../../../core/errors.js';
 import type { BackupPlace, Pruned, Retention, RetentionScope } from '../../../env/backup-files.js';
+import type { BackupFolder, BackupTarget } from '../../../host/backup/backup-target.js';
 import { deleteParts } from '../../../host/backup/delete-parts.js';
-import {
-  draftPath,
-  expiredPath,
-  nodeFolder,
-  PRIVATE_FILE,
-  segmentsFolder,
-} from '../../../host/backup/layout.js';
-import { readManifests } from '../../../host/backup/manifest-files.js';
+import { draftPath, expiredPath, nodeFolder, segmentsFolder } from '../../../host/backup/layout.js';
+import { readManifests, writeBytes } from '../../../host/backup/manifest-files.js';
 import { fileFailure, isMissing, systemCode } from '../../../host/file-errors.js';
+import { asError } from '../../../stdx/as-error.js';
+import { utf8Encode } from '../../../stdx/bytes.js';
 
 /**
- * Deletes expired backups from a node's folder, and from the folders of departed nodes beside it. A
+ * Deletes expired backups from a node's folders, one for each key, and from those of departed nodes. A
  * scheduled backup expires once `keep` newer ones hold all its namespaces.
  * @throws KvError
  */
 export async function pruneBackups(
-  place: BackupPlace,
+  { place, target }: { readonly place: BackupPlace; readonly target: BackupTarget },
   retention: Retention,
   scope: RetentionScope,
 ): Promise<Pruned> {
-  const folder = nodeFolder(place.dir, place);
-  let rule = ruleOf(await scheduledIn(folder), retention, scope);
+  const folder = target.folder(nodeFolder('', place));
+  const own = await target.folders([place]);
+  let rule = ruleOf(await scheduledIn(own), retention, scope);
   // Only a backup whose whole manifest is intact may replace an older one.
-  if (rule.expired.length > 0) rule = ruleOf(await scheduledIn(folder, true), retention, scope);
+  if (rule.expired.length > 0) rule = ruleOf(await scheduledIn(own, true), retention, scope);
   const { expired, isExpired, keptFromMs } = rule;
   if (expired.length > 0)
-    await writeFile(expiredPath(folder), `${expired.join('\n')}\n`, { mode: PRIVATE_FILE }).catch(
+    await writeBytes(folder, expiredPath(folder.name), utf8Encode(`${expired.join('\n')}\n`)).catch(
       (error: unknown) => {
         // The note only explains the missing parts, and a full disk needs the deletion most.
-        if (!['ENOSPC', 'EDQUOT'].includes(systemCode(error)))
-          throw fileFailure(`write to ${folder}`, error);
+        if (!['ENOSPC', 'EDQUOT'].includes(systemCode(asError(error).cause)))
+          throw fileFailure(`write to ${folder.path}`, error);
       },
     );
   await remove(folder, expired);
   const ids = new Set(expired);
-  for (const node of scope.departed)
-    for (const id of await pruneLeft(nodeFolder(place.dir, node), isExpired)) ids.add(id);
+  for (const left of await target.folders([place, ...scope.departed]))
+    if (left.name !== folder.name) for (const id of await pruneLeft(left, isExpired)) ids.add(id);
   return { ids: [...ids], keptFromMs };
 }
 
@@ -48,7 +46,7 @@ type Scheduled = ManifestHead & { readonly isFinished: boolean };
 interface Rule {
   readonly keptFromMs: number;
   readonly isExpired: (backup: ManifestHead) => boolean;
-  /** The ids in the node's own folder. */
+  /** The ids in the node's own folders. */
   readonly expired: readonly string[];
 }
 
@@ -69,19 +67,20 @@ function ruleOf(
 }
 
 /** On a shared mount several nodes may do this at once, so the folder may vanish at any step. */
-async function pruneLeft(folder: string, isExpired: Rule['isExpired']): Promise<readonly string[]> {
+async function pruneLeft(folder: BackupFolder, isExpired: Rule['isExpired']): Promise<readonly string[]> {
   try {
-    const scheduled = await scheduledIn(folder);
+    const scheduled = await scheduledIn([folder]);
     const ids = scheduled.filter(isExpired).map(({ id }) => id);
     if (ids.length === 0) return ids;
     await remove(folder, ids);
     if (ids.length === scheduled.length)
-      for (const path of [expiredPath(folder), draftPath(folder)]) await rm(path, { force: true });
-    for (const path of [segmentsFolder(folder), folder]) await removeIfEmpty(path);
+      await folder.store.remove([expiredPath(folder.name), draftPath(folder.name)]);
+    if (folder.isDirectory)
+      for (const path of [segmentsFolder(folder.path), folder.path]) await removeIfEmpty(path);
     return ids;
   } catch (error) {
     if (isMissing(error instanceof KvError ? error.cause : error)) return [];
-    throw fileFailure(`delete from ${folder}`, error);
+    throw fileFailure(`delete from ${folder.path}`, error);
   }
 }
 
@@ -91,15 +90,16 @@ async function removeIfEmpty(path: string): Promise<void> {
   });
 }
 
-async function scheduledIn(folder: string, checksAll = false): Promise<readonly Scheduled[]> {
-  return (await readManifests(folder, checksAll)).flatMap(({ stage, head }) =>
+async function scheduledIn(folders: readonly BackupFolder[], checksAll = false): Promise<readonly Scheduled[]> {
+  const files = await Promise.all(folders.map((folder) => readManifests(folder, checksAll)));
+  return files.flat().flatMap(({ stage, head }) =>
     head instanceof KvError || !head.isScheduled
       ? []
       : { isFinished: stage === 'manifest', ...head },
   );
 }
 
-async function remove(folder: string, ids: readonly string[]): Promise<void> {
+async function remove(folder: BackupFolder, ids: readonly string[]): Promise<void> {
   if (ids.length === 0) return;
   const { blockedBy } = await deleteParts(folder, ids);
   if (blockedBy !== undefined) throw blockedBy;

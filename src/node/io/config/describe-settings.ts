@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { readKeyFile } from '../../../host/objects/key-file.js';
 import { describeRedis } from '../../../server/redis/redis-settings.js';
 import type { RawSettings } from '../../../server/settings/gather-settings.js';
 import { NODE_SETTINGS, type NodeSettingName } from '../../../server/settings/node-settings.js';
@@ -30,6 +31,7 @@ export interface DescribedSettings {
  */
 export async function describeSettings(raw: RawSettings): Promise<DescribedSettings> {
   const config = nodeConfig(raw);
+  if (config.backupKeyFile !== undefined) await readKeyFile(config.backupKeyFile);
   const sized = await sizeNode(config);
   return describeSized(raw, sized, await readIdentity(new LevelDisk(config.dataDir)));
 }
@@ -64,6 +66,8 @@ export function describeSized(
     'cache-size': formatSize(sized.sizes.cacheBytes),
     'max-clients': String(sized.sizes.maxClients),
     'hint-space': formatSize(sized.sizes.hintBytes),
+    's3-endpoint': config.s3Endpoint ?? '',
+    'backup-key-file': config.backupKeyFile === undefined ? '' : resolve(config.backupKeyFile),
     'scrub-interval': formatDuration(config.scrubCycleMs),
     'gossip-interval': `${config.gossipIntervalMs / 1000}s`,
     'ready-file': config.readyFile === undefined ? '' : resolve(config.readyFile),

@@ -5,6 +5,7 @@ import { KvError } from '../../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import { isStrictName } from '../../../core/metadata/names.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
+import type { BackupAccess } from '../../../host/backup/backup-target.js';
 import { isWildcard, type HostPort } from '../../../host/host-port.js';
 import { redisConfig } from '../../../server/redis/redis-settings.js';
 import type { RawSettings } from '../../../server/settings/gather-settings.js';
@@ -18,7 +19,7 @@ import type { SettingValue } from '../../../server/settings/setting-values.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
 
 /** The validated configuration of `kv node start`. */
-export interface NodeConfig extends ServerConfig {
+export interface NodeConfig extends ServerConfig, BackupAccess {
   readonly init: boolean;
   /** If undefined, a cluster keeps the number that it has, and a new one waits for no node. */
   readonly initialNodes: number | undefined;
@@ -88,6 +89,8 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     cacheBytes: raw['cache-size']?.value,
     maxClients: raw['max-clients']?.value,
     hintBytes: raw['hint-space']?.value,
+    s3Endpoint: raw['s3-endpoint']?.value,
+    backupKeyFile: raw['backup-key-file']?.value,
     scrubCycleMs: raw['scrub-interval']?.value ?? STORE_LIMITS.scrubCycleMs,
     gossipIntervalMs: raw['gossip-interval']?.value ?? GOSSIP_LIMITS.intervalMs,
     readyFile: raw['ready-file']?.value,

@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import type { PinnedSpace } from '../../../core/views/pinned-views.js';
 import type { MeasurePinnedFiles } from '../../../env/pinned-files.js';
 import { knownBackupDirs } from '../../../host/backup/known-dirs.js';
-import { nodeFolder, segmentsFolder } from '../../../host/backup/layout.js';
+import { nodeFolder, parseFolderName, segmentsFolder } from '../../../host/backup/layout.js';
 import { systemCode } from '../../../host/file-errors.js';
 import { LOG_FOLDER, SHARD_FOLDER } from '../../format.js';
 import { segmentName } from '../../log/segment.js';
@@ -51,8 +51,10 @@ export class PinnedFiles {
     const found: PinnedSpace[] = [];
     for (const path of new Set([...known, ...this.#nearby])) {
       const space = { kind: 'backup', path, bytes: 0, sharedBytes: 0 };
-      const folder = nodeFolder(path, node);
-      for (const part of [folder, segmentsFolder(folder)])
+      const folders = ((await unlessAbsent(readdir(path))) ?? [])
+        .filter((name) => parseFolderName(name)?.nodeId === node.nodeId)
+        .map((name) => join(path, name));
+      for (const part of [...folders, ...folders.map(segmentsFolder)])
         for await (const [name, file] of filesIn(part, dev)) {
           cost.files += 1;
           if (seen.has(file.ino)) continue;

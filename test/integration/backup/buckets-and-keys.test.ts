@@ -1,0 +1,257 @@
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, assert, beforeEach, describe, expect, it, vi } from 'vitest';
+import { verifyBackups } from '../../../src/cli/backup/verify-backups.js';
+import type { Transfer } from '../../../src/env/backup-files.js';
+import type { BackupAccess } from '../../../src/host/backup/backup-target.js';
+import { deleteParts } from '../../../src/host/backup/delete-parts.js';
+import { segmentPath } from '../../../src/host/backup/layout.js';
+import { readBackups, readSegments } from '../../../src/host/backup/read-backups.js';
+import { newKeyLine } from '../../../src/host/objects/key-file.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
+import { DiskBackupFiles } from '../../../src/node/backup/io/disk-backup-files.js';
+import { withBackup, type BackupRequest } from '../../../src/restore/io/open-backup.js';
+import { SeededRandom } from '../../../src/sim/seeded-random.js';
+import { utf8Decode } from '../../../src/stdx/bytes.js';
+import { SPEC } from '../../support/backup/backup-cluster.js';
+import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import { FakeS3 } from '../../support/objects/fake-s3.js';
+import { addNamespace, BackupDir, loggedCluster, nowOf, READ, type Content } from '../../support/restore/backup-dir.js';
+
+const BUCKET = 's3://backups/a b/kv';
+const DENIED = { status: 403, code: 'AccessDenied' };
+const SCOPE = { namespaces: [], departed: [], keptFromMs: 0 };
+const CONTENT = { 'marked-key': 'marked-value' };
+const TRANSFER: Transfer = {
+  mayLink: true,
+  signal: new AbortController().signal,
+  paced: (_bytes, step) => step(),
+  count: () => undefined,
+};
+let s3: FakeS3;
+let root: string;
+let dir: string;
+let access: BackupAccess;
+let cluster: ChangingCluster;
+let origin: BackupDir;
+
+beforeEach(async () => {
+  s3 = await FakeS3.start();
+  for (const [name, value] of Object.entries(s3.env)) vi.stubEnv(name, value);
+  root = mkdtempSync(join(tmpdir(), 'kv-backup-'));
+  [dir, access] = [BUCKET, { s3Endpoint: s3.endpoint }];
+  cluster = await loggedCluster(1);
+  origin = new BackupDir(cluster);
+  await cluster.put('n1', 'marked-key', 'marked-value'.padEnd(900));
+});
+
+afterEach(async () => {
+  await s3.close();
+  vi.unstubAllEnvs();
+  rmSync(root, { recursive: true });
+});
+
+function useKeys(...keys: readonly string[]): void {
+  writeFileSync(join(root, 'keys'), keys.join(''), { mode: 0o600 });
+  access = { ...access, backupKeyFile: keys.length > 0 ? join(root, 'keys') : undefined };
+}
+
+function nodeFiles(): DiskBackupFiles {
+  const env = { clock: new SystemClock(), random: new SeededRandom(1) };
+  return new DiskBackupFiles({ dataDir: root, diskReserveBytes: 0, ...env, ...access });
+}
+
+/** Backs up the simulated node's log as a real node would. */
+async function backUp() {
+  await cluster.scheduler.advance(10);
+  const id = await origin.sealAndTake();
+  const { summary, parts: [part] = [] } = (await readBackups(origin.dir)).at(-1) ?? {};
+  assert(summary !== undefined && part !== undefined);
+  const segments = await readSegments(part);
+  for (const one of segments) {
+    const source = join(root, 'log-0', `${one.number}.seg`);
+    cpSync(segmentPath(part.folder.path, one), source, { force: false });
+  }
+  const files = nodeFiles();
+  const place = { ...(await files.resolve({ ...SPEC, dir })), ...part.node };
+  const manifest = { summary: { ...summary, isScheduled: true }, nodeId: place.nodeId, segments };
+  await files.prepare(place);
+  await files.store(place, manifest, TRANSFER);
+  try {
+    const missing = await files.link(place, segments, TRANSFER);
+    for (const segment of missing) await files.copy(place, segment, TRANSFER);
+    await files.commit(place, await files.load(place, id));
+    return { id, place, segments: segments.length, copied: missing.length };
+  } catch (error) {
+    await files.discard(place, id, TRANSFER);
+    throw error;
+  }
+}
+
+function restored(request: Partial<BackupRequest> = {}): Promise<Content> {
+  const options = { dir, dryRun: true, pieceBytes: 20_000, ...access, ...request };
+  return withBackup(origin.request(options), async (source) => {
+    await source.prepare([]);
+    const { eachPiece, streamed } = await source.read(READ);
+    const content: Content = {};
+    await eachPiece('write', async (piece) => {
+      for await (const { key, values } of streamed?.read(piece) ?? [])
+        content[utf8Decode(key)] = utf8Decode((await values())[0]!.value).trim();
+      return 0;
+    });
+    return content;
+  });
+}
+
+async function verdicts(): Promise<readonly string[]> {
+  const options = { allowsPartial: false, progress: () => Promise.resolve() };
+  const verified = await verifyBackups(await readBackups(dir, access), options);
+  return verified.map(({ id, problems }) => problems[0]?.message ?? id);
+}
+
+function stored(): readonly (readonly [name: string, content: Buffer])[] {
+  if (dir === BUCKET) return [...s3.objects];
+  return readdirSync(dir, { recursive: true, withFileTypes: true })
+    .flatMap((entry) => (entry.isFile() ? join(entry.parentPath, entry.name) : []))
+    .map((path) => [path, readFileSync(path)]);
+}
+
+describe('a backup in a bucket', () => {
+  it('uploads only new segments, and its deletion leaves nothing', async () => {
+    s3.pageSize = 1;
+    const first = await backUp();
+    await cluster.put('n1', 'later', 'v');
+    const second = await backUp();
+    expect([second.segments, second.copied]).toEqual([first.segments + 1, 1]);
+    await nodeFiles().prune(second.place, { keep: 1, kept: [] }, SCOPE);
+    expect(await verdicts()).toEqual([second.id]);
+    const { folder, node } = (await readBackups(dir, access))[0]!.parts[0]!;
+    expect((await deleteParts(folder, [second.id])).freedBytes).toBe(node.bytes);
+    expect([...s3.objects.keys()]).toEqual([`a b/kv/${folder.name}/EXPIRED`]);
+  });
+
+  it('is listed without a request for its segments, and restored with two for each', async () => {
+    await addNamespace(cluster, 'sets', { mode: 'siblings' });
+    const { client } = cluster.client('c1');
+    const content: Content = { ...CONTENT };
+    for (const namespace of ['default', 'sets']) {
+      const keys = Array.from({ length: 60 }, (_, at) => `${namespace}${at}`);
+      for (const key of keys) content[key] = key;
+      const pairs = keys.map((key, at) => [key, key.padEnd(at * 40)] as const);
+      await cluster.run(client.putMany(pairs, { namespace }));
+    }
+    const { segments } = await backUp();
+    s3.requests.length = 0;
+    await readBackups(dir, access);
+    expect(s3.requests.length).toBeLessThanOrEqual(5);
+    expect(await restored()).toEqual(content);
+    const reads = s3.requests.filter(({ key }) => key.endsWith('.seg'));
+    expect(reads.length).toBeLessThanOrEqual(2 * segments);
+  });
+
+  it.each(['.seg', '.manifest'])('is not complete if a %s is refused', async (end) => {
+    s3.fault = ({ operation, key }) => operation === 'PutObject' && key.endsWith(end) ? DENIED : undefined;
+    await expect(backUp()).rejects.toThrow(end);
+    expect((await readBackups(dir, access)).map(({ state }) => state)).not.toContain('complete');
+    s3.fault = () => undefined;
+    const { id } = await backUp();
+    expect(await verdicts()).toEqual([id]);
+  });
+
+  it('fails if a deletion overtakes its commit', async () => {
+    s3.fault = ({ operation, key }) => {
+      if (operation === 'PutObject' && key.endsWith('.manifest')) s3.objects.clear();
+      return undefined;
+    };
+    await expect(backUp()).rejects.toThrow('was deleted during the backup');
+    expect(await verdicts()).toEqual([]);
+  });
+
+  it('is not called damaged while the bucket refuses, and a restore keeps its progress', async () => {
+    await backUp();
+    s3.fault = ({ key }) => (key.endsWith('.seg') ? DENIED : undefined);
+    for (const read of [verdicts, restored])
+      await expect(read()).rejects.toMatchObject({ code: 'KV_CONFIG_INVALID' });
+    expect(readdirSync(origin.dir).join()).toContain('kv-restore-');
+  });
+
+  it("goes to no endpoint but the node's own", async () => {
+    const other = await FakeS3.start();
+    const place = { dir, name: 'n1', nodeId: '00000000000000a1', s3Endpoint: other.endpoint };
+    const prepared = nodeFiles().prepare(place).finally(() => other.close());
+    await expect(prepared).rejects.toThrow('cannot choose another');
+    expect([...s3.requests, ...other.requests]).toEqual([]);
+  });
+});
+
+describe.each(['bucket', 'directory'])('an encrypted backup in a %s', (kind) => {
+  const [oldKey, newKey] = [newKeyLine(), newKeyLine()];
+
+  beforeEach(() => {
+    if (kind === 'directory') dir = join(root, 'backups');
+    useKeys(oldKey);
+  });
+
+  it('shows no data, is incremental, and names the key that it needs', async () => {
+    const { place } = await backUp();
+    await cluster.put('n1', 'later', 'v');
+    expect((await backUp()).copied).toBe(1);
+    expect(stored().filter(([, bytes]) => /marked|default/.test(bytes.toString()))).toEqual([]);
+    expect(await restored()).toEqual({ ...CONTENT, later: 'v' });
+    for (const keys of [[newKey], []]) {
+      useKeys(...keys);
+      await expect(restored()).rejects.toThrow(`needs key ${place.keyId}`);
+    }
+  });
+
+  it('names a segment that was changed or cut', async () => {
+    await backUp();
+    const [name, bytes] = stored().filter(([one]) => one.endsWith('.seg'))[0]!;
+    const file = name.slice(name.lastIndexOf('/'));
+    for (const bad of [bytes.with(-40, ~bytes[bytes.length - 40]!), bytes.subarray(0, -1)]) {
+      if (kind === 'bucket') s3.objects.set(name, Buffer.from(bad));
+      else writeFileSync(name, bad);
+      expect((await verdicts())[0]).toContain(file);
+      await expect(restored()).rejects.toThrow(new RegExp(`${file}.*--without n1`));
+    }
+  });
+
+  it('needs only its own key, and expires plain backups and those of older keys', async () => {
+    for (const keys of [[], [oldKey]]) {
+      useKeys(...keys);
+      await backUp();
+    }
+    useKeys(newKey, oldKey);
+    const { id, place } = await backUp();
+    await nodeFiles().prune(place, { keep: 1, kept: [] }, SCOPE);
+    expect(stored().filter(([name]) => !name.includes(`.key-${place.keyId}/`))).toEqual([]);
+    useKeys(newKey);
+    expect([await verdicts(), await restored()]).toEqual([[id], CONTENT]);
+  });
+
+  it('is never plain on a node that has a key, lacks it, or had one', async () => {
+    const { place } = await backUp();
+    const plain = { ...place, dir: `${dir}2`, keyId: undefined };
+    await expect(nodeFiles().prepare(plain)).rejects.toThrow('this node encrypts');
+    useKeys();
+    await expect(nodeFiles().prepare(place)).rejects.toThrow('needs key');
+    await expect(backUp()).rejects.toThrow('takes no plain ones');
+  });
+});
+
+it('restores a moment from collected segments that have an older key', async () => {
+  const keys = [newKeyLine(), newKeyLine()];
+  useKeys(...keys);
+  await cluster.put('n1', 'hot', 'first'.padEnd(60_000));
+  await cluster.scheduler.advance(20);
+  const atMs = nowOf(cluster) - 10;
+  await cluster.put('n1', 'hot', 'second');
+  await backUp();
+  const older = origin.filesOf('n1');
+  await cluster.scheduler.advance(60_000);
+  useKeys(...keys.toReversed());
+  const { id } = await backUp();
+  expect(origin.filesOf('n1')).not.toEqual(expect.arrayContaining([...older]));
+  expect(await restored({ atMs, id })).toEqual({ ...CONTENT, hot: 'first' });
+});
