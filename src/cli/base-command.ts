@@ -181,7 +181,10 @@ export abstract class BaseCommand extends Command {
     const connection = await this.prepareConnection(Object.fromEntries(typed));
     // For a node whose join is rejected, --join is the only known address of the cluster.
     const endpoint = given('endpoint') ?? given('join');
-    const backups = { 's3-endpoint': given('s3-endpoint'), 'backup-key-file': given('backup-key-file') };
+    const backups = {
+      's3-endpoint': given('s3-endpoint'),
+      'backup-key-file': given('backup-key-file'),
+    };
     this.#advise = adviseWith(this.#commands, { namespace, endpoint, ...backups, ...connection });
     return parsed;
   }

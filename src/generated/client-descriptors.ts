@@ -355,9 +355,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"to","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"to","proto3Optional":true},
             {"name":"namespaces","number":3,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"namespaces"},
             {"name":"bytes_per_second","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"bytesPerSecond"},
+            {"name":"s3_endpoint","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"s3Endpoint","proto3Optional":true},
+            {"name":"key_id","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":2,"jsonName":"keyId","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_to"},
+            {"name":"_s3_endpoint"},
+            {"name":"_key_id"},
           ],
         },
         {

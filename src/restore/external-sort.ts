@@ -1,7 +1,15 @@
 import { readU16be } from '../stdx/bytes.js';
 import { ItemBuffer } from '../stdx/sort/item-buffer.js';
 import type { Item } from '../stdx/sort/item-format.js';
-import { BLOCK_BYTES, BlockWriter, pagesOf, runIn, SectionWriter, SPOOL_FORMAT, type Run } from './spool.js';
+import {
+  BLOCK_BYTES,
+  BlockWriter,
+  pagesOf,
+  runIn,
+  SectionWriter,
+  SPOOL_FORMAT,
+  type Run,
+} from './spool.js';
 import type { NewFile, Scratch } from './work-folder.js';
 
 interface SortLimits {

@@ -97,7 +97,8 @@ export async function mergeLogs(parts: MergeOptions): Promise<Snapshot> {
       .filter(({ values }) => values > 0),
     eachPiece: (name, run) =>
       runner.runOwnTasks({ name, tasks: pieces, run: (at) => run(pieceOf(at)) }),
-    forget: (name, { index }) => backup.isStreamed ? runner.forgetAll(name, pieces) : runner.forget(name, index),
+    forget: (name, { index }) =>
+      backup.isStreamed ? runner.forgetAll(name, pieces) : runner.forget(name, index),
     streamed: backup.isStreamed
       ? { read: ({ index }) => writesOf(options, index), meet: (name) => runner.exchange(name, 0) }
       : undefined,
@@ -131,14 +132,26 @@ function writesFile(piece: number): string {
 }
 
 /** Gives all large records of a segment to one task, in their order. Small ones stay in their piece. */
-function writeOrderOf({ backup, pieces }: MergeOptions, piece: number, event: KeyEvent): FieldWriter {
+function writeOrderOf(
+  { backup, pieces }: MergeOptions,
+  piece: number,
+  event: KeyEvent,
+): FieldWriter {
   const { source = 0, segment = 0, position = 0 } = event.file ? event : {};
   const task = event.file ? segment + Math.floor((source * pieces) / backup.logs.length) : piece;
-  return new FieldWriter().u16(task % pieces).u16(source).u32(segment).u32(position);
+  return new FieldWriter()
+    .u16(task % pieces)
+    .u16(source)
+    .u32(segment)
+    .u32(position);
 }
 
 /** Merges one section of every task's file. */
-async function gather({ folder, pieces }: MergeOptions, fileOf: (task: number) => string, section: number): Promise<ExternalSort> {
+async function gather(
+  { folder, pieces }: MergeOptions,
+  fileOf: (task: number) => string,
+  section: number,
+): Promise<ExternalSort> {
   const sort = new ExternalSort(folder.scratch);
   for (let task = 0; task < pieces; task++) {
     const run = await openSection(folder, fileOf(task), { section, sections: pieces });

@@ -140,7 +140,8 @@ export async function* pagesOf(runs: readonly Run[]): AsyncGenerator<readonly It
     const page: Item[] = [];
     for (let item = merge.first; item !== undefined; item = merge.first) {
       const value = item.value();
-      if (page.push({ key: item.key(), value }) === PAGE_ITEMS || value.length > LARGE_BYTES) yield page.splice(0);
+      if (page.push({ key: item.key(), value }) === PAGE_ITEMS || value.length > LARGE_BYTES)
+        yield page.splice(0);
       if (!merge.advance()) await merge.load();
     }
     yield page;

@@ -1,6 +1,12 @@
 import { posix, resolve } from 'node:path';
 import { Args, Flags, type Interfaces } from '@oclif/core';
-import { BACKUP_LIMITS, checkBackupSpec, isBucket, usesBucket, type BackupSpec } from '../../core/backup/backup-spec.js';
+import {
+  BACKUP_LIMITS,
+  checkBackupSpec,
+  isBucket,
+  usesBucket,
+  type BackupSpec,
+} from '../../core/backup/backup-spec.js';
 import { KvError } from '../../core/errors.js';
 import type { BackupAccess } from '../../host/backup/backup-target.js';
 import { parsePath, parseS3Endpoint } from '../../host/paths.js';
@@ -16,22 +22,25 @@ export const dirArg = Args.custom({
 /** A backup directory on each node, for `specOf`. */
 export const nodeDirArg = Args.custom({ ignoreStdin: true, parse: async (text) => expanded(text) });
 
+const endpointFlag = Flags.custom({
+  helpValue: 'URL',
+  env: 'KV_S3_ENDPOINT',
+  parse: async (text) => {
+    const endpoint = parseS3Endpoint(text);
+    if (typeof endpoint === 'string') return endpoint;
+    throw new KvError('KV_USAGE', `--s3-endpoint or KV_S3_ENDPOINT: ${endpoint.wanted}`);
+  },
+});
+
 /** The flags of the commands that read backups themselves. */
 export const ACCESS_FLAGS = {
-  's3-endpoint': Flags.string({
-    helpValue: 'URL',
-    env: 'KV_S3_ENDPOINT',
-    summary: 'S3 server, if it is not AWS',
-    parse: async (text) => {
-      const endpoint = parseS3Endpoint(text);
-      if (typeof endpoint === 'string') return endpoint;
-      throw new KvError('KV_USAGE', `--s3-endpoint or KV_S3_ENDPOINT: ${endpoint.wanted}`);
-    },
-  }),
+  's3-endpoint': endpointFlag({ summary: 'S3 server, if it is not AWS' }),
   'backup-key-file': pathFlag({ env: 'KV_BACKUP_KEY_FILE', summary: 'keys of encrypted backups' }),
 };
 
-export function accessOf(flags: Record<keyof typeof ACCESS_FLAGS, string | undefined>): BackupAccess {
+export function accessOf(
+  flags: Record<keyof typeof ACCESS_FLAGS, string | undefined>,
+): BackupAccess {
   return { s3Endpoint: flags['s3-endpoint'], backupKeyFile: flags['backup-key-file'] };
 }
 
@@ -41,7 +50,7 @@ export const SPEC_FLAGS = {
     helpValue: 'DIR',
     summary: 'also copy the backup to this directory on each node, or to s3://BUCKET/PREFIX',
   }),
-  's3-endpoint': { ...ACCESS_FLAGS['s3-endpoint'], summary: 'S3 server; the nodes must have the same setting' },
+  's3-endpoint': endpointFlag({ summary: 'S3 server; the nodes must have the same setting' }),
   // KV_NAMESPACE is ignored, because it would silently leave data out.
   namespace: Flags.string({
     char: 'n',
@@ -95,7 +104,10 @@ function nodePath(path: string): string {
 /** Refuses `gs://bucket` and `host:/path`, which would otherwise become local folders. */
 function localPath(path: string): string {
   if (/^s3:\/\/[^/]*[:@]/.test(path))
-    throw new KvError('KV_USAGE', 'use s3://BUCKET/PREFIX: the server goes in --s3-endpoint, and credentials in AWS_* variables');
+    throw new KvError(
+      'KV_USAGE',
+      'use s3://BUCKET/PREFIX: the server goes in --s3-endpoint, and credentials in AWS_* variables',
+    );
   if (isBucket(path)) return path.replace(/(?<=[^/:])\/+$/, '');
   const hasDrive = process.platform === 'win32' && /^[a-z]:/i.test(path);
   if (hasDrive || !/^[^/]+:\//.test(path)) return resolve(path);

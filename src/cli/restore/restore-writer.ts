@@ -79,7 +79,10 @@ export class RestoreWriter {
     }
   }
 
-  async #send({ namespaceIds, ...header }: BatchTarget, keys: readonly SnapshotKey[]): Promise<void> {
+  async #send(
+    { namespaceIds, ...header }: BatchTarget,
+    keys: readonly SnapshotKey[],
+  ): Promise<void> {
     for (const at of new Set(keys.map(({ section }) => section))) {
       const own = keys.filter(({ section }) => section === at);
       await this.#load({ namespaceId: namespaceIds[at]!, ...header }, own);

@@ -28,7 +28,10 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
   ];
 
   static override readonly args = {
-    dir: nodeDirArg({ description: 'directory on each node, or s3://BUCKET/PREFIX', required: true }),
+    dir: nodeDirArg({
+      description: 'directory on each node, or s3://BUCKET/PREFIX',
+      required: true,
+    }),
   };
 
   static override readonly flags = {

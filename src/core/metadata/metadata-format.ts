@@ -52,7 +52,8 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
 export function formatOf(change: MetadataChange): number {
   if (change.kind === 'stage-join' && change.alias !== undefined) return 8;
   if (withoutDerived(change) !== change) return DERIVED_SINCE;
-  if (change.kind === 'schedule-backups' && change.schedule && usesBucket(change.schedule.order)) return 8;
+  if (change.kind === 'schedule-backups' && change.schedule && usesBucket(change.schedule.order))
+    return 8;
   if (change.kind === 'init' && change.initialNodes !== undefined) return 7;
   if (change.kind === 'revoke-certs' && change.holder === 'router') return 7;
   if ('duringPlan' in change && change.duringPlan !== undefined) return 7;

@@ -44,7 +44,8 @@ export async function openTarget(
     ? new DirectoryStore(dir, draftOf)
     : await openS3Store({ bucket, prefix: prefix.join('/'), endpoint });
   const lacking = (keyId: string): KvError => {
-    const advice = backupKeyFile === undefined ? 'set --backup-key-file' : `add it to ${backupKeyFile}`;
+    const advice =
+      backupKeyFile === undefined ? 'set --backup-key-file' : `add it to ${backupKeyFile}`;
     return new KvError('KV_CONFIG_INVALID', `the backup in ${dir} needs key ${keyId}: ${advice}`);
   };
   const folder = (name: string): BackupFolder => {

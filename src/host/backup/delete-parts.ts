@@ -83,7 +83,9 @@ async function sweep(folder: BackupFolder): Promise<Deleted> {
   const unused: string[] = [];
   for (const [file, bytes] of names) {
     const name = `${segmentsFolder(folder.name)}/${file}`;
-    const found = folder.isDirectory ? await unlessMissing(lstat(folder.store.locate(name))) : undefined;
+    const found = folder.isDirectory
+      ? await unlessMissing(lstat(folder.store.locate(name)))
+      : undefined;
     if (found?.isFile() === false) continue;
     freedBytes += bytes ?? (found?.nlink === 1 ? found.size : 0);
     // A waiting backup takes a deletion that removes nothing to have crashed.

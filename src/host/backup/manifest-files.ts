@@ -82,9 +82,9 @@ export function readSegmentList(
   file: ManifestName,
 ): Promise<readonly BackupSegment[] | KvError | undefined> {
   return readPiece(file, async () => {
- const text = await readText(file);
- return text && (await eachStep(text.segments(), nextTurn));
-});
+    const text = await readText(file);
+    return text && (await eachStep(text.segments(), nextTurn));
+  });
 }
 
 /** Durably creates or replaces a manifest, without a long pause of the event loop. */
@@ -111,12 +111,20 @@ export async function moveManifest(file: ManifestName, stage: ManifestStage): Pr
   const found = await readPiece(file, () => readBytes(folder, nameOf(file)));
   if (found === undefined) return false;
   if (found instanceof KvError && stage === 'manifest') throw found;
-  await writeBytes(folder, nameOf(moved), found instanceof KvError ? new Uint8Array(0) : found.start);
+  await writeBytes(
+    folder,
+    nameOf(moved),
+    found instanceof KvError ? new Uint8Array(0) : found.start,
+  );
   await folder.store.remove([nameOf(file)]);
   return true;
 }
 
-export function writeBytes({ store }: BackupFolder, name: string, bytes: Uint8Array): Promise<void> {
+export function writeBytes(
+  { store }: BackupFolder,
+  name: string,
+  bytes: Uint8Array,
+): Promise<void> {
   return store.write(name, { bytes: bytes.length, chunks: [bytes] });
 }
 

@@ -59,7 +59,10 @@ export interface StoredBackup {
  * summary for each backup.
  * @throws KvError KV_IO_FAILED
  */
-export async function readBackups(dir: string, access?: BackupAccess): Promise<readonly StoredBackup[]> {
+export async function readBackups(
+  dir: string,
+  access?: BackupAccess,
+): Promise<readonly StoredBackup[]> {
   if (!isBucket(dir))
     await stat(dir).catch((error: unknown) => {
       throw fileFailure(`read the backup directory ${dir}`, error);

@@ -227,7 +227,8 @@ export class BackupPart {
         const scope = {
           namespaces: this.spec.namespaces,
           // All nodes see the same bucket, and would each delete every object.
-          departed: isBucket(place.dir) && this.#driverTerm?.driver !== place.nodeId ? [] : departed,
+          departed:
+            isBucket(place.dir) && this.#driverTerm?.driver !== place.nodeId ? [] : departed,
           keptFromMs: keptFromMs[at] ?? 0,
         };
         const pruned = await files.prune(place, retention, scope);

@@ -66,7 +66,8 @@ export async function withBackup<T>(
     return result;
   } catch (error) {
     const isFinal = error instanceof KvError && !error.row.retryable && error.outcome !== 'unknown';
-    if (isFinal && !files.hadOutage && share.job === 0 && share.workers === 1) await folder.delete();
+    if (isFinal && !files.hadOutage && share.job === 0 && share.workers === 1)
+      await folder.delete();
     throw error;
   } finally {
     await Promise.all([files.close(), folder.close()]);
@@ -135,11 +136,14 @@ function seriesOf(
   const used = (atMs === undefined ? [chosen] : series).flatMap(({ parts }) => parts);
   const owners = [...new Map(used.map(({ folder, node }) => [folder, node.nodeId]))];
   const isStreamed = owners.some(([folder]) => !hasPlainFiles(folder));
-  const foldersOf = (nodeId: string) => owners.filter(([, id]) => id === nodeId).map(([one]) => one);
+  const foldersOf = (nodeId: string) =>
+    owners.filter(([, id]) => id === nodeId).map(([one]) => one);
   return series.map(({ id, summary: { upToMs, metadata }, parts }) => {
     const logs = parts
       .filter(({ node }) => !without.includes(node.name))
-      .map((part) => isStreamed ? files.streamedLogOf(part, foldersOf(part.node.nodeId)) : files.logOf(part));
+      .map((part) =>
+        isStreamed ? files.streamedLogOf(part, foldersOf(part.node.nodeId)) : files.logOf(part),
+      );
     return { id, upToMs, metadata, logs, isStreamed };
   });
 }

@@ -65,14 +65,18 @@ export class RestoreFiles {
       }
       const { reader } = Object.assign(this.#stream, { position });
       if (reader.bytes >= segment.bytes) return await reader.read(position, length);
-      throw new KvError('KV_BACKUP_DAMAGED', `${path} has only ${reader.bytes} of its ${segment.bytes} bytes`);
+      throw new KvError(
+        'KV_BACKUP_DAMAGED',
+        `${path} has only ${reader.bytes} of its ${segment.bytes} bytes`,
+      );
     };
     return {
       ...log,
-      read: (...range) => readNext(...range).catch((error: unknown) => {
- this.hadOutage = !isDamage(error);
- return blaming(log.name)(error);
-}),
+      read: (...range) =>
+        readNext(...range).catch((error: unknown) => {
+          this.hadOutage = !isDamage(error);
+          return blaming(log.name)(error);
+        }),
       checkSizes: () => Promise.resolve(),
     };
   }
@@ -83,14 +87,18 @@ export class RestoreFiles {
   }
 }
 
-async function openSegment(folders: readonly BackupFolder[], segment: SegmentName): Promise<ObjectReader | undefined> {
+async function openSegment(
+  folders: readonly BackupFolder[],
+  segment: SegmentName,
+): Promise<ObjectReader | undefined> {
   let reader: ObjectReader | undefined;
-  for (const { store, name } of folders) reader ??= await openObject(store, segmentPath(name, segment));
+  for (const { store, name } of folders)
+    reader ??= await openObject(store, segmentPath(name, segment));
   return reader;
 }
 
 function isDamage(error: unknown): error is KvError {
- return error instanceof KvError && error.code === 'KV_BACKUP_DAMAGED';
+  return error instanceof KvError && error.code === 'KV_BACKUP_DAMAGED';
 }
 
 function blaming(node: string): (error: unknown) => never {

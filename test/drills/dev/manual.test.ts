@@ -30,6 +30,9 @@ const SECTIONS_NOT_RUN: Readonly<Record<string, string>> = {
   'docs/security.md#connect': 'needs other machines',
   'docs/security.md#certificates': 'needs an authority from elsewhere',
   'docs/tls.md#peer-identity': 'needs other machines',
+  'docs/backup.md#s3': 'needs an S3 server',
+  'docs/backup.md#encryption': 'needs nodes with the key',
+  'docs/backup.md#live-disks': 'needs a spare disk',
   'docs/users.md#recover-access': 'asks for a password',
 };
 

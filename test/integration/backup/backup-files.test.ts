@@ -475,6 +475,9 @@ it('finds a flipped bit in any byte of a segment', async () => {
   expect(await verifySegment(new DirectoryStore(''), path, segments[0]!)).toBeUndefined();
   for (const [at, byte] of content.entries()) {
     writeFileSync(path, content.with(at, byte ^ (1 << (at % 8))), { flag: 'r+' });
-    expect(await verifySegment(new DirectoryStore(''), path, segments[0]!), `byte ${at}`).toBeDefined();
+    expect(
+      await verifySegment(new DirectoryStore(''), path, segments[0]!),
+      `byte ${at}`,
+    ).toBeDefined();
   }
 });

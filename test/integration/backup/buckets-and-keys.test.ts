@@ -17,7 +17,14 @@ import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { SPEC } from '../../support/backup/backup-cluster.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { FakeS3 } from '../../support/objects/fake-s3.js';
-import { addNamespace, BackupDir, loggedCluster, nowOf, READ, type Content } from '../../support/restore/backup-dir.js';
+import {
+  addNamespace,
+  BackupDir,
+  loggedCluster,
+  nowOf,
+  READ,
+  type Content,
+} from '../../support/restore/backup-dir.js';
 
 const BUCKET = 's3://backups/a b/kv';
 const DENIED = { status: 403, code: 'AccessDenied' };
@@ -151,7 +158,8 @@ describe('a backup in a bucket', () => {
   });
 
   it.each(['.seg', '.manifest'])('is not complete if a %s is refused', async (end) => {
-    s3.fault = ({ operation, key }) => operation === 'PutObject' && key.endsWith(end) ? DENIED : undefined;
+    s3.fault = ({ operation, key }) =>
+      operation === 'PutObject' && key.endsWith(end) ? DENIED : undefined;
     await expect(backUp()).rejects.toThrow(end);
     expect((await readBackups(dir, access)).map(({ state }) => state)).not.toContain('complete');
     s3.fault = () => undefined;
@@ -179,7 +187,9 @@ describe('a backup in a bucket', () => {
   it("goes to no endpoint but the node's own", async () => {
     const other = await FakeS3.start();
     const place = { dir, name: 'n1', nodeId: '00000000000000a1', s3Endpoint: other.endpoint };
-    const prepared = nodeFiles().prepare(place).finally(() => other.close());
+    const prepared = nodeFiles()
+      .prepare(place)
+      .finally(() => other.close());
     await expect(prepared).rejects.toThrow('cannot choose another');
     expect([...s3.requests, ...other.requests]).toEqual([]);
   });
@@ -246,9 +256,9 @@ it('restores a moment from collected segments that have an older key', async () 
   await cluster.put('n1', 'hot', 'first'.padEnd(60_000));
   await cluster.scheduler.advance(20);
   const atMs = nowOf(cluster) - 10;
-  await cluster.put('n1', 'hot', 'second');
   await backUp();
   const older = origin.filesOf('n1');
+  await cluster.put('n1', 'hot', 'second');
   await cluster.scheduler.advance(60_000);
   useKeys(...keys.toReversed());
   const { id } = await backUp();

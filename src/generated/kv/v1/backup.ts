@@ -45,7 +45,7 @@ export interface RunningBackup {
   readonly driver: string;
 }
 
-/** What to back up, and where. Paths are absolute, and each node resolves them on its own host. */
+/** What to back up, and where. A target is s3://bucket/prefix, or an absolute path on each node. */
 export interface BackupOrder {
   /** Receives hard links, or copies where linking is impossible. */
   readonly dir: string;
@@ -57,6 +57,12 @@ export interface BackupOrder {
   readonly namespaces: readonly string[];
   /** The copy rate of each node; 0 for the default. */
   readonly bytesPerSecond: number;
+  /** If present, a node refuses the backup unless this is its own s3-endpoint. */
+  readonly s3Endpoint?:
+    | string
+    | undefined;
+  /** In a job: the fingerprint of the key that encrypts it. Ignored in a request. */
+  readonly keyId?: string | undefined;
 }
 
 export interface BackupSchedule {
@@ -336,7 +342,7 @@ export const RunningBackup: MessageFns<RunningBackup> = {
 };
 
 function createBaseBackupOrder(): BackupOrder {
-  return { dir: "", to: undefined, namespaces: [], bytesPerSecond: 0 };
+  return { dir: "", to: undefined, namespaces: [], bytesPerSecond: 0, s3Endpoint: undefined, keyId: undefined };
 }
 
 export const BackupOrder: MessageFns<BackupOrder> = {
@@ -352,6 +358,12 @@ export const BackupOrder: MessageFns<BackupOrder> = {
     }
     if (message.bytesPerSecond !== 0) {
       writer.uint32(32).uint64(message.bytesPerSecond);
+    }
+    if (message.s3Endpoint !== undefined) {
+      writer.uint32(42).string(message.s3Endpoint);
+    }
+    if (message.keyId !== undefined) {
+      writer.uint32(50).string(message.keyId);
     }
     return writer;
   },
@@ -399,6 +411,22 @@ export const BackupOrder: MessageFns<BackupOrder> = {
             }
 
             message.bytesPerSecond = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.s3Endpoint = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.keyId = reader.string();
             continue;
           }
         }

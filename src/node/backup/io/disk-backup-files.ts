@@ -14,7 +14,13 @@ import type {
 } from '../../../env/backup-files.js';
 import type { NodeEnv } from '../../../env/env.js';
 import { pause } from '../../../env/pause.js';
-import { hasPlainFiles, openTarget, type BackupAccess, type BackupFolder, type BackupTarget } from '../../../host/backup/backup-target.js';
+import {
+  hasPlainFiles,
+  openTarget,
+  type BackupAccess,
+  type BackupFolder,
+  type BackupTarget,
+} from '../../../host/backup/backup-target.js';
 import { deleteParts, unlistedFiles } from '../../../host/backup/delete-parts.js';
 import { noteBackupDir } from '../../../host/backup/known-dirs.js';
 import {
@@ -26,7 +32,17 @@ import {
   segmentPath,
   segmentsFolder,
 } from '../../../host/backup/layout.js';
-import { listManifests, moveManifest, nameOf, readManifests, readPiece, readSegmentList, readSummary, writeBytes, writeManifest } from '../../../host/backup/manifest-files.js';
+import {
+  listManifests,
+  moveManifest,
+  nameOf,
+  readManifests,
+  readPiece,
+  readSegmentList,
+  readSummary,
+  writeBytes,
+  writeManifest,
+} from '../../../host/backup/manifest-files.js';
 import { eachFileName, listPool } from '../../../host/backup/segment-pool.js';
 import { makeDirectory, syncDirectory } from '../../../host/directories.js';
 import { fileFailure, systemCode, unlessMissing } from '../../../host/file-errors.js';
@@ -80,11 +96,11 @@ export class DiskBackupFiles implements BackupFiles {
   async prepare(place: BackupPlace): Promise<void> {
     await this.#writing(place, async (folder, target) => {
       if (folder.isDirectory) await this.#prepareDirectory(place.dir, folder.path);
- else {
-// Missing rights must not show only after hours of copying.
-      await writeBytes(folder, draftPath(folder.name), new Uint8Array(0));
-      await folder.store.remove([draftPath(folder.name)]);
-}
+      else {
+        // Missing rights must not show only after hours of copying.
+        await writeBytes(folder, draftPath(folder.name), new Uint8Array(0));
+        await folder.store.remove([draftPath(folder.name)]);
+      }
       if (place.keyId === undefined) await this.#refusePlain(place, target);
     });
   }
@@ -92,8 +108,9 @@ export class DiskBackupFiles implements BackupFiles {
   async store(place: BackupPlace, manifest: Manifest, transfer: Transfer): Promise<void> {
     await this.#writing(place, async (folder, target) => {
       await writeManifest(folder, manifest, 'pending');
- for (const own of await target.folders([place]))
- if (own.locked === undefined) await this.#removeLeftovers(own, manifest.summary.id, transfer);
+      for (const own of await target.folders([place]))
+        if (own.locked === undefined)
+          await this.#removeLeftovers(own, manifest.summary.id, transfer);
     });
   }
 
@@ -118,17 +135,20 @@ export class DiskBackupFiles implements BackupFiles {
     return this.#writing(place, async (folder) => {
       const present = await listPool(folder);
       const missing: BackupSegment[] = [];
-      const mayLink = transfer.mayLink && hasPlainFiles(folder) && (await this.#isOnDataDisk(folder));
+      const mayLink =
+        transfer.mayLink && hasPlainFiles(folder) && (await this.#isOnDataDisk(folder));
       for (const [at, segment] of segments.entries()) {
         transfer.signal.throwIfAborted();
-        const paths = { source: this.#sourceOf(segment), target: segmentPath(folder.path, segment) };
+        const paths = {
+          source: this.#sourceOf(segment),
+          target: segmentPath(folder.path, segment),
+        };
         const name = segmentFileName(segment);
         const isWhole = async (): Promise<boolean> =>
           hasPlainFiles(folder)
             ? await isUsable(paths, segment.bytes, transfer.mayLink)
             : (present.get(name) ?? (await sizeOf(folder, segment))) === segment.bytes;
-        if (present.has(name) && (await isWhole()))
-          transfer.count('reusedBytes', segment.bytes);
+        if (present.has(name) && (await isWhole())) transfer.count('reusedBytes', segment.bytes);
         else if (mayLink && (await tryLink(paths, segment.bytes)))
           transfer.count('linkedBytes', segment.bytes);
         else missing.push(segment);
@@ -179,7 +199,8 @@ export class DiskBackupFiles implements BackupFiles {
   ): Promise<void> {
     await this.#writing(place, async (folder) => {
       await moveManifest({ folder, id, stage: 'manifest' }, 'pending');
-      if (!(await this.#isWorthKeeping(folder, id, mayLink && hasPlainFiles(folder)))) await deleteParts(folder, [id]);
+      if (!(await this.#isWorthKeeping(folder, id, mayLink && hasPlainFiles(folder))))
+        await deleteParts(folder, [id]);
       else if (folder.isDirectory) await syncDirectory(folder.path);
     });
   }
@@ -270,7 +291,7 @@ export class DiskBackupFiles implements BackupFiles {
   }
 
   async #isOnDataDisk({ isDirectory, path }: BackupFolder): Promise<boolean> {
- if (!isDirectory) return false;
+    if (!isDirectory) return false;
     return (await stat(path)).dev === (await stat(join(this.#parts.dataDir, LOG_FOLDER))).dev;
   }
 
@@ -296,7 +317,10 @@ export class DiskBackupFiles implements BackupFiles {
 }
 
 /** A deletion keeps its mark until the segments are gone, so one of the two checks finds it. */
-async function checkNotDeleted(folder: BackupFolder, { summary, segments }: Manifest): Promise<void> {
+async function checkNotDeleted(
+  folder: BackupFolder,
+  { summary, segments }: Manifest,
+): Promise<void> {
   for (const { id, stage } of await listManifests(folder))
     if (id === summary.id && stage === 'deleting')
       throw deletedConcurrently(manifestPath(folder.path, id, 'pending'));
@@ -306,9 +330,14 @@ async function checkNotDeleted(folder: BackupFolder, { summary, segments }: Mani
   });
 }
 
-function sizeOf(folder: BackupFolder, segment: BackupSegment): Promise<number | KvError | undefined> {
+function sizeOf(
+  folder: BackupFolder,
+  segment: BackupSegment,
+): Promise<number | KvError | undefined> {
   const name = segmentPath(folder.name, segment);
-  return readPiece({ folder }, () => folder.store.read(name, async ({ bytes }) => bytes, { maxBytes: 0 }));
+  return readPiece({ folder }, () =>
+    folder.store.read(name, async ({ bytes }) => bytes, { maxBytes: 0 }),
+  );
 }
 
 function deletedConcurrently(path: string): KvError {

@@ -67,7 +67,10 @@ function ruleOf(
 }
 
 /** On a shared mount several nodes may do this at once, so the folder may vanish at any step. */
-async function pruneLeft(folder: BackupFolder, isExpired: Rule['isExpired']): Promise<readonly string[]> {
+async function pruneLeft(
+  folder: BackupFolder,
+  isExpired: Rule['isExpired'],
+): Promise<readonly string[]> {
   try {
     const scheduled = await scheduledIn([folder]);
     const ids = scheduled.filter(isExpired).map(({ id }) => id);
@@ -90,13 +93,18 @@ async function removeIfEmpty(path: string): Promise<void> {
   });
 }
 
-async function scheduledIn(folders: readonly BackupFolder[], checksAll = false): Promise<readonly Scheduled[]> {
+async function scheduledIn(
+  folders: readonly BackupFolder[],
+  checksAll = false,
+): Promise<readonly Scheduled[]> {
   const files = await Promise.all(folders.map((folder) => readManifests(folder, checksAll)));
-  return files.flat().flatMap(({ stage, head }) =>
-    head instanceof KvError || !head.isScheduled
-      ? []
-      : { isFinished: stage === 'manifest', ...head },
-  );
+  return files
+    .flat()
+    .flatMap(({ stage, head }) =>
+      head instanceof KvError || !head.isScheduled
+        ? []
+        : { isFinished: stage === 'manifest', ...head },
+    );
 }
 
 async function remove(folder: BackupFolder, ids: readonly string[]): Promise<void> {
