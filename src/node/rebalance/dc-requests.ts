@@ -269,7 +269,7 @@ function unknownDc(state: ClusterMetadata, dc: string): KvError {
   const dcs = [...new Set(ringMembers(state).map((member) => member.dc))].sort();
   return new KvError(
     'KV_USAGE',
-    `${state.clusterName} has no data centre named ${shortened(dc)}: it has ${dcs.join(', ')}`,
+    `cluster ${state.clusterName} has no data centre named ${shortened(dc)}: it has ${dcs.join(', ')}`,
     { hints: ['kv dc list'] },
   );
 }

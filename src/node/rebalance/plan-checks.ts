@@ -307,7 +307,7 @@ function rackWarnings({ view: { metadata }, changes }: CheckedPlan): readonly st
       racks.length < 3 &&
         `${dc} will have ${countOf(racks.length, 'rack')}: it takes 3 to keep every quorum when a rack fails`,
       large.nodes.length >= 1.5 * small.nodes.length &&
-        `rack ${small.name} will have ${countOf(small.nodes.length, 'node')} and rack ${large.name} ${large.nodes.length}: a node in a smaller rack holds more data`,
+        `rack ${small.name} will have ${countOf(small.nodes.length, 'node')} and rack ${large.name} ${large.nodes.length}: a node in a smaller rack can hold more data`,
       split !== undefined && hosts.length > 1 &&
         `host ${split.host} will be in several racks, so it can hold several replicas of a key: give all its nodes one rack`,
     ].filter((text) => text !== false);

@@ -250,7 +250,7 @@ function takeOverEntry(
 export function memberNamed({ members, clusterName }: ClusterMetadata, name: string): Member {
   const found = holderOf({ members }, name);
   if (found !== undefined) return found;
-  throw new KvError('KV_USAGE', `${clusterName} has no node named ${name}`, {
+  throw new KvError('KV_USAGE', `cluster ${clusterName} has no node named ${name}`, {
     hints: ['kv node list'],
   });
 }

@@ -154,6 +154,12 @@ describe('a write', () => {
     expect(warnings).toEqual([expect.stringContaining('the cluster has only 2 nodes, so each key has 2 of 3')]);
   });
 
+  it('names the data centre that has too few nodes', async () => {
+    const uneven = await TestCluster.start({ nodes: 5, dcs: ['a', 'a', 'a', 'b', 'b'] });
+    const { warnings } = written(await uneven.run('n1', put('k', 'v')));
+    expect(warnings).toEqual([expect.stringContaining('b has only 2 nodes, so each key has 2 of 3')]);
+  });
+
   it('opens the cluster first, once', async () => {
     const fresh = await TestCluster.start({ opened: false });
     expect(read(await fresh.run('n1', get('k'))).found).toBe(false);
