@@ -35,7 +35,10 @@ export function connect(
       dialMs: options.dialTimeoutMs,
       onNotice: options.onNotice,
       onWarning: options.onWarning,
-      loadTls: files && tls && (async () => (await import('./security/load-login.js')).loadTls(files) ?? tls),
+      loadTls:
+        files &&
+        tls &&
+        (async () => (await import('./security/load-login.js')).loadTls(files) ?? tls),
       ...options.security,
     }),
     timeoutMs: options.timeoutMs,

@@ -18,9 +18,7 @@ export function readSecretFile(path: string): string {
     const remedy = existsSync(join(dirname(path), '..data'))
       ? "give the Secret's volume defaultMode: 0440, and the pod an fsGroup"
       : `chmod 600 ${shellQuote(path)}`;
-    throw invalid(
-      `other users have access to ${path} (mode ${mode}). Restrict it: ${remedy}`,
-    );
+    throw invalid(`other users have access to ${path} (mode ${mode}). Restrict it: ${remedy}`);
   });
 }
 

@@ -295,7 +295,10 @@ export class Router {
     const refusal = this.refusal();
     if (refusal !== undefined) throw refusal;
     if (this.#views >= ROUTER_LIMITS.views)
-      throw new KvError('KV_OVERLOADED', 'the router has too many scans and status requests in flight; retry later');
+      throw new KvError(
+        'KV_OVERLOADED',
+        'the router has too many scans and status requests in flight; retry later',
+      );
     this.#views += 1;
     try {
       return await call();

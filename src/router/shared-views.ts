@@ -39,7 +39,10 @@ export class SharedViews<T> {
   /** `name` must hold everything that the response depends on, including the caller. @throws KvError */
   async run(name: string, view: View<T>, remainingMs: number): Promise<T> {
     if (this.#viewers >= ROUTER_LIMITS.sharedViews)
-      throw new KvError('KV_OVERLOADED', 'the router has too many status requests in flight; retry later');
+      throw new KvError(
+        'KV_OVERLOADED',
+        'the router has too many status requests in flight; retry later',
+      );
     const deadlineMs = this.#clock.monotonicMs() + remainingMs;
     this.#viewers += 1;
     try {

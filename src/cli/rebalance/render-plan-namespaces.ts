@@ -17,7 +17,11 @@ export function planNamespaceLines(
 ): readonly string[] {
   const optional: readonly NamespaceColumn[] = [
     { title: 'HOME', cell: ({ home = UNKNOWN, homeAfter = UNKNOWN }) => changed(home, homeAfter) },
-    { title: 'NEEDS OTHER DC IN', cell: ({ needsLinkIn }) => needsLinkIn.join() || UNKNOWN, drop: 1 },
+    {
+      title: 'NEEDS OTHER DC IN',
+      cell: ({ needsLinkIn }) => needsLinkIn.join() || UNKNOWN,
+      drop: 1,
+    },
     {
       title: 'MAY LOSE',
       cell: ({ mayLose }) => (mayLose === undefined ? UNKNOWN : LOSSES[mayLose]),

@@ -65,9 +65,7 @@ function laterLines(
   const resumes =
     interrupted === undefined
       ? []
-      : [
-          `${jobOf(interrupted)} is interrupted and resumes: ${changesText(interrupted.changes)}`,
-        ];
+      : [`${jobOf(interrupted)} is interrupted and resumes: ${changesText(interrupted.changes)}`];
   return [
     ...labelled('then', resumes, options),
     ...labelled('staged', listed(staged, options), options),
@@ -205,7 +203,8 @@ function checkLines(
 ): readonly string[] {
   const blockers = blockersOf(checks, strictness);
   return checks.flatMap((check, i) => {
-    const role = check.passed && check.code === undefined ? 'ok' : blockers.includes(check) ? 'bad' : 'warn';
+    const role =
+      check.passed && check.code === undefined ? 'ok' : blockers.includes(check) ? 'bad' : 'warn';
     const word = { ok: 'OK', bad: 'FAIL', warn: 'WARN' }[role];
     const head = `${(i === 0 ? 'checks' : '').padEnd(LABEL)}${options.paint(role, word)}${' '.repeat(6 - word.length)}`;
     return hanging(head, LABEL + 6, wrapText(cleanText(check.message), options.width - LABEL - 6));

@@ -10,7 +10,8 @@ export function transitionOf(
 ): PendingTransition | undefined {
   for (const { kind, node, replaces } of changes) {
     if (kind === 'replace' && replaces === name) return 'leaving';
-    if (node === name && kind !== 'rebalance') return kind === 'leave' || kind === 'remove' ? 'leaving' : 'joining';
+    if (node === name && kind !== 'rebalance')
+      return kind === 'leave' || kind === 'remove' ? 'leaving' : 'joining';
   }
   return undefined;
 }

@@ -76,7 +76,13 @@ export async function connect(
   const { endpoints: named, tls, loadTls, user, password, ...rest } = given;
   const { endpoints, advice } = named === undefined ? fromEnvironment() : chosen(named);
   const env = systemEnv();
-  const transport = new GrpcClientTransport(env, { tls: tls ?? (await loadTls?.()), loadTls, user, password, onWarning: rest.onWarning });
+  const transport = new GrpcClientTransport(env, {
+    tls: tls ?? (await loadTls?.()),
+    loadTls,
+    user,
+    password,
+    onWarning: rest.onWarning,
+  });
   const client = new KvClient({ ...env, ...rest, strict: true, endpoints, transport });
   try {
     await client.ready();

@@ -19,7 +19,10 @@ const PEM = secret(
 
 export const SECURITY_OPTIONS: OptionChecks<SecurityOptions> = {
   tls: secret('an object such as { ca, cert, key }', (given) => typeof given === 'object'),
-  loadTls: secret('a function that returns { ca, cert, key }', (given) => typeof given === 'function'),
+  loadTls: secret(
+    'a function that returns { ca, cert, key }',
+    (given) => typeof given === 'function',
+  ),
   user: TEXT,
   password: secret('a string', (given) => typeof given === 'string'),
 };
@@ -31,7 +34,8 @@ export const SECURITY_OPTIONS: OptionChecks<SecurityOptions> = {
 export function dialSecurityOf(options: SecurityOptions): DialSecurity {
   checkOptions(options, SECURITY_OPTIONS, { ignoreUnknown: true });
   const tls = options.tls ? checkedTls(options.tls) : undefined;
-  if (options.loadTls && tls === undefined) throw usage('loadTls has given no certificates: pass the first ones as tls');
+  if (options.loadTls && tls === undefined)
+    throw usage('loadTls has given no certificates: pass the first ones as tls');
   const { user, password } = options;
   if (!user && !password) return { tls };
   if (!user || !password) throw usage('user and password belong together: pass both');

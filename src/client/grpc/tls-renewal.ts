@@ -22,7 +22,11 @@ export class TlsRenewal {
   #finished = 0;
   #problem = '';
 
-  constructor(tls: DialTls | undefined, load: SecurityOptions['loadTls'], warn: (warning: KvError) => void) {
+  constructor(
+    tls: DialTls | undefined,
+    load: SecurityOptions['loadTls'],
+    warn: (warning: KvError) => void,
+  ) {
     this.tls = tls;
     this.#load = load;
     this.#warn = warn;
@@ -52,7 +56,8 @@ export class TlsRenewal {
       this.#problem = '';
     } catch (cause) {
       const message = `the client keeps its previous certificates: ${errorMessage(cause)}`;
-      if (message !== this.#problem) this.#warn(new KvError('KV_CONFIG_INVALID', message, { cause }));
+      if (message !== this.#problem)
+        this.#warn(new KvError('KV_CONFIG_INVALID', message, { cause }));
       this.#problem = message;
     }
   }

@@ -29,7 +29,9 @@ Change all nodes in one plan: replicas spread over racks, so a node that is alon
   };
 
   static override readonly flags = {
-    'as-started': Flags.boolean({ summary: 'put every node in the --rack that it was started with' }),
+    'as-started': Flags.boolean({
+      summary: 'put every node in the --rack that it was started with',
+    }),
     ...planFlags(),
     ...stageFlag(),
     ...YES_FLAG,
@@ -42,7 +44,9 @@ Change all nodes in one plan: replicas spread over racks, so a node that is alon
     if (flags['as-started'] ? given.size > 0 : given.size === 0)
       throw new KvError('KV_USAGE', 'give either NODE=RACK, such as n1=zone-a, or --as-started');
     await this.withClient(flags, async (client, signal) => {
-      const { cluster, viewedFrom, nodes, plan, staged } = await client.askAny((one, ms) => one.status(ms));
+      const { cluster, viewedFrom, nodes, plan, staged } = await client.askAny((one, ms) =>
+        one.status(ms),
+      );
       const owners = nodes.filter(({ membership }) => membership === 'normal');
       const pending = [...staged, ...(plan?.changes ?? []), ...(plan?.interrupted?.changes ?? [])];
       const moves = [...(given.size > 0 ? given : startedRacks(owners))].filter(
@@ -70,11 +74,15 @@ function racksIn(words: readonly string[]): ReadonlyMap<string, string> {
   for (const word of words) {
     const [, nodes, rack = ''] = /^([^=,]+(?:,[^=,]+)*)=([^=]+)$/.exec(word) ?? [];
     if (nodes === undefined)
-      throw new KvError('KV_USAGE', `${JSON.stringify(word)} is not NODE=RACK: write n1=zone-a n2=zone-b`);
+      throw new KvError(
+        'KV_USAGE',
+        `${JSON.stringify(word)} is not NODE=RACK: write n1=zone-a n2=zone-b`,
+      );
     if (!isName(rack))
       throw new KvError('KV_USAGE', `${JSON.stringify(rack)} is not a rack name: use ${NAME_RULE}`);
     for (const node of nodes.split(',')) {
-      if (racks.has(node)) throw new KvError('KV_USAGE', `${node} is named twice: give it one rack`);
+      if (racks.has(node))
+        throw new KvError('KV_USAGE', `${node} is named twice: give it one rack`);
       racks.set(node, rack);
     }
   }
@@ -94,6 +102,9 @@ function startedRacks(nodes: readonly NodeView[]): ReadonlyMap<string, string> {
   // An older node also drops the setting from the reports that it passes on.
   const viewing = older.filter((one) => one.viewing);
   if (older.length > 0)
-    throw waitsForUpgrade((viewing.length > 0 ? viewing : older).map(({ name }) => name), 'racks');
+    throw waitsForUpgrade(
+      (viewing.length > 0 ? viewing : older).map(({ name }) => name),
+      'racks',
+    );
   return new Map(nodes.map(({ name, rack, report }) => [name, report?.startedRack ?? rack]));
 }

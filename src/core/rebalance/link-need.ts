@@ -57,7 +57,8 @@ export function dcsBeginningToNeedLink(before: PlacedLevel, after: PlacedLevel):
 export function linkReason({ defaultLevel, home, copies }: PlacedLevel, dc: string): string {
   const fails = `cut off from the others, ${dc} fails requests`;
   if (home !== undefined) return `${fails}, because it forwards them to ${home}`;
-  if (defaultLevel === 'each-quorum') return `${fails}, because each-quorum needs every data centre`;
+  if (defaultLevel === 'each-quorum')
+    return `${fails}, because each-quorum needs every data centre`;
   const [total, local] = [totalOf(copies), countIn(copies, dc)];
   const needed = replicasNeeded(defaultLevel, total);
   const when = needed > local ? '' : ` once it also loses ${countOf(local - needed + 1, 'node')}`;

@@ -157,14 +157,18 @@ export function stageRacks(
 ): ClusterMetadata {
   // Until then, each node would put its own setting back.
   if (!state.opened)
-    throw refused('the cluster holds no data yet, so it needs no plan: restart the nodes with their new --rack');
+    throw refused(
+      'the cluster holds no data yet, so it needs no plan: restart the nodes with their new --rack',
+    );
   if (state.plan !== undefined) throw planRunningError(state.plan);
   const busy = new Set(state.staged?.map(nodeOf));
   const changes = racks.flatMap(({ nodeId, rack }): PlannedChange[] => {
     checkName('rack', rack);
     const member = memberOf(state, nodeId);
     if (member?.state !== 'normal' || busy.has(nodeId))
-      throw refused(`another change is staged for ${member?.name ?? nodeId}: commit or discard it first`);
+      throw refused(
+        `another change is staged for ${member?.name ?? nodeId}: commit or discard it first`,
+      );
     return member.rack === rack ? [] : [{ kind: 'rack', nodeId, rack }];
   });
   if (changes.length === 0) throw refused('no node would change its rack');

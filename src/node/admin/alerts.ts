@@ -239,9 +239,12 @@ function copiesAlerts(metadata: ClusterMetadata): AlertView[] {
 
 /** Alerts once on all nodes whose `--rack` has no effect, unless a plan is moving them. */
 function rackAlerts({ plan }: ClusterMetadata, nodes: readonly NodeView[]): AlertView[] {
-  const [first, ...more] = nodes.filter(({ rack, report }) => (report?.startedRack ?? rack) !== rack);
+  const [first, ...more] = nodes.filter(
+    ({ rack, report }) => (report?.startedRack ?? rack) !== rack,
+  );
   if (first === undefined || plan?.changes.some(({ kind }) => kind === 'rack') === true) return [];
-  const also = more.length === 0 ? '' : ` (also differing: ${namesText(more.map(({ name }) => name))})`;
+  const also =
+    more.length === 0 ? '' : ` (also differing: ${namesText(more.map(({ name }) => name))})`;
   const message = `${first.name} is in rack ${first.rack}, but was started with --rack ${first.report?.startedRack ?? ''}${also}: correct the setting, or change the rack with a plan`;
   const hints = ['kv help node set-rack'];
   return [alert('warn', 'KV_RACK_DIFFERS', { node: undefined, message, hints })];

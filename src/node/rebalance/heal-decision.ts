@@ -140,7 +140,9 @@ function outageObstacle({ view: { metadata }, down, refuses }: HealFacts): Obsta
       : ['rack', `all of rack ${rack} is unreachable, and ${machines} machines are down`];
   const running = near.filter((one) => one.host === host);
   if (running.length > 0) return ['alive', `host ${host} still runs ${namesOf(running)}`];
-  return [...ids].some(refuses) ? ['alive', `host ${host} still runs, but its connections are refused`] : undefined;
+  return [...ids].some(refuses)
+    ? ['alive', `host ${host} still runs, but its connections are refused`]
+    : undefined;
 }
 
 /** Finds what an operator has begun or decided. */

@@ -219,5 +219,8 @@ function grouped(
     const text = textOf(effect);
     if (text !== undefined) groups.set(text, [...(groups.get(text) ?? []), effect.before.name]);
   }
-  return [...groups].map(([text, names]) => [text, `namespace${names.length === 1 ? '' : 's'} ${namesText(names, { separator: ', ' })}`]);
+  return [...groups].map(([text, names]) => [
+    text,
+    `namespace${names.length === 1 ? '' : 's'} ${namesText(names, { separator: ', ' })}`,
+  ]);
 }

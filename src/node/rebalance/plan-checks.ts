@@ -1,7 +1,11 @@
 import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import { copiesByCentre, effectiveReplication, ringMembers } from '../../core/metadata/replication.js';
+import {
+  copiesByCentre,
+  effectiveReplication,
+  ringMembers,
+} from '../../core/metadata/replication.js';
 import { isCovered } from '../../core/rebalance/fencing.js';
 import { forgottenBy } from '../../core/rebalance/forgotten.js';
 import { adaptChanges } from '../../core/rebalance/later-changes.js';
@@ -308,7 +312,8 @@ function rackWarnings({ view: { metadata }, changes }: CheckedPlan): readonly st
         `${dc} will have ${countOf(racks.length, 'rack')}: it takes 3 to keep every quorum when a rack fails`,
       large.nodes.length >= 1.5 * small.nodes.length &&
         `rack ${small.name} will have ${countOf(small.nodes.length, 'node')} and rack ${large.name} ${large.nodes.length}: a node in a smaller rack can hold more data`,
-      split !== undefined && hosts.length > 1 &&
+      split !== undefined &&
+        hosts.length > 1 &&
         `host ${split.host} will be in several racks, so it can hold several replicas of a key: give all its nodes one rack`,
     ].filter((text) => text !== false);
   });

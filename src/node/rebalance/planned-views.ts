@@ -75,7 +75,8 @@ function changeView(state: ClusterMetadata, change: PlannedChange): PlannedChang
   }
   if (change.kind === 'rebalance') return { ...nothing, kind: 'rebalance', text };
   const node = nameOf(change.nodeId);
-  if (change.kind === 'rack') return { ...nothing, kind: 'rebalance', node, rack: change.rack, text };
+  if (change.kind === 'rack')
+    return { ...nothing, kind: 'rebalance', node, rack: change.rack, text };
   if (change.kind === 'leave')
     return { ...nothing, kind: change.isDead ? 'remove' : 'leave', node, text };
   const replaces = change.replaces === undefined ? '' : nameOf(change.replaces);

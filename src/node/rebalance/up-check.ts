@@ -81,7 +81,8 @@ function* needsOf(
   };
   const quorumsOf = ownerQuorums(view.metadata);
   for (const one of changes)
-    if (one.kind === 'join' || one.kind === 'leave') need(one.kind === 'join' ? 'receiver' : 'leaver', [one.nodeId]);
+    if (one.kind === 'join' || one.kind === 'leave')
+      need(one.kind === 'join' ? 'receiver' : 'leaver', [one.nodeId]);
   if (voters.filter(isUp).length < majority(voters.length)) need('voter', voters);
   for (const { namespaces, pieces } of yield* movesOf(view))
     yield* each(pieces, ({ old, next }) => {

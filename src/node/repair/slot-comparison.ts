@@ -117,7 +117,10 @@ export async function spansOf(
     if (compareBytes(next, first.start) <= 0) return undefined;
     from = next;
   }
-  throw new KvError('KV_NOT_READY', `${partner.name} is still preparing a large part of its data for repair`);
+  throw new KvError(
+    'KV_NOT_READY',
+    `${partner.name} is still preparing a large part of its data for repair`,
+  );
 }
 
 /** Whether the spans start where the slot does, ascend, and stay within it. */

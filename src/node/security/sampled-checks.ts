@@ -24,11 +24,15 @@ export function missingTrust(nodes: readonly NodeTrust[]): { node: string; detai
   const holders = new Map(
     nodes.flatMap(({ node, certificate }) => (certificate ? [[certificate.authority, node]] : [])),
   );
-  const keyIds = new Map(nodes.flatMap(({ authorities }) => authorities.map((one) => [one.fingerprint, one.keyId])));
+  const keyIds = new Map(
+    nodes.flatMap(({ authorities }) => authorities.map((one) => [one.fingerprint, one.keyId])),
+  );
   const keyOf = (fingerprint: string): string => keyIds.get(fingerprint) ?? fingerprint;
   return nodes.flatMap(({ node, authorities }) =>
     [...holders]
-      .filter(([issuer]) => !authorities.some(({ fingerprint }) => keyOf(fingerprint) === keyOf(issuer)))
+      .filter(
+        ([issuer]) => !authorities.some(({ fingerprint }) => keyOf(fingerprint) === keyOf(issuer)),
+      )
       .map(([, holder]) => ({
         node,
         detail: `does not trust the authority of ${holder}'s certificate: add it to ca.crt`,

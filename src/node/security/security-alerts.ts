@@ -88,7 +88,9 @@ function authorityAlerts(
   const trusting = new Set(trustedBy);
   const lacking = reports
     .filter((report) => report.certificate !== undefined && !trusting.has(report.name))
-    .filter(({ authorities }) => keyId === undefined || authorities.every((one) => one.keyId !== keyId))
+    .filter(
+      ({ authorities }) => keyId === undefined || authorities.every((one) => one.keyId !== keyId),
+    )
     .map((report) => report.name);
   if (nodes.length > 0 && lacking.length > 0) {
     const message = `new TLS connections to ${someOf(nodes)} fail: add the authority ${name} to ca.crt on ${someOf(lacking)}`;

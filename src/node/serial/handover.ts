@@ -93,7 +93,10 @@ export class Handover implements StateHandover {
     const { hlc } = this.#parts.context;
     const waitMs = (fenceMs - hlc.versionMs()) / (hlc.leadMs() > 0 ? LEAD_RATE : 1);
     if (waitMs > SERIAL_LIMITS.lostBallotsMs)
-      throw new KvError('KV_NOT_READY', 'an owner lost data, and must wait before it votes on serial writes again');
+      throw new KvError(
+        'KV_NOT_READY',
+        'an owner lost data, and must wait before it votes on serial writes again',
+      );
     await this.#scope.pause(waitMs);
     return fenceMs;
   }

@@ -95,10 +95,12 @@ export class RouterSecurity {
   /** Returns the transport to the nodes, whose connections follow the certificate. */
   transport(env: SystemEnv): ClientTransport {
     const first = this.#directory?.current();
-    const loadTls = first && ((): TlsOptions => {
-      const { ca, cert, key } = this.#directory?.current() ?? first;
-      return { ca, cert, key };
-    });
+    const loadTls =
+      first &&
+      ((): TlsOptions => {
+        const { ca, cert, key } = this.#directory?.current() ?? first;
+        return { ca, cert, key };
+      });
     return (this.#transport = new GrpcClientTransport(env, { tls: loadTls?.(), loadTls }));
   }
 

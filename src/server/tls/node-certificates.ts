@@ -121,9 +121,7 @@ export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles 
       `the authority of ${path(names.cert)} has expired: issue it from a new authority`,
     );
   const holder = checkHolder(leaf, path(names.cert), expected);
-  const roots = new Map(
-    rootsIn(trusted).map((one) => [one.fingerprint256, one]),
-  );
+  const roots = new Map(rootsIn(trusted).map((one) => [one.fingerprint256, one]));
   const root = rootOf(chain, trusted);
   if (root === undefined)
     throw invalid(
@@ -134,7 +132,10 @@ export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles 
   const authorities = [...roots].map(([fingerprint, one]) => ({
     name: /^CN=(.*)$/m.exec(one.subject)?.[1] ?? fingerprint,
     fingerprint,
-    keyId: createHash('sha256').update(one.subject).update(one.publicKey.export({ type: 'spki', format: 'der' })).digest('base64'),
+    keyId: createHash('sha256')
+      .update(one.subject)
+      .update(one.publicKey.export({ type: 'spki', format: 'der' }))
+      .digest('base64'),
     ...validityOf(one),
   }));
   return { own: { authority: root.fingerprint256, ...holder }, validities, authorities, ...files };

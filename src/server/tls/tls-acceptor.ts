@@ -84,7 +84,10 @@ export class TlsAcceptor {
     };
     socket.once('readable', route);
     if (this.#parts.tls?.current() === undefined)
-      silence = setTimeout(() => this.#serve(socket.removeListener('readable', route)), PROXY_WAIT_MS);
+      silence = setTimeout(
+        () => this.#serve(socket.removeListener('readable', route)),
+        PROXY_WAIT_MS,
+      );
     else if (this.#parts.allowsIdle !== true) startDeadline();
   }
 
@@ -167,7 +170,8 @@ export class TlsAcceptor {
     });
     server.on('tlsClientError', (error: Error & { reason?: string }, socket) => {
       // Without a reason from OpenSSL, the other end simply hung up.
-      if (error.reason !== undefined) this.#parts.failed(socket.remoteAddress ?? '?', `no TLS 1.3 handshake: ${error.reason}`);
+      if (error.reason !== undefined)
+        this.#parts.failed(socket.remoteAddress ?? '?', `no TLS 1.3 handshake: ${error.reason}`);
       socket.destroy();
     });
     this.#servers.set(files, server);

@@ -65,7 +65,8 @@ export class TlsDirectory implements TlsSource {
   /** Whether a certificate has expired or lost its authority since it was verified. */
   hasLapsed({ authority, expiresMs }: VerifiedCertificate): boolean {
     const known = this.#keyIds.get(authority);
-    const isKept = known === undefined || this.#files?.authorities.some(({ keyId }) => keyId === known);
+    const isKept =
+      known === undefined || this.#files?.authorities.some(({ keyId }) => keyId === known);
     return isKept !== true || expiresMs < this.#parts.clock.wallMs();
   }
 
@@ -136,7 +137,8 @@ export class TlsDirectory implements TlsSource {
     if (read.ca === old?.ca && read.cert === old.cert && read.key === old.key) return undefined;
     this.#files = checkNodeFiles(read, this.#expected());
     this.#generation += 1;
-    for (const { fingerprint, keyId } of this.#files.authorities) this.#keyIds.set(fingerprint, keyId);
+    for (const { fingerprint, keyId } of this.#files.authorities)
+      this.#keyIds.set(fingerprint, keyId);
     return this.#files;
   }
 

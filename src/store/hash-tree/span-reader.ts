@@ -93,7 +93,10 @@ export class SpanReader {
       const last = heads[table.limits.slotRecords];
       return { heads, end: last === undefined ? range.lt : keyAfter(last.key), state };
     }
-    throw new KvError('KV_OVERLOADED', 'this node is still preparing a large part of its data for repair');
+    throw new KvError(
+      'KV_OVERLOADED',
+      'this node is still preparing a large part of its data for repair',
+    );
   }
 
   /** The common case does not wait for the writer. */

@@ -13,7 +13,12 @@ import { writeTlsDir, type TlsFiles } from '../../support/security/certificates.
 import { openSecuredPort, readThrough } from '../../support/security/secured-port.js';
 import { temporaryDir } from '../../support/temporary-dir.js';
 
-const RSA = { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256', modulusLength: 2048, publicExponent: Uint8Array.of(1, 0, 1) };
+const RSA = {
+  name: 'RSASSA-PKCS1-v1_5',
+  hash: 'SHA-256',
+  modulusLength: 2048,
+  publicExponent: Uint8Array.of(1, 0, 1),
+};
 
 interface Issued {
   readonly name: string;
@@ -50,7 +55,10 @@ async function secret(holder: string, ca: Issued, by = team): Promise<TlsFiles> 
 
 /** Writes or renews a Secret's volume as the kubelet does. */
 function mount(files: TlsFiles, dir = temporaryDir()): string {
-  symlinkSync(writeTlsDir(mkdtempSync(join(dir, '..version-')), files, 'tls'), join(dir, '..data_tmp'));
+  symlinkSync(
+    writeTlsDir(mkdtempSync(join(dir, '..version-')), files, 'tls'),
+    join(dir, '..data_tmp'),
+  );
   renameSync(join(dir, '..data_tmp'), join(dir, '..data'));
   for (const name of ['ca.crt', 'tls.crt', 'tls.key'])
     if (!existsSync(join(dir, name))) symlinkSync(join('..data', name), join(dir, name));
@@ -60,7 +68,14 @@ function mount(files: TlsFiles, dir = temporaryDir()): string {
 function open(path: string, parts: Partial<TlsDirectoryParts> = {}): TlsDirectory {
   const owner = { kind: 'node', name: 'n1' } as const;
   const env = { clock: new SystemClock(), events: { emit: () => undefined } };
-  return new TlsDirectory({ path, isExplicit: true, owner, cluster: () => 'test', ...env, ...parts });
+  return new TlsDirectory({
+    path,
+    isExplicit: true,
+    owner,
+    cluster: () => 'test',
+    ...env,
+    ...parts,
+  });
 }
 
 const N1 = 'OU=node, CN=n1';
@@ -69,13 +84,18 @@ async function logIn(node: TlsFiles, user: TlsFiles): Promise<string> {
   const port = await openSecuredPort({ access: { tls: open(mount(node)) } });
   const dir = mount(user);
   const tls = loadTls({ ca: join(dir, 'ca.crt'), cert: join(dir, 'tls.crt') });
-  const connection = new GrpcClientTransport(realEnv(), { tls }).connect({ host: '127.0.0.1', port: port.port });
+  const connection = new GrpcClientTransport(realEnv(), { tls }).connect({
+    host: '127.0.0.1',
+    port: port.port,
+  });
   onTestFinished(() => {
     connection.close();
     port.close();
   });
   const result = await readThrough(connection);
-  return result instanceof KvError ? result.message : (port.server.connections()[0]?.certificate?.name ?? '');
+  return result instanceof KvError
+    ? result.message
+    : (port.server.connections()[0]?.certificate?.name ?? '');
 }
 
 describe("cert-manager's Secret", () => {
@@ -83,7 +103,9 @@ describe("cert-manager's Secret", () => {
 
   it.each([root, team])('serves a node, a router and a client with $name in ca.crt', async (ca) => {
     expect(await logIn(await secret(N1, ca), await secret(ADMIN, ca))).toBe('admin');
-    const router = open(mount(await secret('OU=router, CN=edge', ca)), { owner: { kind: 'router' } });
+    const router = open(mount(await secret('OU=router, CN=edge', ca)), {
+      owner: { kind: 'router' },
+    });
     expect(router.current()?.own.name).toBe('edge');
   });
 

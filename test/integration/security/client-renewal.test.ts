@@ -7,17 +7,24 @@ import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transp
 import { KvError } from '../../../src/core/errors.js';
 import { realEnv, type ClientPortOptions } from '../../support/rpc/grpc-fixtures.js';
 import { EXPIRED, NOT_YET_VALID, writeTlsDir } from '../../support/security/certificates.js';
-import { openSecuredPort, readThrough, type SecuredPort } from '../../support/security/secured-port.js';
+import {
+  openSecuredPort,
+  readThrough,
+  type SecuredPort,
+} from '../../support/security/secured-port.js';
 import { temporaryDir } from '../../support/temporary-dir.js';
 
 const DAY_MS = 86_400_000;
 const WAIT = { timeout: 20_000 };
 
-const lasting = (port: SecuredPort, days: number) => port.authority.user('admin', { lifetimeMs: days * DAY_MS });
+const lasting = (port: SecuredPort, days: number) =>
+  port.authority.user('admin', { lifetimeMs: days * DAY_MS });
 
 /** The days left in the certificate of each open connection. */
 function daysLeft({ server }: SecuredPort): number[] {
-  return server.connections().map(({ certificate }) => Math.round(((certificate?.expiresMs ?? 0) - Date.now()) / DAY_MS));
+  return server
+    .connections()
+    .map(({ certificate }) => Math.round(((certificate?.expiresMs ?? 0) - Date.now()) / DAY_MS));
 }
 
 async function connected(options?: ClientPortOptions) {
@@ -26,8 +33,15 @@ async function connected(options?: ClientPortOptions) {
   const warnings: string[] = [];
   const onWarning = ({ message }: KvError): void => void warnings.push(message);
   // The client's time stands still, so that a held reply is never late.
-  const clock = { wallMs: () => Date.now(), monotonicMs: () => 0, after: () => ({ cancel: () => undefined }) };
-  const transport = new GrpcClientTransport({ ...realEnv(), clock }, { tls: await lasting(port, 1), loadTls, onWarning });
+  const clock = {
+    wallMs: () => Date.now(),
+    monotonicMs: () => 0,
+    after: () => ({ cancel: () => undefined }),
+  };
+  const transport = new GrpcClientTransport(
+    { ...realEnv(), clock },
+    { tls: await lasting(port, 1), loadTls, onWarning },
+  );
   const connection = transport.connect({ host: '127.0.0.1', port: port.port });
   onTestFinished(() => {
     connection.close();
@@ -42,7 +56,9 @@ async function connected(options?: ClientPortOptions) {
 
 it('a client moves to a new certificate, and closes the old connection after its last reply', async () => {
   const replies: ((reply: KvError) => void)[] = [];
-  const { port, connection, renew } = await connected({ execute: (_, done) => void replies.push(done) });
+  const { port, connection, renew } = await connected({
+    execute: (_, done) => void replies.push(done),
+  });
   const inFlight = readThrough(connection);
   await expect.poll(() => replies, WAIT).toHaveLength(1);
 
@@ -77,7 +93,12 @@ it('a command follows its files, also in a worker that received the login as JSO
   const security = JSON.parse(JSON.stringify(login)) as typeof login;
   const endpoints = [{ host: '127.0.0.1', port: port.port }];
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'], shouldAdvanceTime: true });
-  const client = connect({ endpoints, dialTimeoutMs: WAIT.timeout, timeoutMs: WAIT.timeout, security });
+  const client = connect({
+    endpoints,
+    dialTimeoutMs: WAIT.timeout,
+    timeoutMs: WAIT.timeout,
+    security,
+  });
   onTestFinished(() => {
     client.close();
     port.close();

@@ -30,7 +30,12 @@ describe('the files of a login', () => {
       fileOf(saved(text)),
     );
     const login = { ca, cert, 'cert-key': key, user: 'app', 'password-file': password };
-    expect(await loadLogin(login, {})).toEqual({ tls: app, files: login, user: 'app', password: ' pä ss ' });
+    expect(await loadLogin(login, {})).toEqual({
+      tls: app,
+      files: login,
+      user: 'app',
+      password: ' pä ss ',
+    });
   });
 
   it('include the key beside the certificate, or inside its file', () => {

@@ -207,7 +207,9 @@ describe('plan checks', () => {
   it('warn if the replication factor exceeds the node count', async () => {
     const change = { action: 'replicate', namespace: 'default', replication: { dc1: 9 } } as const;
     const { found, warned } = await reported(change);
-    expect(warned).toEqual(['namespace default will have 3 of 9 replicas in dc1 until more nodes join']);
+    expect(warned).toEqual([
+      'namespace default will have 3 of 9 replicas in dc1 until more nodes join',
+    ]);
     expect(blockersOf(found, 'strict')).toEqual([]);
   });
 });

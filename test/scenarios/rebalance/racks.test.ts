@@ -68,7 +68,11 @@ it('the voters follow the new racks, so that the cluster survives the loss of on
   };
   const [first = '', second = '', third = ''] = voters();
   const spare = ['n2', 'n3', 'n4'].find((name) => !voters().includes(name)) ?? '';
-  await cluster.change('n1', into({ [first]: 'a', [second]: 'b', [third]: 'b', [spare]: 'c' }), START);
+  await cluster.change(
+    'n1',
+    into({ [first]: 'a', [second]: 'b', [third]: 'b', [spare]: 'c' }),
+    START,
+  );
   await cluster.planEnds();
   await cluster.until(() => voters().includes(spare) && cluster.isSettled(4));
 
@@ -119,5 +123,7 @@ it('a node of release 0.3.0 must be upgraded first', async () => {
   const cluster = await clusterOf(3);
   cluster.observer = olderNodes(new Map([['n4', older]]));
   await cluster.join('n4');
-  expect(await cluster.refusal('n1', into({ n1: 'b' }), { dryRun: true })).toContain('n4 runs an older');
+  expect(await cluster.refusal('n1', into({ n1: 'b' }), { dryRun: true })).toContain(
+    'n4 runs an older',
+  );
 });

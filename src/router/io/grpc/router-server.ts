@@ -41,7 +41,11 @@ export class RouterServer {
 
   constructor(parts: RouterServerParts) {
     const { clock, log, metrics, router, security } = parts;
-    const listener = new GrpcListener('client', { log, metrics, ...security.listenerEnv('client') });
+    const listener = new GrpcListener('client', {
+      log,
+      metrics,
+      ...security.listenerEnv('client'),
+    });
     const gate = new AccessGate({
       listener,
       clock,

@@ -48,7 +48,9 @@ const views: Readonly<Record<string, (options: RenderOptions) => string>> = {
 };
 
 it('a check that passes by giving up data is a warning', () => {
-  const checks: PlanCheck[] = [{ name: 'quorum', passed: true, message: 'lost', code: 'KV_IRREVERSIBLE' }];
+  const checks: PlanCheck[] = [
+    { name: 'quorum', passed: true, message: 'lost', code: 'KV_IRREVERSIBLE' },
+  ];
   const view = { ...stagedPlan, preview: { ...stagedPlan.preview!, checks } };
   expect(renderPlan(view, { checks: 'strict', next: [] }, PLAIN_OPTIONS)).toMatch(/WARN +lost/);
 });

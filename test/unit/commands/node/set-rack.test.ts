@@ -35,7 +35,9 @@ it.each([
   ['--as-started', [{ n2: 'b' }]],
   ['n1=a', []],
 ])('kv node set-rack %s asks only for the racks that change', async (words, wanted) => {
-  expect((await run(words)).changes).toEqual(wanted.map((racks) => ({ action: 'set-racks', racks })));
+  expect((await run(words)).changes).toEqual(
+    wanted.map((racks) => ({ action: 'set-racks', racks })),
+  );
 });
 
 it.each(['--yes', 'n1 b', 'n1=', '=b', 'n1=b/c', 'n1=b,n2=c', 'n1=b n1=c', 'n1=b --as-started'])(

@@ -151,13 +151,17 @@ describe('a write', () => {
   it('warns of missing replicas if the cluster is smaller than the replication factor', async () => {
     const small = await TestCluster.start({ nodes: 2 });
     const { warnings } = written(await small.run('n1', put('k', 'v')));
-    expect(warnings).toEqual([expect.stringContaining('the cluster has only 2 nodes, so each key has 2 of 3')]);
+    expect(warnings).toEqual([
+      expect.stringContaining('the cluster has only 2 nodes, so each key has 2 of 3'),
+    ]);
   });
 
   it('names the data centre that has too few nodes', async () => {
     const uneven = await TestCluster.start({ nodes: 5, dcs: ['a', 'a', 'a', 'b', 'b'] });
     const { warnings } = written(await uneven.run('n1', put('k', 'v')));
-    expect(warnings).toEqual([expect.stringContaining('b has only 2 nodes, so each key has 2 of 3')]);
+    expect(warnings).toEqual([
+      expect.stringContaining('b has only 2 nodes, so each key has 2 of 3'),
+    ]);
   });
 
   it('opens the cluster first, once', async () => {

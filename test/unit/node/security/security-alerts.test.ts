@@ -55,7 +55,13 @@ it.each([
     const { certificate, authorities, ...rest } = secured(300, 3000);
     const name = `n${at}`;
     const own = { ...authorities[0]!, fingerprint: name, keyId: id };
-    return { ...rest, name, node: name, certificate: { ...certificate!, authority: name }, authorities: [own] };
+    return {
+      ...rest,
+      name,
+      node: name,
+      certificate: { ...certificate!, authority: name },
+      authorities: [own],
+    };
   });
   expect(securityAlerts('prod', reports, 0)).toHaveLength(problems);
   expect(missingTrust(reports)).toHaveLength(problems);
