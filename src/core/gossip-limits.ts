@@ -59,6 +59,8 @@ export const GOSSIP_LIMITS = {
   clockPeers: 128,
   /** A node gossips its store sequence at intervals of one second for each this many members. */
   membersPerSequenceSecond: 128,
+  /** Exchanges, and probe rounds, that a node keeps for the dashboard. */
+  keptContacts: 32,
   /** Nodes that get their own phi gauge. */
   phiGauges: 64,
 } as const;

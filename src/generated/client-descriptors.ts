@@ -2693,6 +2693,42 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"ring","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RingResponse","jsonName":"ring"},
             {"name":"gossip","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.GossipResponse","jsonName":"gossip"},
             {"name":"events","number":4,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Event","jsonName":"events"},
+            {"name":"activity","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.GossipActivity","oneofIndex":0,"jsonName":"activity","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_activity"},
+          ],
+        },
+        {
+          name: "GossipActivity",
+          field: [
+            {"name":"exchanges","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.GossipExchange","jsonName":"exchanges"},
+            {"name":"probes","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.GossipProbe","jsonName":"probes"},
+            {"name":"suspect_phi","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"suspectPhi"},
+          ],
+        },
+        {
+          name: "GossipExchange",
+          field: [
+            {"name":"peer","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"peer"},
+            {"name":"age_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"ageMs"},
+            {"name":"inbound","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"inbound"},
+            {"name":"received","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"received"},
+            {"name":"sent","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"sent"},
+            {"name":"took_ms","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"tookMs","proto3Optional":true},
+            {"name":"error","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"error"},
+          ],
+          oneofDecl: [
+            {"name":"_took_ms"},
+          ],
+        },
+        {
+          name: "GossipProbe",
+          field: [
+            {"name":"peer","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"peer"},
+            {"name":"age_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"ageMs"},
+            {"name":"alive","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"alive"},
+            {"name":"helpers","number":4,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"helpers"},
           ],
         },
         {

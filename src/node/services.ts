@@ -3,6 +3,7 @@ import type { AdminCall, DataReply, DataRequest } from '../core/messages.js';
 import type { MetadataChange, NodeAddresses, NodeId } from '../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../core/metadata/cluster-view.js';
 import type { Requester } from '../core/security/requester.js';
+import type { GossipActivity } from '../core/views/gossip-views.js';
 import type { LinkFailureView } from '../core/views/link-failures.js';
 import type { LivenessState, PeerLivenessView } from '../core/views/node-views.js';
 import type { PeerLink } from '../env/transport.js';
@@ -66,6 +67,7 @@ export interface LivenessService {
    * addresses in the metadata.
    */
   addressesOf(nodeId: NodeId): NodeAddresses | undefined;
+  activity?(): GossipActivity;
   /** Returns the number of gossip rounds since startup. */
   round(): number;
   /** Returns the time between gossip rounds. */

@@ -1,4 +1,4 @@
-import type { GossipView } from './gossip-views.js';
+import type { GossipActivity, GossipView } from './gossip-views.js';
 import type { RingView } from './ring-views.js';
 import type { StatusView } from './status-views.js';
 import { VIEW_LIMITS } from './view-limits.js';
@@ -58,6 +58,8 @@ export interface WatchTick {
   readonly status: StatusView;
   readonly ring: RingView;
   readonly gossip: GossipView;
+  /** Absent before 0.4.0. */
+  readonly activity?: GossipActivity | undefined;
   /** Events since the previous tick. */
   readonly events: readonly EventView[];
 }

@@ -29,6 +29,35 @@ export interface GossipView {
   readonly brokenLinks: readonly BrokenLinks[];
 }
 
+/** A node's latest contacts, newest first. Its size does not depend on the cluster's. */
+export interface GossipActivity {
+  readonly exchanges: readonly ExchangeView[];
+  readonly probes: readonly ProbeView[];
+  /** The threshold in force. A node raises it after a stall of its own. */
+  readonly suspectPhi: number;
+}
+
+export interface ExchangeView {
+  readonly peer: string;
+  readonly ageMs: number;
+  /** Whether the peer started it. */
+  readonly inbound: boolean;
+  /** How many nodes' newer states went in each direction. */
+  readonly received: number;
+  readonly sent: number;
+  readonly tookMs?: number | undefined;
+  /** An error code, or empty. */
+  readonly error: string;
+}
+
+export interface ProbeView {
+  readonly peer: string;
+  readonly ageMs: number;
+  readonly alive: boolean;
+  /** After a failed direct probe: the nodes that reached the peer, or else all that tried. */
+  readonly helpers: readonly string[];
+}
+
 /** Nodes that have the same liveness view. */
 export interface ObserverGroup {
   readonly observers: readonly string[];

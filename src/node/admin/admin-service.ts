@@ -288,7 +288,8 @@ export class AdminService {
     const status = await this.#status(context);
     if (status.nodes.length > VIEW_LIMITS.completeMembers) await nextTurn(clock);
     const gossip = await inBatches(clock, gossipView(context, complete));
-    return { status, ring: ringView(context), gossip, events: events.after(afterEvent) };
+    const activity = this.#parts.liveness.activity?.();
+    return { status, ring: ringView(context), gossip, activity, events: events.after(afterEvent) };
   }
 
   async #status(context: ViewContext): Promise<StatusView> {

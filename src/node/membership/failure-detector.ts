@@ -182,6 +182,10 @@ export class FailureDetector {
       : undefined;
   }
 
+  suspectPhi(): number {
+    return suspectPhiOf(this.#health);
+  }
+
   /** Marks nodes as suspect if they have been silent for too long. */
   tick(nowMs: number): readonly Transition[] {
     const suspectPhi = suspectPhiOf(this.#health);

@@ -7,6 +7,7 @@ import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { PeerLink } from '../../env/transport.js';
 import type { ClockOffsets } from './clock-offset.js';
+import type { ContactLog } from './contact-log.js';
 import { beat } from './endpoint-state.js';
 import type { EndpointTable } from './endpoint-table.js';
 import { gossipBytes } from './gossip-size.js';
@@ -33,6 +34,7 @@ export interface GossiperOptions {
   readonly metrics: MembershipMetrics;
   readonly table: EndpointTable;
   readonly clocks: ClockOffsets;
+  readonly contacts: ContactLog;
   readonly candidates: () => Candidates;
   readonly linkTo: (nodeId: NodeId) => PeerLink | undefined;
   /** Called after the deltas from a peer have been merged into the table. */
@@ -76,9 +78,11 @@ export class Gossiper {
 
   /** Handles the second step of an exchange that `from` started. */
   replyToDigests(received: Digests & { readonly from: NodeId }): ControlReply {
-    const { table, metrics, clock, clocks } = this.#options;
+    const { table, metrics, clock, clocks, contacts } = this.#options;
     const { deltas, wanted } = replyToDigests(table, received, this.#turn());
     metrics.sentBytes.inc(gossipBytes(wanted, deltas));
+    const news = { received: wanted.length, sent: deltas.length };
+    contacts.exchanged({ peer: received.from, inbound: true, error: '', ...news });
     return {
       kind: 'gossip-deltas',
       deltas,
@@ -135,7 +139,7 @@ export class Gossiper {
 
   /** Runs one exchange with whichever node the link leads to, and returns its error, if any. */
   async exchangeOver(link: PeerLink, peer: string): Promise<KvError | undefined> {
-    const { metrics, clock, log } = this.#options;
+    const { metrics, clock, log, contacts } = this.#options;
     const startMs = clock.monotonicMs();
     try {
       await this.#exchange(peer, link);
@@ -144,6 +148,7 @@ export class Gossiper {
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       metrics.failedExchanges.inc();
+      contacts.exchanged({ peer, inbound: false, error: error.code, received: 0, sent: 0 });
       log.debug('gossip exchange failed', { peer, code: error.code, message: error.message });
       return error;
     }
@@ -161,7 +166,7 @@ export class Gossiper {
   }
 
   async #exchange(peer: NodeId, link: PeerLink): Promise<void> {
-    const { table, clock, clocks, metrics } = this.#options;
+    const { table, clock, clocks, metrics, contacts } = this.#options;
     const sentMonoMs = clock.monotonicMs();
     const digests = makeDigests(table, this.#turn());
     metrics.sentBytes.inc(gossipBytes(digests.digests, []));
@@ -177,6 +182,9 @@ export class Gossiper {
     clocks.note(from, { peerWallMs: reply.wallMs, ahead: reply.ahead, sentMonoMs, receivedMonoMs });
     this.accept(reply.deltas, from);
     const deltas = deltasFor(table, reply.wanted, this.#turn());
+    const tookMs = receivedMonoMs - sentMonoMs;
+    const news = { received: reply.deltas.length, sent: deltas.length };
+    contacts.exchanged({ peer: from, inbound: false, error: '', tookMs, ...news });
     if (deltas.length === 0) return;
     metrics.sentBytes.inc(gossipBytes([], deltas));
     await link.control({ kind: 'gossip-deltas', deltas }, GOSSIP_LIMITS.exchangeMs);

@@ -72,6 +72,10 @@ export class LivenessWatch {
     return this.#detector.inState(wanted);
   }
 
+  suspectPhi(): number {
+    return this.#detector.suspectPhi();
+  }
+
   diagnose(nodeId: NodeId): Diagnosis | undefined {
     return this.#detector.diagnose(nodeId, this.#now());
   }

@@ -7,6 +7,7 @@ import type {
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import type { EventSink } from '../../core/views/event-views.js';
+import type { GossipActivity } from '../../core/views/gossip-views.js';
 import type { LivenessState, PeerLivenessView } from '../../core/views/node-views.js';
 import type { Timer } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
@@ -17,6 +18,7 @@ import { AddressBook, type AddressStore } from './address-book.js';
 import { statedAddresses } from './address-fact.js';
 import { ClockComparison } from './clock-comparison.js';
 import { ClockOffsets, type OwnClocks } from './clock-offset.js';
+import { ContactLog } from './contact-log.js';
 import {
   newEndpoint,
   stateFact,
@@ -74,6 +76,7 @@ export class Membership implements LivenessService, PeerDirectory {
   readonly #memberList: MemberList;
   readonly #clocks: ClockOffsets;
   readonly #metrics: MembershipMetrics;
+  readonly #contacts: ContactLog;
   readonly #prober: Prober;
   readonly #watch: LivenessWatch;
   readonly #livenessView: LivenessView;
@@ -102,7 +105,8 @@ export class Membership implements LivenessService, PeerDirectory {
       clock,
     });
     this.#metrics = new MembershipMetrics(env.metrics);
-    this.#prober = new Prober({ clock, draw, linkTo, helpers, clocks: this.#clocks });
+    const contacts = (this.#contacts = new ContactLog(clock));
+    this.#prober = new Prober({ clock, draw, linkTo, helpers, contacts, clocks: this.#clocks });
     const watching = {
       intervalMs: this.intervalMs(),
       clock,
@@ -132,6 +136,7 @@ export class Membership implements LivenessService, PeerDirectory {
       buggify,
       draw,
       linkTo,
+      contacts,
       log: env.log.child('gossip'),
       metrics: this.#metrics,
       table: this.#table,
@@ -269,6 +274,13 @@ export class Membership implements LivenessService, PeerDirectory {
 
   intervalMs(): number {
     return this.#options.intervalMs ?? GOSSIP_LIMITS.intervalMs;
+  }
+
+  activity(): GossipActivity {
+    return {
+      suspectPhi: this.#watch.suspectPhi(),
+      ...this.#contacts.view((id) => this.nameOf(id)),
+    };
   }
 
   round(): number {

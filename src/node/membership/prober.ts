@@ -4,6 +4,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
 import type { PeerLink } from '../../env/transport.js';
 import type { ClockOffsets } from './clock-offset.js';
+import type { ContactLog } from './contact-log.js';
 import { sample, type Draw } from './peer-selection.js';
 
 export interface ProberOptions {
@@ -13,6 +14,7 @@ export interface ProberOptions {
   /** Returns the nodes that are up and can perform an indirect probe. */
   readonly helpers: () => readonly NodeId[];
   readonly clocks: ClockOffsets;
+  readonly contacts: ContactLog;
 }
 
 export type ProbeResult =
@@ -38,11 +40,21 @@ export class Prober {
    * within 1.1 s.
    */
   async probe(nodeId: NodeId): Promise<ProbeResult> {
-    if (await this.probeDirectly(nodeId, GOSSIP_LIMITS.probeMs)) return { alive: true };
+    const { contacts } = this.#options;
+    if (await this.probeDirectly(nodeId, GOSSIP_LIMITS.probeMs)) {
+      contacts.probed({ peer: nodeId, alive: true, helpers: [] });
+      return { alive: true };
+    }
     const others = this.#options.helpers().filter((id) => id !== nodeId);
     const chosen = sample(others, GOSSIP_LIMITS.indirectProbes, this.#options.draw);
     const replies = await Promise.all(chosen.map((helper) => this.probeThrough(helper, nodeId)));
-    return replies.includes(true) ? { alive: true } : { alive: false, indirect: chosen.length };
+    const alive = replies.includes(true);
+    contacts.probed({
+      peer: nodeId,
+      alive,
+      helpers: chosen.filter((_, i) => replies[i] === alive),
+    });
+    return alive ? { alive } : { alive, indirect: chosen.length };
   }
 
   /** Probes a node directly and samples its clock. Returns whether it replied. */

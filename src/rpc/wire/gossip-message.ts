@@ -53,6 +53,7 @@ export function tickFromMessage(message: TickMessage): WatchTick {
     status: statusFromMessage(required(message.status)),
     ring: ringFromMessage(required(message.ring)),
     gossip: gossipFromMessage(required(message.gossip)),
+    activity: message.activity,
     events: message.events.map(eventFromMessage),
   };
 }

@@ -67,13 +67,18 @@ function preparedGossip(message: GossipResponse): Promise<GossipResponse> {
 }
 
 export async function preparedTick(message: WatchTick): Promise<WatchTick> {
-  const { status, ring, gossip, events } = message;
+  const { status, ring, gossip } = message;
   if (!status || !ring || !gossip || status.nodes.length <= ROWS_AT_ONCE) return message;
   const parts = [
     field(1, bytesOf(StatusResponse, await preparedStatus(status))),
     field(2, bytesOf(RingResponse, await preparedRing(ring))),
     field(3, bytesOf(GossipResponse, await preparedGossip(gossip))),
-    WatchTick.encode({ status: undefined, ring: undefined, gossip: undefined, events }).finish(),
+    WatchTick.encode({
+      ...message,
+      status: undefined,
+      ring: undefined,
+      gossip: undefined,
+    }).finish(),
   ];
   encodings.set(message, Buffer.concat(parts));
   return message;

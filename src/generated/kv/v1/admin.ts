@@ -1777,6 +1777,39 @@ export interface WatchTick {
     | undefined;
   /** Events since the previous tick. */
   readonly events: readonly Event[];
+  /** Absent before 0.4.0. */
+  readonly activity?: GossipActivity | undefined;
+}
+
+/** The responding node's latest contacts, newest first. */
+export interface GossipActivity {
+  readonly exchanges: readonly GossipExchange[];
+  readonly probes: readonly GossipProbe[];
+  /** The threshold in force. A node raises it after a stall of its own. */
+  readonly suspectPhi: number;
+}
+
+export interface GossipExchange {
+  readonly peer: string;
+  readonly ageMs: number;
+  /** Whether the peer started it. */
+  readonly inbound: boolean;
+  /** How many nodes' newer states went in each direction. */
+  readonly received: number;
+  readonly sent: number;
+  readonly tookMs?:
+    | number
+    | undefined;
+  /** An error code, or empty. */
+  readonly error: string;
+}
+
+export interface GossipProbe {
+  readonly peer: string;
+  readonly ageMs: number;
+  readonly alive: boolean;
+  /** After a failed direct probe: the nodes that reached the peer, or else all that tried. */
+  readonly helpers: readonly string[];
 }
 
 /** Omits the namespaces that are still being counted after a restart. */
@@ -15234,7 +15267,7 @@ export const WatchRequest: MessageFns<WatchRequest> = {
 };
 
 function createBaseWatchTick(): WatchTick {
-  return { status: undefined, ring: undefined, gossip: undefined, events: [] };
+  return { status: undefined, ring: undefined, gossip: undefined, events: [], activity: undefined };
 }
 
 export const WatchTick: MessageFns<WatchTick> = {
@@ -15250,6 +15283,9 @@ export const WatchTick: MessageFns<WatchTick> = {
     }
     for (const v of message.events) {
       Event.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.activity !== undefined) {
+      GossipActivity.encode(message.activity, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -15297,6 +15333,273 @@ export const WatchTick: MessageFns<WatchTick> = {
             }
 
             message.events.push(Event.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.activity = GossipActivity.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGossipActivity(): GossipActivity {
+  return { exchanges: [], probes: [], suspectPhi: 0 };
+}
+
+export const GossipActivity: MessageFns<GossipActivity> = {
+  encode(message: GossipActivity, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.exchanges) {
+      GossipExchange.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.probes) {
+      GossipProbe.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.suspectPhi !== 0) {
+      writer.uint32(25).double(message.suspectPhi);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GossipActivity {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGossipActivity() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.exchanges.push(GossipExchange.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.probes.push(GossipProbe.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.suspectPhi = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGossipExchange(): GossipExchange {
+  return { peer: "", ageMs: 0, inbound: false, received: 0, sent: 0, tookMs: undefined, error: "" };
+}
+
+export const GossipExchange: MessageFns<GossipExchange> = {
+  encode(message: GossipExchange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.peer !== "") {
+      writer.uint32(10).string(message.peer);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(16).uint64(message.ageMs);
+    }
+    if (message.inbound !== false) {
+      writer.uint32(24).bool(message.inbound);
+    }
+    if (message.received !== 0) {
+      writer.uint32(32).uint32(message.received);
+    }
+    if (message.sent !== 0) {
+      writer.uint32(40).uint32(message.sent);
+    }
+    if (message.tookMs !== undefined) {
+      writer.uint32(49).double(message.tookMs);
+    }
+    if (message.error !== "") {
+      writer.uint32(58).string(message.error);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GossipExchange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGossipExchange() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.peer = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.ageMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.inbound = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.received = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.sent = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.tookMs = reader.double();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.error = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGossipProbe(): GossipProbe {
+  return { peer: "", ageMs: 0, alive: false, helpers: [] };
+}
+
+export const GossipProbe: MessageFns<GossipProbe> = {
+  encode(message: GossipProbe, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.peer !== "") {
+      writer.uint32(10).string(message.peer);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(16).uint64(message.ageMs);
+    }
+    if (message.alive !== false) {
+      writer.uint32(24).bool(message.alive);
+    }
+    for (const v of message.helpers) {
+      writer.uint32(34).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GossipProbe {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGossipProbe() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.peer = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.ageMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.alive = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.helpers.push(reader.string());
             continue;
           }
         }

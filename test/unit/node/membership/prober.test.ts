@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { GOSSIP_LIMITS } from '../../../../src/core/gossip-limits.js';
 import { ClockOffsets } from '../../../../src/node/membership/clock-offset.js';
+import { ContactLog } from '../../../../src/node/membership/contact-log.js';
 import { Prober } from '../../../../src/node/membership/prober.js';
 import { GossipCluster, idOf } from '../../../support/membership/gossip-cluster.js';
 
@@ -15,6 +16,7 @@ function proberOf(cluster: GossipCluster, helpers: readonly string[]) {
     linkTo: (id) => membership.linkTo(id),
     helpers: () => [...helpers.map(idOf), N2],
     clocks: new ClockOffsets(),
+    contacts: new ContactLog(process),
   });
   return async () => {
     const startMs = cluster.scheduler.nowMs();
