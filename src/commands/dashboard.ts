@@ -14,12 +14,12 @@ export default class Dashboard extends ClientCommand {
   static override readonly summary = 'open the live cluster dashboard';
 
   static override readonly description =
-    'Requires a terminal; without one, use `kv status -w`. Press ? to list the key bindings. Key lookups use the namespace given with -n.';
+    'Requires a terminal; without one, use `kv status -w`. Press ? to list the key bindings. Press a to act on the selected node, and 0 to browse keys, starting in the namespace given with -n.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --view gossip --interval 500ms',
-    '<%= config.bin %> <%= command.id %> --ascii',
+    '<%= config.bin %> <%= command.id %> --view keys -n orders --read-only',
   ];
 
   static override readonly flags = {
@@ -36,11 +36,13 @@ export default class Dashboard extends ClientCommand {
         'events',
         'hot',
         'routers',
+        'keys',
       ] as const,
     })(),
     interval: durationFlag({ summary: 'refresh interval [default: 1s]' }),
     host: FILTER_FLAGS.host,
     ...NAMESPACE_FLAG,
+    'read-only': Flags.boolean({ summary: 'turn off all actions that change the cluster' }),
     ascii: Flags.boolean({ summary: 'draw with ASCII characters only' }),
   };
 
@@ -51,7 +53,7 @@ export default class Dashboard extends ClientCommand {
     const security = await this.security();
     const source = new DashboardSource(
       this.endpoints(),
-      (endpoints, onWarning) =>
+      (endpoints, onWarning, onNotice) =>
         connect({
           endpoints,
           dialTimeoutMs: flags['dial-timeout'],
@@ -59,14 +61,17 @@ export default class Dashboard extends ClientCommand {
           security,
           clusterChoice: this.clusterOptions().clusterChoice,
           onWarning,
+          onNotice,
         }),
-      flags.namespace,
+      this.config,
     );
     try {
       await openDashboard(source, {
         intervalMs: flags.interval ?? INTERVAL_MS,
         initialView: flags.view,
         host: flags.host,
+        namespace: flags.namespace,
+        readOnly: flags['read-only'],
         connection: flagWords(this.connectionFlags),
         signal: source.refused,
         ascii: flags.ascii ? true : undefined,

@@ -2,7 +2,18 @@ import type { TopologyView } from '../core/rebalance/topology-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { Act, PendingAction } from './act.js';
 import type { RepairsResult } from './job-facts.js';
-import type { HotFacts, Link, Lookup, Moment, Prompt, Size, ViewName } from './state.js';
+import type { NodeAction } from './node-actions.js';
+import type {
+  Browse,
+  HotFacts,
+  Link,
+  Lookup,
+  Moment,
+  Prompt,
+  Sheet,
+  Size,
+  ViewName,
+} from './state.js';
 
 /** How far the selection moves: rows, pages, or to an end. */
 export type Motion =
@@ -31,6 +42,9 @@ export type Action =
   | { readonly type: 'back' }
   | { readonly type: 'prompt'; readonly prompt: Prompt | undefined }
   | { readonly type: 'confirmation'; readonly confirmation: PendingAction | undefined }
+  | { readonly type: 'sheet'; readonly sheet: Sheet | undefined }
+  | { readonly type: 'browse'; readonly browse: Browse }
+  | { readonly type: 'scan'; readonly namespace?: string | undefined; readonly prefix?: string }
   | { readonly type: 'filter'; readonly text: string }
   | { readonly type: 'sort-next' }
   | { readonly type: 'sort'; readonly column: string }
@@ -55,6 +69,8 @@ export type Effect =
   | { readonly type: 'toggle-traffic' }
   | { readonly type: 'look-up'; readonly key: string }
   | { readonly type: 'act'; readonly act: Act }
+  | { readonly type: 'node-action'; readonly action: NodeAction; readonly node: string }
+  | { readonly type: 'confirm' | 'abandon' }
   | { readonly type: 'view-from'; readonly name: string }
   | { readonly type: 'set-interval'; readonly intervalMs: number };
 

@@ -11,6 +11,8 @@ export interface Binding {
   readonly text: string;
   /** Priority and text in the footer. Absent for keys listed only in help. */
   readonly hint?: readonly [rank: number, text: string] | undefined;
+  /** Whether it leads to a change of the cluster. */
+  readonly changes?: boolean;
   /** Returns the command to run for the selected row. */
   run(state: State, selected: string | undefined): Command | undefined;
 }

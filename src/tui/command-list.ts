@@ -4,7 +4,7 @@ export interface CommandEntry {
   readonly usage: string;
   readonly text: string;
   /** The source of completions for the argument. */
-  readonly argument?: 'node' | 'sort' | undefined;
+  readonly argument?: 'node' | 'sort' | 'namespace' | undefined;
 }
 
 const entry = (usage: string, text: string, argument?: CommandEntry['argument']): CommandEntry => ({
@@ -28,6 +28,8 @@ export const COMMANDS: readonly CommandEntry[] = [
   entry('help', 'keys and commands'),
   entry('view NAME', 'view the cluster from a node', 'node'),
   entry('key KEY', "find a key's owners"),
+  entry('keys', 'browse keys'),
+  entry('namespace NAME', 'browse the keys of a namespace', 'namespace'),
   entry('filter TEXT', 'show matching rows; !TEXT inverts the match'),
   entry('sort COLUMN', 'sort the rows', 'sort'),
   entry('interval 2s', 'refresh interval'),

@@ -3,7 +3,7 @@ import type { Command } from './actions.js';
 import type { Keystroke } from './keys.js';
 
 /** Input this soon after a confirmation opens is pasted or buffered text, not a response. */
-const UNREAD_MS = 200;
+export const UNREAD_MS = 200;
 
 /** Asks the user for confirmation. */
 export function requestConfirmation(confirmation: PendingAction): Command {

@@ -2,12 +2,14 @@ import type { NodeView } from '../core/views/node-views.js';
 import { actOnHints } from './act-on-hints.js';
 import { actOnJob } from './act-on-job.js';
 import { commandLine, type Act, type ActEnd } from './act.js';
+import { ActionRunner } from './action-runner.js';
 import type { Action, Command, Effect } from './actions.js';
 import { messageOf, withDeadline } from './deadline.js';
 import { Follower } from './follower.js';
 import { frame } from './frame.js';
 import { HotWatch } from './hot-watch.js';
 import { JobWatch } from './job-watch.js';
+import { KeyBrowser } from './key-browser.js';
 import { commandsFor } from './keymap.js';
 import type { Keystroke } from './keys.js';
 import { plain } from './line.js';
@@ -40,6 +42,8 @@ export class Dashboard {
   readonly #follower: Follower;
   readonly #jobs: JobWatch;
   readonly #hot: HotWatch;
+  readonly #keys: KeyBrowser;
+  readonly #runner: ActionRunner;
   /** The cluster command that is awaiting a reply. */
   #inFlight: string | undefined;
 
@@ -63,6 +67,8 @@ export class Dashboard {
     };
     this.#jobs = new JobWatch(watchParts);
     this.#hot = new HotWatch(watchParts);
+    this.#keys = new KeyBrowser(watchParts);
+    this.#runner = new ActionRunner(watchParts);
   }
 
   /** Follows the cluster until stopped. */
@@ -74,6 +80,8 @@ export class Dashboard {
     this.#follower.stop();
     this.#jobs.stop();
     this.#hot.stop();
+    this.#keys.stop();
+    this.#runner.stop();
   }
 
   /** Applies keystrokes and renders the result before returning. */
@@ -90,6 +98,7 @@ export class Dashboard {
   #refresh(): void {
     this.#jobs.refresh();
     this.#hot.refresh();
+    this.#keys.refresh();
   }
 
   #perform(command: Command): void {
@@ -127,6 +136,15 @@ export class Dashboard {
         break;
       case 'act':
         void this.#act(effect.act);
+        break;
+      case 'node-action':
+        void this.#runner.run(effect.action, effect.node);
+        break;
+      case 'confirm':
+        this.#runner.confirm();
+        break;
+      case 'abandon':
+        this.#runner.stop();
         break;
       case 'view-from':
         this.#viewFrom(effect.name);
@@ -184,7 +202,12 @@ export class Dashboard {
     // Ignore a reply that arrives after esc or after a lookup of another key.
     const isWanted = (): boolean => store.state.lookup?.key === key;
     try {
-      const pending = source.owners(new TextEncoder().encode(key), this.#follower.target);
+      const { namespace } = store.state.browse;
+      const pending = source.owners(
+        new TextEncoder().encode(key),
+        this.#follower.target,
+        namespace,
+      );
       const owners = await withDeadline(pending, LOOK_UP_MS, 'no reply within 5 s');
       if (isWanted()) store.dispatch({ type: 'lookup', lookup: { key, owners, error: undefined } });
     } catch (error) {

@@ -4,6 +4,7 @@ import type { Binding } from './binding.js';
 import { globalBindings } from './global-bindings.js';
 import { clean, clip, joinFitting, lineWidth, span, justify, type Line } from './line.js';
 import { completions } from './prompt.js';
+import { sheetKeyLine } from './sheet.js';
 import type { Prompt, State } from './state.js';
 import type { Theme } from './theme.js';
 import { VIEW_BINDINGS } from './view-bindings.js';
@@ -18,7 +19,7 @@ export function footLines(state: State, window: Window, theme: Theme): readonly 
 
 function positionRule(state: State, window: Window, theme: Theme): Line {
   const title = ruleTitle(state, theme);
-  const shown = position(window);
+  const shown = `${state.readOnly ? 'actions off' : ''}  ${position(window)}`.trim();
   const note: Line | undefined = shown === '' ? undefined : [span(shown)];
   return rule(state.size.columns, theme.glyphs, { title, note });
 }
@@ -37,6 +38,7 @@ function ruleTitle(
 function lastLine(state: State, width: number, theme: Theme): Line {
   if (state.confirmation !== undefined) return confirmationLine(state.confirmation, width, theme);
   if (state.prompt !== undefined) return promptLine(state, state.prompt, width);
+  if (state.sheet !== undefined) return sheetKeyLine(state.sheet);
   const { notice, now } = state;
   if (notice !== undefined && now.monoMs < notice.untilMs) {
     return clip(
@@ -61,7 +63,7 @@ function confirmationLine(confirmation: PendingAction, width: number, theme: The
   return [span(' '), ...text, span(' '), ...keys];
 }
 
-const SIGNS = { filter: '/', command: ':', key: 'key: ' } as const;
+const SIGNS = { filter: '/', command: ':', key: 'key: ', prefix: 'prefix: ' } as const;
 
 function promptLine(state: State, prompt: Prompt, width: number): Line {
   const sign = ` ${SIGNS[prompt.kind]}`;
@@ -78,8 +80,12 @@ function promptLine(state: State, prompt: Prompt, width: number): Line {
 
 /** Renders the key hints for this view, dropping low-priority ones that do not fit. */
 function keyLine(state: State, width: number): Line {
-  const bindings = [...VIEW_BINDINGS[state.view], ...globalBindings(state)].filter(
-    ({ hint }) => hint !== undefined,
+  const own = VIEW_BINDINGS[state.view];
+  const global = globalBindings(state).filter(({ label }) =>
+    own.every((one) => one.label !== label),
+  );
+  const bindings = [...own, ...global].filter(
+    ({ hint, changes }) => hint !== undefined && !(state.readOnly && changes === true),
   );
   const sorted = bindings.sort((a, b) => rankOf(a) - rankOf(b));
   const quit = sorted.at(-1);

@@ -3,6 +3,7 @@ import { footLines } from './footer.js';
 import { headLines } from './header.js';
 import { bodyArea, MIN_SIZE, tooSmall } from './layout.js';
 import { clean, clip, pad, recolour, span, type Line } from './line.js';
+import { drawSheet } from './sheet.js';
 import { isStale, shownFacts, type Size, type State } from './state.js';
 import type { Theme } from './theme.js';
 import { nodePane } from './views/node-pane.js';
@@ -13,7 +14,9 @@ export function frame(state: State, theme: Theme): readonly Line[] {
   if (tooSmall(state.size)) return tooSmallLines(state.size);
   const { columns, rows } = state.size;
   const head = headLines(state, theme);
-  const { lines, window } = currentView(state).draw(state, theme);
+  const { lines, window } = state.sheet
+    ? drawSheet(state, state.sheet)
+    : currentView(state).draw(state, theme);
   const foot = footLines(state, window, theme);
   const { height } = bodyArea(state);
   const body =

@@ -5,6 +5,7 @@ import { quitBinding } from './quit.js';
 import { eventId } from './rows.js';
 import { TABBED_VIEWS, type State } from './state.js';
 import { hotRowText } from './views/hot.js';
+import { selectedKey } from './views/keys.js';
 import { routerRowText } from './views/routers.js';
 
 const INTERVAL_STEP_MS = 250;
@@ -77,9 +78,9 @@ const searching: readonly Binding[] = [
 
 const switching: readonly Binding[] = [
   ...TABBED_VIEWS.map((view, i) => {
-    const label = i === 0 ? `1 to ${TABBED_VIEWS.length}` : '';
+    const label = i === 0 ? '1 to 9, 0' : '';
     return does(
-      { keystrokes: [String(i + 1)], label, text: TABBED_VIEWS.join(', ') },
+      { keystrokes: [String((i + 1) % 10)], label, text: 'open the view with that number' },
       { type: 'view', view },
     );
   }),
@@ -109,7 +110,7 @@ const display: readonly Binding[] = [
   // `-` returns to the last view, as in k9s, so use `_`, the same key with shift.
   interval('', ['_'], -INTERVAL_STEP_MS),
   does(
-    { keystrokes: ['w'], label: 'w', text: 'wide table: hide the side pane' },
+    { keystrokes: ['w'], label: 'w', text: 'wide table: hide the side pane or the charts' },
     { type: 'toggle', what: 'wide' },
   ),
   does(
@@ -139,7 +140,7 @@ const actions: readonly Binding[] = [
   ),
   causes({ keystrokes: ['ctrl-z'], label: 'ctrl-z', text: 'suspend' }, { type: 'suspend' }),
   does(
-    { keystrokes: ['?', '0'], label: '?', text: 'toggle help', hint: [9, '? help'] },
+    { keystrokes: ['?'], label: '?', text: 'toggle help', hint: [9, '? help'] },
     { type: 'view', view: 'help' },
   ),
   causes({ keystrokes: ['ctrl-c'], label: '', text: '' }, { type: 'quit' }),
@@ -160,6 +161,7 @@ function trafficBindings({ isTrafficOn, view }: State): readonly Binding[] {
 }
 
 function rowText(state: State, id: string): string {
+  if (state.view === 'keys') return selectedKey(state)?.text ?? id;
   if (state.view === 'hot') return hotRowText(state, id);
   if (state.view === 'routers') return routerRowText(state, id);
   return state.view === 'events' ? eventText(state, id) : id;

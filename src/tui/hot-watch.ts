@@ -1,22 +1,14 @@
 import { HOT_LIMITS } from '../core/hot/hot-limits.js';
 import { tickIntervalMs } from '../core/views/event-views.js';
-import type { Action } from './actions.js';
 import { messageOf, withDeadline } from './deadline.js';
-import type { SourceNode, TickSource } from './source.js';
-import type { State } from './state.js';
+import type { WatchParts } from './watch-parts.js';
 
 /** Each request goes to every node, and the counts change once a second. */
 const LATEST_MS = 900;
 const PEAKS_MS = 5000;
 const RESPONSE_MS = 4000;
 
-export interface HotWatchParts {
-  readonly source: Pick<TickSource, 'hot'>;
-  state(): State;
-  /** The viewed node. */
-  target(): SourceNode | undefined;
-  dispatch(action: Action): void;
-}
+type HotWatchParts = WatchParts<'hot'>;
 
 /** Polls for the busiest keys while the Hot view is open. Ticks carry no keys, but trigger it. */
 export class HotWatch {

@@ -5,8 +5,7 @@ import { eachAtOnce } from '../stdx/at-once.js';
 import type { Action } from './actions.js';
 import { messageOf, withDeadline } from './deadline.js';
 import type { RepairsResult } from './job-facts.js';
-import type { SourceNode, TickSource } from './source.js';
-import type { State } from './state.js';
+import type { WatchParts } from './watch-parts.js';
 
 /** The nodes' parts in a plan rarely change, and their progress arrives with the ticks. */
 const TOPOLOGY_MS = 3000;
@@ -17,13 +16,7 @@ const NODES_AT_ONCE = 12;
 const POLLS_PER_PASS = 15;
 const RESPONSE_MS = 4000;
 
-export interface JobWatchParts {
-  readonly source: Pick<TickSource, 'topology' | 'repairs'>;
-  state(): State;
-  /** The viewed node. */
-  target(): SourceNode | undefined;
-  dispatch(action: Action): void;
-}
+type JobWatchParts = WatchParts<'topology' | 'repairs'>;
 
 /**
  * Polls for job details that ticks do not carry, while a view shows them. Polls are throttled, and

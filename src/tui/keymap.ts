@@ -1,11 +1,12 @@
 import type { Command } from './actions.js';
 import type { Binding } from './binding.js';
-import { confirmationCommands } from './confirmation.js';
+import { confirmationCommands, refuse } from './confirmation.js';
 import { globalBindings } from './global-bindings.js';
 import type { Keystroke } from './keys.js';
 import { tooSmall } from './layout.js';
 import { promptCommands } from './prompt.js';
 import { quitCommand } from './quit.js';
+import { sheetCommands } from './sheet.js';
 import type { State } from './state.js';
 import { VIEW_BINDINGS } from './view-bindings.js';
 import { selectedId } from './views/registry.js';
@@ -24,7 +25,11 @@ export function commandsFor(state: State, keystroke: Keystroke): readonly Comman
     );
   }
   if (state.prompt !== undefined) return promptCommands(state, state.prompt, keystroke);
-  const command = bindingOf(state, keystroke)?.run(state, selectedId(state));
+  if (state.sheet !== undefined) return sheetCommands(state, state.sheet, keystroke);
+  const binding = bindingOf(state, keystroke);
+  if (state.readOnly && binding?.changes === true)
+    return [refuse('actions are off: the dashboard was opened with --read-only')];
+  const command = binding?.run(state, selectedId(state));
   return command === undefined ? [] : [command];
 }
 

@@ -33,9 +33,8 @@ export function bodyArea(state: State): Area {
   const hasPane =
     columns >= PANE_FROM_COLUMNS &&
     !state.wide &&
-    (state.view === 'overview' ||
-      state.view === 'ring' ||
-      (state.view === 'gossip' && !state.matrix));
+    state.sheet === undefined &&
+    (state.view === 'overview' || state.view === 'ring');
   const pane = hasPane ? PANE_COLUMNS : 0;
   return {
     width: hasPane ? columns - pane - 1 : columns,

@@ -30,6 +30,10 @@ export interface DashboardOptions {
   readonly connection?: readonly string[] | undefined;
   /** The host to which the lists of nodes are filtered at first. */
   readonly host?: string | undefined;
+  /** Turns off everything that changes the cluster. */
+  readonly readOnly?: boolean | undefined;
+  /** The namespace that is browsed first. */
+  readonly namespace?: string | undefined;
   /** Closes the dashboard when aborted. */
   readonly signal?: AbortSignal | undefined;
   /** Folder for snapshots. Default: the working directory. */
@@ -93,12 +97,9 @@ function themeOf({ ascii, color, env }: DashboardOptions): ReturnType<typeof mak
 function makeStore(terminal: Terminal, options: DashboardOptions): Store {
   const read = (): Moment => ({ monoMs: performance.now(), wallMs: Date.now() });
   const state = initialState(read(), {
+    ...options,
     size: terminal.size(),
-    intervalMs: options.intervalMs,
     view: options.initialView ?? 'overview',
-    stopsCluster: options.stopsCluster,
-    connection: options.connection,
-    host: options.host,
   });
   return new Store({ ...state, isTrafficOn: options.traffic?.isOn }, read);
 }

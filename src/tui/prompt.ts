@@ -57,6 +57,7 @@ function cancel(prompt: Prompt): readonly Command[] {
 
 function submit({ kind, text }: Prompt, state: State): readonly Command[] {
   if (kind === 'filter') return [];
+  if (kind === 'prefix') return act({ type: 'scan', prefix: text });
   if (kind === 'key') return text === '' ? [] : [{ effect: { type: 'look-up', key: text } }];
   const words = text.trim();
   return words === '' ? [] : commandsOf(words, state);
@@ -105,6 +106,10 @@ function perform(name: string, argument: string, state: State): readonly Command
         ...act({ type: 'view', view: 'ring' }),
         { effect: { type: 'look-up', key: argument } },
       ];
+    case 'keys':
+      return act({ type: 'scan', prefix: argument });
+    case 'namespace':
+      return act({ type: 'scan', namespace: argument });
     case 'filter':
       return act({ type: 'filter', text: argument });
     case 'sort':
@@ -153,15 +158,13 @@ export function completions(state: State, prompt: Prompt): readonly string[] {
   }
   const of = COMMANDS.find(({ name }) => name === word)?.argument;
   const nodes = shownFacts(state).tick?.status.nodes ?? [];
-  const names =
-    of === 'node'
-      ? nodes.map(({ name }) => name)
-      : of === 'sort'
-        ? currentView(state)
-            .sorts(state)
-            .map(({ id }) => id)
-        : [];
-  return names.filter((name) => name.startsWith(argument));
+  const sorts = currentView(state).sorts(state);
+  const names = {
+    node: nodes.map(({ name }) => name),
+    sort: sorts.map(({ id }) => id),
+    namespace: state.browse.namespaces,
+  };
+  return of === undefined ? [] : names[of].filter((name) => name.startsWith(argument));
 }
 
 function complete(state: State, prompt: Prompt): string {

@@ -1,11 +1,19 @@
 import { LIMITS } from '../core/limits.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { Action, Motion, Timed } from './actions.js';
+import { withSample } from './gossip-history.js';
 import { remember } from './history.js';
 import { withRepairs, type JobFacts } from './job-facts.js';
 import { repairJobs } from './job-rows.js';
 import { eventId } from './rows.js';
-import { shownFacts, type Facts, type Place, type Severity, type State } from './state.js';
+import {
+  NEW_SCAN,
+  shownFacts,
+  type Facts,
+  type Place,
+  type Severity,
+  type State,
+} from './state.js';
 import { trackPlan, trackRepairs } from './tracks.js';
 import { matrixSubjects } from './views/matrix.js';
 import { subjectOf } from './views/node.js';
@@ -45,6 +53,12 @@ export function reduce(before: State, { action, now }: Timed): State {
       return { ...state, prompt: action.prompt };
     case 'confirmation':
       return { ...state, confirmation: action.confirmation, confirmationOpenedMs: now.monoMs };
+    case 'sheet': {
+      const isNew = action.sheet?.step.kind !== state.sheet?.step.kind;
+      return { ...state, sheet: action.sheet, ...(isNew && { confirmationOpenedMs: now.monoMs }) };
+    }
+    case 'browse':
+      return { ...state, browse: action.browse };
     case 'interval':
       return { ...state, intervalMs: action.intervalMs };
     case 'traffic':
@@ -71,6 +85,7 @@ export function reduce(before: State, { action, now }: Timed): State {
     case 'sort-next':
     case 'sort':
     case 'sort-reverse':
+    case 'scan':
     case 'follow':
       return moveAbout(state, action);
   }
@@ -88,7 +103,8 @@ type Still =
   | 'prompt'
   | 'confirmation'
   | 'interval';
-type Shown = 'freeze' | 'lookup' | 'notice' | 'severity' | 'toggle' | 'traffic';
+type Shown =
+  'freeze' | 'lookup' | 'notice' | 'severity' | 'toggle' | 'traffic' | 'sheet' | 'browse';
 type Moving = Exclude<Action, { type: Still | Shown }>;
 
 /** Applies a navigation action. */
@@ -119,9 +135,18 @@ function moveAbout(state: State, action: Moving): State {
       return inPlace(state, { sort: action.column, reverse: startsLarge(state, action.column) });
     case 'sort-reverse':
       return inPlace(state, { reverse: !place.reverse });
+    case 'scan':
+      return rescan(state, action);
     case 'follow':
       return inPlace(state, { selected: undefined, index: 0, top: 0 });
   }
+}
+
+/** Lists the keys afresh. A selected key stays selected if it is found again. */
+function rescan(state: State, change: Omit<Extract<Action, { type: 'scan' }>, 'type'>): State {
+  const { namespace = state.browse.namespace, prefix = state.browse.prefix } = change;
+  const browse = { namespace, prefix, namespaces: state.browse.namespaces, ...NEW_SCAN };
+  return inPlace(goTo({ ...state, browse }, 'keys'), { index: 0, top: 0 });
 }
 
 function withTick(facts: Facts, tick: WatchTick, monoMs: number): Facts {
@@ -129,6 +154,7 @@ function withTick(facts: Facts, tick: WatchTick, monoMs: number): Facts {
     tick,
     receivedMs: monoMs,
     history: remember(facts.history, tick.status),
+    gossip: withSample(facts.gossip, tick, monoMs),
     tracks: trackPlan(facts.tracks, tick.status, monoMs),
     jobs: facts.jobs,
     hot: facts.hot,
@@ -228,6 +254,7 @@ function destination(
 function back(state: State, place: Place): State {
   if (state.view === 'ring' && state.lookup !== undefined) return { ...state, lookup: undefined };
   if (place.filter !== '') return inPlace(state, { filter: '', top: 0 });
+  if (state.view === 'keys' && state.browse.prefix !== '') return rescan(state, { prefix: '' });
   if (state.view === 'gossip' && state.matrix) return { ...state, matrix: false };
   if (place.sort !== undefined || place.reverse) {
     return inPlace(state, { sort: undefined, reverse: false });

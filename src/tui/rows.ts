@@ -110,12 +110,36 @@ export function hintRows(state: State): readonly TargetHints[] {
   );
 }
 
+/** Nodes notice the same change of liveness within this time. */
+const SAME_VERDICT_MS = 15_000;
+const distinctEvents = new WeakMap<readonly EventView[], readonly EventView[]>();
+
+/** Returns the events, oldest first. What several nodes logged about the cluster appears once. */
+export function shownEvents(state: State): readonly EventView[] {
+  const { events } = shownFacts(state);
+  const latest = new Map<string, { readonly untilMs: number; readonly nodes: Set<string> }>();
+  const isNew = ({ kind, message, node, atMs }: EventView): boolean => {
+    if (kind !== 'gossip' && kind !== 'metadata') return true;
+    // After `n2 down:`, each node gives its own figures.
+    const subject = kind === 'gossip' ? message.split(' ', 2).join() : message;
+    const first = latest.get(subject);
+    const isRepeat = first !== undefined && atMs <= first.untilMs && !first.nodes.has(node);
+    const untilMs = kind === 'gossip' ? atMs + SAME_VERDICT_MS : Infinity;
+    if (isRepeat) first.nodes.add(node);
+    else latest.set(subject, { untilMs, nodes: new Set([node]) });
+    return !isRepeat;
+  };
+  const distinct = distinctEvents.get(events) ?? events.filter(isNew);
+  distinctEvents.set(events, distinct);
+  return distinct;
+}
+
 /** Events of at least the chosen severity, newest first. */
 export function eventRows(state: State): readonly EventView[] {
   const { filter } = state.places.events;
   const min = RANK[state.severity];
-  return shownFacts(state)
-    .events.filter(
+  return shownEvents(state)
+    .filter(
       (event) =>
         RANK[event.severity] >= min &&
         matches(filter, [event.node, event.kind, event.severity, clean(event.message)]),

@@ -29,6 +29,7 @@ export async function saveSnapshot(
       status: tick?.status,
       ring: tick?.ring,
       gossip: tick?.gossip,
+      activity: tick?.activity,
       topology: jobs.topology,
       repairs: [...jobs.repairs].flatMap(([, { jobs: driven }]) => driven),
       events,

@@ -1,4 +1,7 @@
+import type { ScanEntry } from '../client/scan-entry.js';
+import type { ScanOptions, ScanPage } from '../client/scan.js';
 import type { HotQuery, HotView } from '../core/hot/hot-views.js';
+import type { Sibling } from '../core/operations.js';
 import type { TopologyView } from '../core/rebalance/topology-views.js';
 import type { RepairJobView } from '../core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
@@ -25,6 +28,20 @@ export interface TrafficSwitch {
   stop(): string;
 }
 
+/** A command of the CLI, to be run inside the dashboard. */
+export interface CommandCall {
+  readonly id: string;
+  readonly args: readonly string[];
+  readonly width: number;
+  readonly signal: AbortSignal;
+  readonly print: (text: string) => void;
+  /** Rejects unless the user agrees to what was printed. */
+  readonly confirm: () => Promise<void>;
+}
+
+export type ListedKey = Pick<ScanEntry, 'key' | 'sizeBytes' | 'version' | 'expiresAtMs'>;
+export type KeyPage = Omit<ScanPage, 'entries'> & { readonly entries: readonly ListedKey[] };
+
 export interface TickOptions {
   /** The node to watch, or undefined for the first reachable one. */
   readonly node: SourceNode | undefined;
@@ -42,7 +59,20 @@ export interface TickSource {
    */
   watch(options: TickOptions, signal: AbortSignal): AsyncIterable<WatchTick>;
   /** Returns a key's owners and the record that each one holds. */
-  owners(key: Uint8Array, node: SourceNode | undefined): Promise<OwnersView>;
+  owners(key: Uint8Array, node: SourceNode | undefined, namespace?: string): Promise<OwnersView>;
+  namespaces(node: SourceNode | undefined): Promise<readonly string[]>;
+  /** Returns one page of keys, without their values. */
+  scan(options: ScanOptions, node: SourceNode | undefined): Promise<KeyPage>;
+  /** Returns a key's value, its siblings, or nothing. */
+  values(
+    key: Uint8Array,
+    node: SourceNode | undefined,
+    namespace: string,
+  ): Promise<readonly Sibling[]>;
+  /** Rejects unless the user may change the cluster. */
+  requireOperator(node: SourceNode | undefined): Promise<void>;
+  /** Returns whether the command succeeded. */
+  command(call: CommandCall, node: SourceNode | undefined): Promise<boolean>;
   /** Returns the busiest keys of the cluster. */
   hot(query: HotQuery, node: SourceNode | undefined): Promise<HotView>;
   /** Applies an action to the hints that `node` stores for `target`. */

@@ -2,11 +2,14 @@ import type { HotQuery, HotView } from '../core/hot/hot-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { OwnersView } from '../core/views/ring-views.js';
 import type { PendingAction } from './act.js';
+import type { GossipSample } from './gossip-history.js';
 import { NO_HISTORY, type History } from './history.js';
 import { NO_JOBS, type JobFacts } from './job-facts.js';
+import type { NodeAction } from './node-actions.js';
+import type { ListedKey } from './source.js';
 import { NO_TRACKS, type Tracks } from './tracks.js';
 
-/** The views in tab order. Each view's position, starting at 1, is its shortcut key. */
+/** The views in tab order. Their shortcut keys are 1 to 9, then 0. */
 export const TABBED_VIEWS = [
   'overview',
   'ring',
@@ -17,6 +20,7 @@ export const TABBED_VIEWS = [
   'events',
   'hot',
   'routers',
+  'keys',
 ] as const;
 
 export type ViewName = (typeof TABBED_VIEWS)[number] | 'help';
@@ -37,6 +41,7 @@ export interface Facts {
   readonly tick: WatchTick | undefined;
   readonly receivedMs: number;
   readonly history: History;
+  readonly gossip: readonly GossipSample[];
   /** Progress history of plans and repairs. */
   readonly tracks: Tracks;
   readonly jobs: JobFacts;
@@ -80,7 +85,7 @@ export interface Place {
 
 /** A text input that captures all keys while it is open. */
 export interface Prompt {
-  readonly kind: 'filter' | 'command' | 'key';
+  readonly kind: 'filter' | 'command' | 'key' | 'prefix';
   readonly text: string;
   /** The text to restore on esc. */
   readonly before: string;
@@ -91,6 +96,44 @@ export interface Lookup {
   readonly key: string;
   readonly owners: OwnersView | undefined;
   readonly error: string | undefined;
+}
+
+export interface KeyRow extends ListedKey {
+  readonly id: string;
+  readonly text: string;
+}
+
+/** What the Keys view has asked for and found. */
+export interface Browse {
+  readonly namespace: string;
+  readonly prefix: string;
+  readonly namespaces: readonly string[];
+  readonly rows: readonly KeyRow[];
+  readonly isLoading: boolean;
+  readonly progress: number;
+  /** Where the scan continues, if it has stopped early. */
+  readonly cursor?: string | undefined;
+  readonly error?: string | undefined;
+  /** The replicas and the value of one row. A string is an error. */
+  readonly detail?: {
+    readonly id: string;
+    readonly owners: OwnersView | string;
+    readonly value: readonly string[] | string;
+  };
+}
+
+export const NEW_SCAN = { rows: [], isLoading: true, progress: 0 };
+
+/** A page of text that covers the view and captures all keys. */
+export interface Sheet {
+  readonly title: string;
+  readonly lines: readonly string[];
+  readonly top: number;
+  readonly step:
+    | { readonly kind: 'menu'; readonly node: string; readonly actions: readonly NodeAction[] }
+    /** Without a name to type, `y` confirms. */
+    | { readonly kind: 'asking'; readonly name: string | undefined; readonly typed: string }
+    | { readonly kind: 'planning' | 'running' | 'done' | 'failed' | 'reading' };
 }
 
 interface Notice {
@@ -128,6 +171,9 @@ export interface State {
   readonly confirmation: PendingAction | undefined;
   /** When the last confirmation opened. */
   readonly confirmationOpenedMs: number;
+  readonly sheet: Sheet | undefined;
+  readonly readOnly: boolean;
+  readonly browse: Browse;
   readonly lookup: Lookup | undefined;
   readonly notice: Notice | undefined;
   readonly header: boolean;
@@ -162,6 +208,8 @@ export function initialState(
     readonly view: ViewName;
     readonly stopsCluster?: boolean | undefined;
     readonly connection?: readonly string[] | undefined;
+    readonly readOnly?: boolean | undefined;
+    readonly namespace?: string | undefined;
     /** The host to which the lists of nodes are filtered. */
     readonly host?: string | undefined;
   },
@@ -176,6 +224,7 @@ export function initialState(
       tick: undefined,
       receivedMs: now.monoMs,
       history: NO_HISTORY,
+      gossip: [],
       tracks: NO_TRACKS,
       jobs: NO_JOBS,
       events: [],
@@ -195,6 +244,7 @@ export function initialState(
       events: START,
       hot: START,
       routers: START,
+      keys: START,
       help: START,
     },
     node: undefined,
@@ -203,6 +253,9 @@ export function initialState(
     prompt: undefined,
     confirmation: undefined,
     confirmationOpenedMs: now.monoMs,
+    sheet: undefined,
+    readOnly: options.readOnly ?? false,
+    browse: { namespace: options.namespace ?? 'default', prefix: '', namespaces: [], ...NEW_SCAN },
     lookup: undefined,
     notice: undefined,
     header: true,

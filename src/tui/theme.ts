@@ -18,6 +18,8 @@ export interface Glyphs {
   readonly ascending: string;
   readonly cut: string;
   readonly pointer: string;
+  readonly to: string;
+  readonly from: string;
   /** Marks a live node or a zero count. */
   readonly dot: string;
   /** Marks an unavailable part of a bar. */
@@ -44,6 +46,8 @@ const UNICODE: Glyphs = {
   ascending: '▲',
   cut: '…',
   pointer: '▲',
+  to: '→',
+  from: '←',
   dot: '·',
   broken: '╳',
 };
@@ -62,6 +66,8 @@ const ASCII: Glyphs = {
   ascending: '^',
   cut: '~',
   pointer: '^',
+  to: '>',
+  from: '<',
   dot: '.',
   broken: 'x',
 };

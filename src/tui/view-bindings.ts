@@ -6,7 +6,9 @@ import { requestConfirmation, refuse } from './confirmation.js';
 import { confirmCancel, confirmPause } from './job-confirmation.js';
 import { jobRows, type JobRow } from './job-rows.js';
 import { hintRows } from './rows.js';
+import { openActions } from './sheet.js';
 import { shownFacts, type State, type ViewName } from './state.js';
+import { selectedKey } from './views/keys.js';
 import { subjectOf } from './views/node.js';
 
 const openNode: Binding = {
@@ -38,6 +40,67 @@ const viewFrom: Binding = {
   },
 };
 
+const nodeActions: Binding = {
+  keystrokes: ['a'],
+  label: 'a',
+  text: 'act on the node: repair, drain and more',
+  hint: [2.5, 'a actions'],
+  changes: true,
+  run: (state, selected) => {
+    const name = state.view === 'node' ? subjectOf(state)?.name : selected;
+    return name === undefined ? undefined : openActions(state, name);
+  },
+};
+
+const nextNamespace = ({ browse: { namespace, namespaces } }: State, count: 1 | -1): Command => {
+  const at = (namespaces.indexOf(namespace) + count) % namespaces.length;
+  return act({ type: 'scan', namespace: namespaces.at(at) });
+};
+
+const onKeys: readonly Binding[] = [
+  {
+    keystrokes: ['/'],
+    label: '/',
+    text: 'list the keys with a prefix; \\xNN is a byte',
+    hint: [2, '/ prefix'],
+    run: ({ browse }) =>
+      act({ type: 'prompt', prompt: { kind: 'prefix', text: browse.prefix, before: '' } }),
+  },
+  {
+    keystrokes: ['['],
+    label: '[ ]',
+    text: 'previous, next namespace',
+    hint: [2.1, '[] namespace'],
+    run: (state) => nextNamespace(state, -1),
+  },
+  { keystrokes: [']'], label: '', text: '', run: (state) => nextNamespace(state, 1) },
+  {
+    keystrokes: ['enter'],
+    label: 'enter',
+    text: 'show the value on the whole screen',
+    hint: [2.2, 'enter value'],
+    run: (state, id) => {
+      const { detail } = state.browse;
+      if (detail === undefined || detail.id !== id) return undefined;
+      const [title, lines] = [selectedKey(state)?.text ?? '', [detail.value].flat()];
+      return act({ type: 'sheet', sheet: { title, lines, top: 0, step: { kind: 'reading' } } });
+    },
+  },
+  {
+    keystrokes: ['m'],
+    label: 'm',
+    text: 'scan for more keys',
+    run: ({ browse }) =>
+      browse.cursor === undefined || browse.isLoading
+        ? undefined
+        : act({ type: 'browse', browse: { ...browse, isLoading: true } }),
+  },
+  does(
+    { keystrokes: ['ctrl-r'], label: 'ctrl-r', text: 'read again', hint: [3, 'ctrl-r reload'] },
+    { type: 'scan' },
+  ),
+];
+
 const nextSort = does(
   {
     keystrokes: ['s'],
@@ -59,6 +122,7 @@ const onHints: readonly Binding[] = [
     label: 'r',
     text: 'replay its hints now; asks first',
     hint: [2.5, 'r replay'],
+    changes: true,
     run: (state, selected) => {
       const hints = selectedHints(state, selected);
       return hints === undefined ? undefined : confirmHints(hints, 'replay');
@@ -69,6 +133,7 @@ const onHints: readonly Binding[] = [
     label: 'P',
     text: 'pause or resume its hint replay; asks first',
     hint: [2.6, 'P hold back'],
+    changes: true,
     run: (state, selected) => {
       const hints = selectedHints(state, selected);
       if (hints === undefined) return undefined;
@@ -96,6 +161,7 @@ const onJobs: readonly Binding[] = [
     label: 'z',
     text: 'pause or resume the plan; asks first; also P',
     hint: [2.5, 'z pause/resume'],
+    changes: true,
     run: (state, selected) => {
       const job = selectedJob(state, selected);
       return job === undefined ? undefined : confirmPause(job);
@@ -106,6 +172,7 @@ const onJobs: readonly Binding[] = [
     label: 'C',
     text: 'cancel the plan or repair; asks first',
     hint: [2.6, 'C cancel'],
+    changes: true,
     run: (state, selected) => {
       const job = selectedJob(state, selected);
       return job === undefined ? undefined : confirmCancel(job);
@@ -120,7 +187,7 @@ const sorting: readonly Binding[] = [
 
 /** Per-view bindings, which override the global ones. */
 export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
-  overview: [openNode, viewFrom, ...sorting],
+  overview: [openNode, nodeActions, viewFrom, ...sorting],
   ring: [
     {
       keystrokes: ['g'],
@@ -130,11 +197,13 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
       run: () => act({ type: 'prompt', prompt: { kind: 'key', text: '', before: '' } }),
     },
     openNode,
+    nodeActions,
     viewFrom,
     ...sorting,
   ],
   gossip: [
     openNode,
+    nodeActions,
     does(
       { keystrokes: ['M'], label: 'M', text: 'toggle liveness matrix', hint: [5, 'M matrix'] },
       { type: 'toggle', what: 'matrix' },
@@ -170,6 +239,7 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
     ),
     does({ keystrokes: [']'], label: '', text: '' }, { type: 'next-node', count: 1 }),
     { ...openNode, hint: undefined },
+    nodeActions,
     viewFrom,
     ...sorting,
   ],
@@ -214,6 +284,7 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
     ...sorting,
   ],
   routers: sorting,
+  keys: [...onKeys, ...sorting],
   help: [],
 };
 

@@ -1,22 +1,39 @@
+import type { Config } from '@oclif/core';
 import type { KvClient } from '../../client/client.js';
 import { isRefusal } from '../../client/cluster/merge-errors.js';
 import type { NodeEndpoint } from '../../client/cluster/node-calls.js';
+import type { ScanOptions } from '../../client/scan.js';
 import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { KvError } from '../../core/errors.js';
 import type { HotQuery, HotView } from '../../core/hot/hot-views.js';
+import type { Sibling } from '../../core/operations.js';
 import type { TopologyView } from '../../core/rebalance/topology-views.js';
+import type { OnNotice } from '../../core/releases.js';
 import type { RepairResult, RepairCall, RepairJobView } from '../../core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../../core/views/hint-views.js';
 import type { OwnersView } from '../../core/views/ring-views.js';
 import { parseAddress } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
-import type { PlanChange, SourceNode, TickOptions, TickSource } from '../../tui/source.js';
+import { assert } from '../../stdx/assert.js';
+import type {
+  CommandCall,
+  KeyPage,
+  PlanChange,
+  SourceNode,
+  TickOptions,
+  TickSource,
+} from '../../tui/source.js';
 import { fetchHot } from '../hot/fetch-hot.js';
 import { fetchOwners } from '../ring/fetch-owners.js';
+import { requireOperator, runEmbedded } from './embedded-command.js';
 
-type Connect = (endpoints: readonly Endpoint[], onWarning: (warning: KvError) => void) => KvClient;
+type Connect = (
+  endpoints: readonly Endpoint[],
+  onWarning: (warning: KvError) => void,
+  onNotice: OnNotice,
+) => KvClient;
 
 /**
  * Feeds the dashboard over gRPC. A request for a specific node may be forwarded, but only that node
@@ -25,18 +42,23 @@ type Connect = (endpoints: readonly Endpoint[], onWarning: (warning: KvError) =>
 export class DashboardSource implements TickSource {
   readonly #endpoints: readonly Endpoint[];
   readonly #connect: Connect;
-  readonly #namespace: string | undefined;
+  readonly #config: Config | undefined;
+  /** The latest command, which shows notices about its change. */
+  #call: CommandCall | undefined;
   #opened: KvClient | undefined;
+  /** A client of the viewed node, for when no endpoint responds. */
+  #spare: { readonly address: string; readonly client: KvClient } | undefined;
   /** Index of the first endpoint of the next round. */
   #first = 0;
   readonly #refusal = new AbortController();
-  #wasAdmitted = false;
+  /** Undefined until a node has sent a tick. */
+  #clusterId: string | undefined;
   /** The client's latest warning, which is shown as an alert. */
   #warning: KvError | undefined;
 
-  /** Tries `endpoints` in order unless a specific node is requested. Looks up keys in `namespace`. */
-  constructor(endpoints: readonly Endpoint[], connect: Connect, namespace?: string) {
-    this.#namespace = namespace;
+  /** Tries `endpoints` in order unless a specific node is requested. `config` has the commands. */
+  constructor(endpoints: readonly Endpoint[], connect: Connect, config?: Config) {
+    this.#config = config;
     this.#endpoints = endpoints;
     this.#connect = connect;
   }
@@ -59,7 +81,7 @@ export class DashboardSource implements TickSource {
           signal,
         )) {
           ticked = true;
-          this.#wasAdmitted = true;
+          this.#clusterId = tick.status.clusterId;
           yield this.#warned(tick);
         }
         return;
@@ -70,15 +92,57 @@ export class DashboardSource implements TickSource {
       }
     }
     const refusal = errors.find(isRefusal);
-    if (refusal !== undefined && !this.#wasAdmitted) this.#refusal.abort(refusal);
+    if (refusal !== undefined && this.#clusterId === undefined) this.#refusal.abort(refusal);
     throw new KvError('KV_UNREACHABLE', errors.map(({ message }) => message).join('; '));
   }
 
-  async owners(key: Uint8Array, node: SourceNode | undefined): Promise<OwnersView> {
+  async owners(
+    key: Uint8Array,
+    node: SourceNode | undefined,
+    namespace?: string,
+  ): Promise<OwnersView> {
     const { view } = await fetchOwners((offline) =>
-      this.#query(node, (one, ms) => one.owners(key, { offline, namespace: this.#namespace }, ms)),
+      this.#query(node, (one, ms) => one.owners(key, { offline, namespace }, ms)),
     );
     return view;
+  }
+
+  async namespaces(node: SourceNode | undefined): Promise<readonly string[]> {
+    const { namespaces } = await this.#query(node, (one, ms) => one.namespaces(ms));
+    return namespaces.map(({ name }) => name);
+  }
+
+  async scan(options: ScanOptions, node: SourceNode | undefined): Promise<KeyPage> {
+    const page = await this.#read(node, (client) =>
+      client
+        .scan({ keysOnly: true, ...options })
+        .pages()
+        .next(),
+    );
+    assert(page.done !== true, 'a scan has a page');
+    return page.value;
+  }
+
+  async values(
+    key: Uint8Array,
+    node: SourceNode | undefined,
+    namespace: string,
+  ): Promise<readonly Sibling[]> {
+    const { values } = await this.#read(node, (client) => client.get(key, { namespace }));
+    return values.flatMap(({ value, version, expiresAtMs }) =>
+      version ? { value, version, expiresAtMs } : [],
+    );
+  }
+
+  async requireOperator(node: SourceNode | undefined): Promise<void> {
+    await this.#read(node, requireOperator);
+  }
+
+  async command(call: CommandCall, node: SourceNode | undefined): Promise<boolean> {
+    assert(this.#config !== undefined, 'the dashboard has the commands');
+    this.#call = call;
+    const client = await this.#read(node, (one) => one.describe().then(() => one));
+    return await runEmbedded(call, client, this.#config);
   }
 
   async events(limit: number, node: SourceNode | undefined): Promise<readonly EventView[]> {
@@ -115,6 +179,8 @@ export class DashboardSource implements TickSource {
   close(): void {
     this.#opened?.close();
     this.#opened = undefined;
+    this.#spare?.client.close();
+    this.#spare = undefined;
   }
 
   /** Returns the addresses of the endpoints that may belong to the cluster. @throws KvError */
@@ -123,7 +189,7 @@ export class DashboardSource implements TickSource {
       return new Set((await this.#client().usableEndpoints()).map(formatAddress));
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'KV_CLUSTER_MISMATCH') throw error;
-      if (!this.#wasAdmitted) this.#refusal.abort(error);
+      if (this.#clusterId === undefined) this.#refusal.abort(error);
       // The next client follows the majority, once there is one.
       this.close();
       throw error;
@@ -172,11 +238,33 @@ export class DashboardSource implements TickSource {
     return await client.askNode(endpoint, query);
   }
 
+  /** Reads through the endpoints, or through the viewed node if they are lost. @throws KvError */
+  async #read<T>(node: SourceNode | undefined, read: (client: KvClient) => Promise<T>): Promise<T> {
+    try {
+      return await read(this.#client());
+    } catch (error) {
+      if (!(error instanceof KvError) || error.code !== 'KV_UNREACHABLE' || !node) throw error;
+    }
+    if (this.#spare?.address !== node.address) {
+      const { host, port } = endpointOf(node);
+      this.#spare?.client.close();
+      this.#spare = { address: node.address, client: this.#open([{ host, port }]) };
+    }
+    const { client } = this.#spare;
+    if ((await client.describe()).clusterId === this.#clusterId) return await read(client);
+    throw new KvError('KV_CLUSTER_MISMATCH', `${node.address} belongs to another cluster`);
+  }
+
   #client(): KvClient {
-    this.#opened ??= this.#connect(this.#endpoints, (warning) => {
-      this.#warning = warning;
-    });
-    return this.#opened;
+    return (this.#opened ??= this.#open(this.#endpoints));
+  }
+
+  #open(endpoints: readonly Endpoint[]): KvClient {
+    const onNotice: OnNotice = ({ message }) => {
+      this.#call?.print(`warning: ${message}\n`);
+      return 0;
+    };
+    return this.#connect(endpoints, (warning) => (this.#warning = warning), onNotice);
   }
 }
 

@@ -216,14 +216,12 @@ If the local cluster is already running, this command opens its dashboard and le
     const addresses = state.nodes.map(({ listen }) => listen);
     const security = { tls: loadTls(devLogin(state.dir)) };
     const { endpoints } = chooseEndpoints(addresses.join(','), process.env);
-    const source = new DashboardSource(endpoints, (nodes, onWarning) =>
-      connect({
-        endpoints: nodes,
-        onWarning,
-        dialTimeoutMs: undefined,
-        timeoutMs: undefined,
-        security,
-      }),
+    const settings = { dialTimeoutMs: undefined, timeoutMs: undefined, security };
+    const source = new DashboardSource(
+      endpoints,
+      (nodes, onWarning, onNotice) =>
+        connect({ endpoints: nodes, onWarning, onNotice, ...settings }),
+      this.config,
     );
     try {
       const shown = { intervalMs: TICK_MS, connection: localFlags(state), ...options };

@@ -59,7 +59,7 @@ export function userChangeNeed({
 
 /** Builds the refusal of a caller who is accepted, but lacks the role for an action. */
 export function missingRole(
-  { user }: Caller,
+  { user }: Pick<Caller, 'user'>,
   action: UserAction,
   namespace: string | undefined,
 ): KvError {

@@ -2,17 +2,31 @@ import type { EventView } from '../../core/views/event-views.js';
 import { padText } from '../../host/text-width.js';
 import { formatClock } from '../format.js';
 import { clean, span, type Line } from '../line.js';
+import { rule } from '../widgets/rule.js';
+import { shareRows, wrapped } from '../widgets/wrap.js';
 import { severityMark } from './node-state.js';
+import type { Section } from './view.js';
 
-/** An event in one line, as the Overview lists it. */
-export function eventLine(event: EventView): Line {
+/** Lists the newest events that fit, under a rule. */
+export function eventLines(
+  events: readonly EventView[],
+  { rows, width, theme }: Section,
+  title = 'events',
+): Line[] {
+  if (rows < 2) return [];
+  const items = events.slice(1 - rows).map(({ severity, atMs, node, kind, message }) => {
+    const label = [
+      span(' '),
+      severityMark(severity),
+      span(` ${formatClock(atMs)}`, 'dim'),
+      span(` ${padText(clean(node), 4)} `),
+      span(`${padText(kind, 9)} `, 'dim'),
+    ];
+    return wrapped(label, span(clean(message), severity === 'info' ? undefined : severity), width);
+  });
   return [
-    span(' '),
-    severityMark(event.severity),
-    span(' '),
-    span(formatClock(event.atMs), 'dim'),
-    span(` ${padText(clean(event.node), 4)} `),
-    span(`${padText(event.kind, 9)} `, 'dim'),
-    span(clean(event.message), event.severity === 'info' ? undefined : event.severity),
+    rule(width, theme.glyphs, { title: [span(title, 'bold')] }),
+    ...(items.length === 0 ? [[span(' no events yet', 'dim')]] : []),
+    ...shareRows(items.reverse(), rows - 1, theme.glyphs.cut),
   ];
 }

@@ -1,15 +1,15 @@
 import type { EventView } from '../../core/views/event-views.js';
-import { clipText, textWidth } from '../../host/text-width.js';
 import { formatElapsed } from '../../stdx/figures.js';
 import { formatClock } from '../format.js';
 import { bodyArea } from '../layout.js';
 import { clean, span, type Line } from '../line.js';
-import { eventId, eventRows, missedEvents } from '../rows.js';
+import { eventId, eventRows, missedEvents, shownEvents } from '../rows.js';
 import { shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
 import { widest } from '../widgets/columns.js';
 import { rule } from '../widgets/rule.js';
 import { drawTable, type Column } from '../widgets/table.js';
+import { wrap } from '../widgets/wrap.js';
 import { severityMark } from './node-state.js';
 import { selectedIndex, windowOf, type Drawn, type View } from './view.js';
 
@@ -23,9 +23,13 @@ export const eventsView: View = {
   draw,
 };
 
-/** Wide mode reserves rows below the table for the selected event's full text. */
+/** The selected event's full text is shown in wide mode, and whenever there are rows to spare. */
+function showsText(state: State): boolean {
+  return state.wide || shownEvents(state).length + 3 + TEXT_ROWS <= bodyArea(state).height;
+}
+
 function tableRows(state: State): number {
-  const text = state.wide ? 1 + TEXT_ROWS : 0;
+  const text = showsText(state) ? 1 + TEXT_ROWS : 0;
   return Math.max(1, bodyArea(state).height - 2 - text);
 }
 
@@ -58,8 +62,8 @@ function draw(state: State, theme: Theme): Drawn {
 }
 
 function headLine(state: State, shown: number): Line {
-  const { events } = shownFacts(state);
-  const missed = missedEvents(events);
+  const events = shownEvents(state);
+  const missed = missedEvents(shownFacts(state).events);
   const follows = state.places.events.selected === undefined;
   const severity = { info: 'all', warn: 'warn and bad', bad: 'bad only' }[state.severity];
   return [
@@ -96,7 +100,7 @@ function eventColumns(state: State): readonly Column<EventView>[] {
 }
 
 function textLines(state: State, event: EventView | undefined, theme: Theme): readonly Line[] {
-  if (!state.wide) return [];
+  if (!showsText(state)) return [];
   const { width } = bodyArea(state);
   const title: Line = [span('full text', 'bold')];
   const lines = event === undefined ? [] : wrap(clean(event.message), width - 2);
@@ -104,19 +108,4 @@ function textLines(state: State, event: EventView | undefined, theme: Theme): re
     rule(width, theme.glyphs, { title }),
     ...lines.slice(0, TEXT_ROWS).map((text): Line => [span(` ${text}`)]),
   ];
-}
-
-/** Wraps text to `width` cells, breaking at spaces where possible. */
-export function wrap(text: string, width: number): readonly string[] {
-  const lines: string[] = [];
-  let rest = text;
-  while (rest !== '' && width > 0) {
-    const fitting = clipText(rest, width, '');
-    const blank = fitting.length < rest.length ? fitting.lastIndexOf(' ') : -1;
-    const line = blank > width / 2 ? fitting.slice(0, blank) : fitting;
-    if (line === '' || textWidth(line) === 0) break;
-    lines.push(line);
-    rest = rest.slice(line.length).trimStart();
-  }
-  return lines;
 }

@@ -2,17 +2,21 @@ import { scaledMs } from '../../core/gossip-limits.js';
 import type { GossipNodeView } from '../../core/views/gossip-views.js';
 import { padText } from '../../host/text-width.js';
 import { formatAge, formatLatency, UNKNOWN } from '../../stdx/figures.js';
+import { GOSSIP_SAMPLES, phisOf, type GossipSample } from '../gossip-history.js';
 import { clean, span, type Line, type Role } from '../line.js';
 import type { Glyphs } from '../theme.js';
 import { bar } from '../widgets/bar.js';
 import { figureColumn, nameColumn, widest } from '../widgets/columns.js';
+import { level } from '../widgets/spark.js';
 import type { Column } from '../widgets/table.js';
+import { phiRole } from './gossip-timeline.js';
 import { stateRole, stateSpan } from './node-state.js';
 
 export interface GossipColumnContext {
   readonly nodes: readonly GossipNodeView[];
   /** Time since the tick, used to extrapolate ages and phi. */
   readonly elapsedMs: number;
+  readonly samples: readonly GossipSample[];
   readonly suspectPhi: number;
   readonly intervalMs: number;
   readonly isWide: boolean;
@@ -49,16 +53,14 @@ export function gossipColumns(context: GossipColumnContext): readonly GossipColu
     }),
     ageColumn(context),
     phiColumn(context),
-    {
-      ...figureColumn<GossipNodeView>({
-        id: 'rtt',
-        width: 5,
-        drop: 4,
-        value: ({ roundTripMs }) => roundTripMs,
-        show: formatLatency,
-      }),
-      cell: ({ roundTripMs }) => [span(formatLatency(roundTripMs))],
-    },
+    historyColumn(context),
+    figureColumn({
+      id: 'rtt',
+      width: 5,
+      drop: 4,
+      value: ({ liveness, roundTripMs }) => (liveness === 'down' ? undefined : roundTripMs),
+      show: formatLatency,
+    }),
     {
       id: 'seen',
       title: 'UP IN',
@@ -79,7 +81,7 @@ export function gossipColumns(context: GossipColumnContext): readonly GossipColu
 function ageColumn({ elapsedMs, intervalMs, isWide, glyphs }: GossipColumnContext): GossipColumn {
   return {
     id: 'age',
-    title: 'AGE',
+    title: '  AGE',
     align: 'left',
     min: isWide ? 10 : 6,
     max: isWide ? 16 : 6,
@@ -122,6 +124,17 @@ function phiColumn(context: GossipColumnContext): GossipColumn {
     },
     sort: ({ phi }) => phi,
   };
+}
+
+/** Phi at each tick, on the scale of the bar. */
+function historyColumn({ samples, suspectPhi, isWide, glyphs }: GossipColumnContext): GossipColumn {
+  const cell = ({ name }: GossipNodeView, width: number): Line => {
+    return phisOf(samples.slice(-width), name).map((phi) =>
+      span(level(phi, 2 * suspectPhi, glyphs?.levels ?? ['']), phiRole(phi, suspectPhi)),
+    );
+  };
+  const size = { min: 11, max: GOSSIP_SAMPLES, drop: isWide ? 1 : 7 };
+  return { id: 'history', title: 'PHI HISTORY', align: 'right', cell, ...size };
 }
 
 /** Extrapolates phi, which is the heartbeat age divided by 2.3026 mean intervals. */

@@ -5,11 +5,11 @@ import { clean, joinFitting, span, type Line } from '../line.js';
 import { gossipRows } from '../rows.js';
 import { elapsedMs, shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
-import { rule } from '../widgets/rule.js';
 import { drawTable } from '../widgets/table.js';
 import { gossipColumns } from './gossip-columns.js';
+import { detectionLines, notablePeer, suspectPhiIn } from './gossip-detection.js';
 import { drawMatrix, matrixIds, matrixRows } from './matrix.js';
-import { stateMark, stateSpan } from './node-state.js';
+import { stateMark } from './node-state.js';
 import {
   ordered,
   selectedIndex,
@@ -20,8 +20,10 @@ import {
   type View,
 } from './view.js';
 
-/** The summary line, column titles, rule and reason line. */
+/** The summary line, column titles, rule and steps. */
 const FIXED_ROWS = 4;
+/** What the lesson and the smallest timeline add. */
+const TIMELINE_ROWS = 9;
 
 /** The viewed node's gossip state and suspicion level for each peer. */
 export const gossipView: View = {
@@ -32,7 +34,9 @@ export const gossipView: View = {
 };
 
 function tableRows(state: State): number {
-  return Math.max(1, bodyArea(state).height - FIXED_ROWS);
+  const all = bodyArea(state).height - FIXED_ROWS;
+  const shared = Math.min(all - TIMELINE_ROWS, Math.max(6, Math.floor(all / 3)));
+  return Math.max(1, Math.min(gossipRows(state).length, state.wide || shared < 3 ? all : shared));
 }
 
 function columnContext(state: State, theme?: Theme): Parameters<typeof gossipColumns>[0] {
@@ -40,7 +44,8 @@ function columnContext(state: State, theme?: Theme): Parameters<typeof gossipCol
   return {
     nodes: gossip?.nodes ?? [],
     elapsedMs: elapsedMs(state),
-    suspectPhi: gossip?.suspectPhi ?? 1,
+    suspectPhi: suspectPhiIn(shownFacts(state).tick),
+    samples: shownFacts(state).gossip,
     intervalMs: gossip?.intervalMs ?? 1000,
     isWide: bodyArea(state).width >= MIN_WIDE_COLUMNS,
     glyphs: theme?.glyphs,
@@ -77,16 +82,14 @@ function draw(state: State, theme: Theme): Drawn {
     area.width,
     theme,
   );
-  const subject = selected === undefined ? undefined : rows[selected];
-  return {
-    lines: [
-      headLine(gossip, area.width),
-      ...table,
-      rule(area.width, theme.glyphs),
-      subject === undefined ? [] : reasonLine(subject, gossip, elapsedMs(state)),
-    ],
-    window,
-  };
+  const chosen = rows.find(({ name, self }) => name === place.selected && !self);
+  const peer = chosen ?? notablePeer(rows);
+  const below = { rows: area.height - 1 - table.length, width: area.width, theme };
+  const detection =
+    peer === undefined
+      ? [[], [span(' no peers to show', 'dim')]]
+      : detectionLines(state, peer, below);
+  return { lines: [headLine(gossip, area.width), ...table, ...detection], window };
 }
 
 function headLine(gossip: GossipView, width: number): Line {
@@ -108,21 +111,4 @@ function headLine(gossip: GossipView, width: number): Line {
     ],
   ];
   return [span(' '), ...joinFitting(parts, width - 2)];
-}
-
-/** Explains the selected node's state. */
-function reasonLine(node: GossipNodeView, gossip: GossipView, elapsed: number): Line {
-  const word = stateSpan(node.state, node.forMs + elapsed);
-  const shown = node.reason === '' ? '' : `${clean(gossip.viewedFrom)}: ${clean(node.reason)}`;
-  const reason = node.self ? 'the viewed node' : shown;
-  const seen =
-    node.upIn === node.askedIn
-      ? []
-      : [span(`   up in ${node.upIn} of ${node.askedIn} views`, 'warn' as const)];
-  return [
-    span(` ${clean(node.name)} `, 'bold'),
-    span(word.text, word.role),
-    span(reason === '' ? '' : `   ${reason}`),
-    ...seen,
-  ];
 }

@@ -35,7 +35,6 @@ type Holder = TargetHints['holders'][number];
 const HEAD_ROWS = 3;
 /** The rule, column titles and suggested command. */
 const HOLDER_FRAME = 3;
-const MAX_HOLDERS = 8;
 
 /** Shows stored hints per target node, with the time left and the replay rate. */
 export const hintsView: View = {
@@ -54,13 +53,13 @@ function sorted(state: State): readonly TargetHints[] {
   return ordered(hintRows(state), hintColumns(columnContext(state)), state.places.hints);
 }
 
-/** Rows for the holder table, limited to half the available space. */
+/** Rows for the holder table: half the space, or all that the targets leave. */
 function holderRows(state: State): number {
   const { height } = bodyArea(state);
   const rows = hintRows(state);
   const max = Math.max(0, ...rows.map(({ holders }) => holders.length));
-  const room = Math.floor((height - HEAD_ROWS - HOLDER_FRAME) / 2);
-  return Math.max(0, Math.min(max, MAX_HOLDERS, room));
+  const room = height - HEAD_ROWS - HOLDER_FRAME;
+  return Math.max(0, Math.min(max, Math.max(Math.floor(room / 2), room - rows.length)));
 }
 
 function tableRows(state: State): number {

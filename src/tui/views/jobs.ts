@@ -13,7 +13,7 @@ import { rule } from '../widgets/rule.js';
 import { largestKnown, spark, type Sample } from '../widgets/spark.js';
 import { drawTable } from '../widgets/table.js';
 import type { Detail, DetailRoom } from './detail.js';
-import { eventLine } from './event-line.js';
+import { eventLines } from './event-line.js';
 import { jobColumns, jobMark } from './job-columns.js';
 import { planDetail, stagedDetail } from './plan-detail.js';
 import { repairDetail } from './repair-detail.js';
@@ -150,18 +150,15 @@ function stagedText(count: number): string {
 /** Renders the empty state: a suggested command and any past plan events. */
 function emptyLines(state: State, area: Area, theme: Theme): readonly Line[] {
   if (state.places.jobs.filter !== '') return [[], [span(' no job matches the filter', 'dim')]];
-  const past = pastEvents(shownFacts(state).events).slice(-Math.max(0, area.height - 7));
+  const past = pastEvents(shownFacts(state).events);
   const texts: readonly Line[] = [
     [],
     [span(' no topology changes or manual repairs', 'dim')],
     adviceLine('kv repair --dry-run', state, { width: area.width, cut: theme.glyphs.cut }),
   ];
   if (past.length === 0) return texts;
-  return [
-    ...texts,
-    rule(area.width, theme.glyphs, { title: [span('history', 'bold')] }),
-    ...[...past].reverse().map((event) => eventLine(event)),
-  ];
+  const section = { rows: area.height - 6, width: area.width, theme };
+  return [...texts, ...eventLines(past, section, 'history')];
 }
 
 /** The prefix of metadata log events. */

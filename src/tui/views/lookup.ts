@@ -35,11 +35,17 @@ export function lookupLines(state: State, area: Area, theme: Theme): readonly Li
   if (owners === undefined) {
     return [rule(area.width, theme.glyphs, { title }), [span(' querying owners', 'dim')]];
   }
-  const names = Math.max(...owners.replicas.map(({ node }) => node.length), 2);
-  const lines = owners.replicas
-    .slice(0, rows)
-    .map((owner, i) => ownerLine(current(owner, state), { rank: i + 1, names, atMs: owners.atMs }));
+  const lines = replicaLines(owners, state).slice(0, rows);
   return [rule(area.width, theme.glyphs, { title, note: summary(owners) }), ...lines];
+}
+
+/** Renders each owner's record. One that is older than another's is marked as stale. */
+export function replicaLines({ replicas, atMs }: OwnersView, state: State): readonly Line[] {
+  const names = Math.max(...replicas.map(({ node }) => node.length), 2);
+  const newest = replicas.reduce((max, { version = '' }) => (version > max ? version : max), '');
+  return replicas.map((owner, i) =>
+    ownerLine(current(owner, state), { rank: i + 1, names, atMs, newest }),
+  );
 }
 
 function summary({ token, quorum, alive, replicas, home }: OwnersView): Line {
@@ -60,20 +66,20 @@ function current(owner: OwnerView, state: State): OwnerView {
 
 function ownerLine(
   owner: OwnerView,
-  { rank, names, atMs }: { rank: number; names: number; atMs: number },
+  { rank, names, atMs, newest }: { rank: number; names: number; atMs: number; newest: string },
 ): Line {
-  const copy = heldCopy(owner, atMs);
+  const copy = (owner.version ?? newest) < newest ? 'stale' : heldCopy(owner, atMs);
   const size = owner.sizeBytes === undefined ? '' : formatSize(owner.sizeBytes);
   const word = stateSpan(owner.state, owner.forMs);
-  const wrong = copy === 'missing' || copy === 'corrupt';
+  const wrong = copy === 'missing' || copy === 'corrupt' || copy === 'stale';
   return [
     span(' '),
     stateMark(owner.state),
     span(` ${rank} `, 'accent'),
-    span(`${padText(clean(owner.node), names)} ${padText(owner.role, 8)} `),
-    span(`${padText(word.text, 12)} `, word.role),
+    span(`${padText(clean(owner.node), names)} ${padText(owner.role, 7)} `),
+    span(`${padText(word.text, 10)} `, word.role),
     span(`${padText(copy, 9)} `, wrong ? 'warn' : undefined),
-    span(`${padText(size, 8, 'right')}  `),
+    span(`${padText(size, 8, 'right')} `),
     span(clean(owner.error?.message ?? owner.version ?? ''), 'dim'),
   ];
 }

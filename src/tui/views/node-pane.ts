@@ -6,7 +6,8 @@ import { clean, span, type Line } from '../line.js';
 import { elapsedMs, shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
 import { spark, type Sample } from '../widgets/spark.js';
-import { factLine, identityFacts, workFacts } from './node-facts.js';
+import { wrapped } from '../widgets/wrap.js';
+import { factLine, type Fact, identityFacts, workFacts } from './node-facts.js';
 import { nodeMark } from './node-state.js';
 
 /** Renders the selected node in the side pane of a wide screen, at most `width` cells per line. */
@@ -24,17 +25,20 @@ export function nodePane(
     span(' '),
     ...spark(samples, width - 18, { levels: theme.glyphs.levels }),
   ];
+  const lines = (fact: Fact): readonly Line[] =>
+    wrapped(factLine(fact).slice(0, 1), fact.value, width);
   return [
     [span(' '), nodeMark(node), span(` ${clean(node.name)}`, 'bold')],
     [],
-    ...identityFacts(node, elapsed).map(factLine),
+    ...identityFacts(node, elapsed).flatMap(lines),
     [],
-    ...workFacts(node, elapsed).map(factLine),
+    ...workFacts(node, elapsed).flatMap(lines),
     [],
     row('reads/s', trend.reads, formatRate(trend.reads.at(-1))),
     row('r p99', trend.readP99, formatLatency(trend.readP99.at(-1))),
     row('writes/s', trend.writes, formatRate(trend.writes.at(-1))),
     row('w p99', trend.writeP99, formatLatency(trend.writeP99.at(-1))),
-    ...(node.reason === '' ? [] : [[], [span(` ${clean(node.reason)}`, 'dim')] as Line]),
+    [],
+    ...wrapped([span(' ')], span(clean(node.reason), 'dim'), width),
   ];
 }

@@ -62,7 +62,7 @@ function sorted(state: State): readonly PeerView[] {
 
 function factRows(state: State): number {
   const { height } = bodyArea(state);
-  return Math.min(10, Math.max(4, height - 6));
+  return Math.min(height < 24 ? 10 : 11, Math.max(4, height - 6));
 }
 
 function tableRows(state: State): number {

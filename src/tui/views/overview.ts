@@ -5,18 +5,18 @@ import { hintsByTarget } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { usageTexts, type UsageView } from '../../core/views/usage-views.js';
-import { wrapText } from '../../host/text-width.js';
 import { pasted } from '../advice-line.js';
 import { trendOf } from '../history.js';
 import { bodyArea, MIN_WIDE_COLUMNS, type Area } from '../layout.js';
 import { clean, lineWidth, span, type Line } from '../line.js';
 import { isChanging } from '../planned.js';
-import { overviewRows } from '../rows.js';
+import { overviewRows, shownEvents } from '../rows.js';
 import { elapsedMs, shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
 import { rule } from '../widgets/rule.js';
 import { drawTable } from '../widgets/table.js';
-import { eventLine } from './event-line.js';
+import { shareRows, wrapped } from '../widgets/wrap.js';
+import { eventLines } from './event-line.js';
 import { nodeMark } from './node-state.js';
 import { nodeColumns } from './overview-columns.js';
 import { trendLines, TREND_ROWS } from './overview-trends.js';
@@ -30,6 +30,7 @@ import {
   sortsOf,
   windowOf,
   type Drawn,
+  type Section,
   type View,
 } from './view.js';
 
@@ -68,18 +69,16 @@ function sorted(state: State, theme?: Theme): readonly NodeView[] {
   return ordered(overviewRows(state), columns, state.places.overview);
 }
 
-/** The node table has priority, and events get the remaining rows. */
+/** The node table has priority, then the alerts. Events get the remaining rows. */
 function heights(state: State, area: Area): Heights {
   const facts = shownFacts(state);
-  const alerts = rowsFor(facts.tick?.status.alerts ?? [], area.width);
-  const isOutage = facts.tick?.status.alerts.some(isWrapped) === true;
-  const max = area.height < 14 ? 1 : area.height < 25 && !isOutage ? 3 : 6;
-  const alertRows = alerts === 0 ? 0 : 1 + Math.min(alerts, max);
+  const alerts = facts.tick?.status.alerts.slice(0, area.height) ?? [];
+  const isOutage = alerts.some(isOutageAlert);
   const trends = area.tall;
   const status = facts.tick?.status;
   const changes = status !== undefined && isChanging(status) ? 1 : 0;
   const usage = usageLines(status?.usage, area.width).length;
-  const fixed =
+  const others =
     verdictRows(status) +
     entryLines(status, area.width).length +
     usage +
@@ -87,8 +86,13 @@ function heights(state: State, area: Area): Heights {
     healingLines(status, area.width).length +
     changes +
     1 +
-    alertRows +
     (trends ? TREND_ROWS : 0);
+  const wanted = alerts.flatMap((alert) => rowsOf(alert, state, true)).length;
+  const assured = area.height < 14 ? 1 : area.height < 25 && !isOutage ? 3 : 6;
+  const spare =
+    area.height - others - overviewRows(state).length - (area.height < 14 ? 1 : 2 + EVENTS);
+  const alertRows = wanted === 0 ? 0 : 1 + Math.min(wanted, Math.max(assured, spare));
+  const fixed = others + alertRows;
   // The events of an outage only repeat its alert, so they give way to the nodes.
   const isTight = isOutage && area.height - fixed - 1 - EVENTS < overviewRows(state).length;
   const eventRows = area.height < 14 || isTight ? 0 : 1 + EVENTS;
@@ -132,7 +136,7 @@ function draw(state: State, theme: Theme): Drawn {
     ...table,
     ...alertLines(status.alerts, state, { rows: size.alerts, width: area.width, theme }),
     ...(size.trends ? trendLines(facts, area.width, theme) : []),
-    ...eventLines(state, { rows: size.events, width: area.width, theme }),
+    ...eventLines(shownEvents(state), { rows: size.events, width: area.width, theme }),
   ];
   return { lines, window };
 }
@@ -146,79 +150,44 @@ function backupLines(status: StatusView | undefined): readonly Line[] {
 function healingLines(status: StatusView | undefined, width: number): readonly Line[] {
   if (status?.healing === undefined) return [];
   const role = status.healing.state === 'idle' ? undefined : 'warn';
-  const rows = wrapText(clean(healingText(status.healing)), width - 2);
-  return rows.slice(0, 2).map((row) => [span(` ${row}`, role)]);
-}
-
-interface Section {
-  readonly rows: number;
-  readonly width: number;
-  readonly theme: Theme;
+  return wrapped([span(' ')], span(clean(healingText(status.healing)), role), width).slice(0, 2);
 }
 
 function alertLines(alerts: readonly AlertView[], state: State, section: Section): readonly Line[] {
-  if (section.rows === 0) return [];
-  const shown = alerts.slice(0, section.rows - 1);
-  const more = alerts.length - shown.length;
+  const { width, theme } = section;
+  const rows = section.rows - 1;
+  if (rows < 0) return [];
+  const more = alerts.length - rows;
   const title: Line = [span(`alerts ${alerts.length}`, 'bold')];
   const note: Line | undefined = more > 0 ? [span(`${more} more`, 'warn')] : undefined;
-  let spare = section.rows - 1 - shown.length;
-  return [
-    rule(section.width, section.theme.glyphs, { title, note }),
-    ...shown.flatMap((alert): Line[] => {
-      const [message = '', ...rest] = rowsOf(alert, section.width);
-      const added = rest.slice(0, spare);
-      spare -= added.length;
-      if (added.length === 0) return [alertLine(alert, state, section.width)];
-      const first = alertLine({ ...alert, message, hints: [] }, state, section.width);
-      // The last row takes what is left, so that the frame marks the cut.
-      const texts = [...added.slice(0, -1), rest.slice(added.length - 1).join(' ')];
-      return [first, ...texts.map((text) => [span(`   ${text}`)])];
-    }),
-  ];
+  const items = (isRoomy: boolean): (readonly Line[])[] =>
+    alerts.slice(0, rows).map((alert) => rowsOf(alert, state, isRoomy));
+  const shown = items(items(true).flat().length <= rows);
+  return [rule(width, theme.glyphs, { title, note }), ...shareRows(shown, rows, theme.glyphs.cut)];
 }
 
 /** Whether an alert says at its end what still works, or what to do. */
-function isWrapped({ dc, rack, links }: AlertView): boolean {
+function isOutageAlert({ dc, rack, links }: AlertView): boolean {
   return (dc ?? rack ?? links) !== undefined;
 }
 
-/** Returns an alert's rows. Steps get their own row, so that they are not cut off. */
-function rowsOf(alert: AlertView, width: number): readonly string[] {
-  if (hasSteps(alert)) return [alert.message, clean(stepsText(alert))];
-  if (!isWrapped(alert)) return [alert.message];
-  return wrapText(clean(alert.message), width - 4 - (alert.node?.length ?? 0));
-}
-
-function rowsFor(alerts: readonly AlertView[], width: number): number {
-  return alerts.reduce((sum, alert) => sum + rowsOf(alert, width).length, 0);
-}
-
-/** Renders an alert, with a suggested command if it fits in full. */
-function alertLine(
-  { severity, node, message, hints }: AlertView,
-  state: State,
-  width: number,
-): Line {
-  const bad = severity === 'bad';
-  const hint = hints[0];
-  const subject = node === undefined || message.startsWith(node) ? '' : `${clean(node)} `;
-  const shown: Line = [span(bad ? ' x ' : ' ! ', severity), span(`${subject}${clean(message)}`)];
-  if (hint === undefined) return shown;
-  const whole = [...shown, span(`   try: ${pasted(hint, state)}`, 'dim')];
-  return lineWidth(whole) <= width ? whole : shown;
-}
-
-function eventLines(state: State, section: Section): readonly Line[] {
-  if (section.rows === 0) return [];
-  const { events } = shownFacts(state);
-  const newest = events.slice(-(section.rows - 1)).reverse();
-  const lines = newest.map((event) => eventLine(event));
-  const none: Line = [span(' no events yet', 'dim')];
-  return [
-    rule(section.width, section.theme.glyphs, { title: [span('events', 'bold')] }),
-    ...(lines.length === 0 ? [none] : lines),
-  ];
+/** Renders an alert. Its suggested command is shown in full or not at all. */
+function rowsOf(alert: AlertView, state: State, isRoomy: boolean): readonly Line[] {
+  const { severity, node, message, hints } = alert;
+  const { width } = bodyArea(state);
+  const subject = node === undefined || message.startsWith(node) ? '' : `${node} `;
+  const mark = span(severity === 'bad' ? ' x ' : ' ! ', severity);
+  const text = span(clean(subject + message));
+  const lines = wrapped([mark], text, width);
+  if (hasSteps(alert)) {
+    const steps = wrapped([span('   ')], span(clean(stepsText(alert))), width);
+    return [...(isRoomy ? lines : [[mark, text]]), ...steps];
+  }
+  if (hints[0] === undefined) return lines;
+  const advice = span(`   try: ${pasted(hints[0], state)}`, 'dim');
+  const last = [...(lines.at(-1) ?? []), advice];
+  if (lineWidth(last) <= width) return lines.with(-1, last);
+  return isRoomy && lineWidth([advice]) <= width ? [...lines, [advice]] : lines;
 }
 
 /** Lists as many of the largest namespaces as fit on one line. Returns no line if all are empty. */

@@ -5,6 +5,7 @@ import { helpView } from './help.js';
 import { hintsView } from './hints.js';
 import { hotView } from './hot.js';
 import { jobsView } from './jobs.js';
+import { keysView } from './keys.js';
 import { nodeView } from './node.js';
 import { overviewView } from './overview.js';
 import { ringView } from './ring.js';
@@ -21,6 +22,7 @@ const VIEWS: Readonly<Record<ViewName, View>> = {
   events: eventsView,
   hot: hotView,
   routers: routersView,
+  keys: keysView,
   help: helpView,
 };
 
@@ -28,7 +30,7 @@ const VIEWS: Readonly<Record<ViewName, View>> = {
 const TABS: readonly { readonly view: ViewName; readonly label: string }[] = TABBED_VIEWS.map(
   (view, i) => ({
     view,
-    label: `${i + 1}${view.slice(0, 1).toUpperCase()}${view.slice(1)}`,
+    label: `${(i + 1) % 10}${view.slice(0, 1).toUpperCase()}${view.slice(1)}`,
   }),
 );
 

@@ -20,6 +20,13 @@ interface Sort extends Pick<Column<unknown>, 'id' | 'alias'> {
   readonly descending: boolean;
 }
 
+/** The space for one part of a view. */
+export interface Section {
+  readonly rows: number;
+  readonly width: number;
+  readonly theme: Theme;
+}
+
 export interface Drawn {
   readonly lines: readonly Line[];
   readonly window: Window;

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Stage } from '../../support/processes/stage.js';
+import { TerminalSession } from '../../support/processes/terminal-session.js';
 import { endLocalCluster, gone, processesOf, recordedState } from './local-cluster.js';
 import { defined } from '../../support/defined.js';
 
@@ -34,6 +35,14 @@ describe('the local cluster', () => {
     expect(await kv('dev up -n 2')).toMatch(/^ *router +running/m);
     expect(await kv('status')).toMatch(/2 up[^]*security: required/);
     await kv(`put k v --cert ${dir}/certs/users/ana.crt`, 77);
+    const login = `--ca ${dir}/certs/ca.crt --cert ${dir}/certs/users/ana.crt`;
+    const { listen } = defined(recordedState(dir).nodes[0]);
+    const dashboard = new TerminalSession(`node bin/run.js dashboard -e ${listen} ${login}`);
+    onTestFinished(() => dashboard.end());
+    await dashboard.see('2 nodes');
+    dashboard.type('ac');
+    await dashboard.see('missing role: operator');
+    dashboard.type('qq');
     expect(await kv('dev kill router')).toMatch(/^ *router +killed/m);
     await kv('dev start router');
     const state = recordedState(dir);

@@ -31,7 +31,7 @@ describe('a real terminal', { timeout: 120_000 }, () => {
     session.type('K');
     await session.see('view of n2');
     session.resize(120, 40);
-    await session.see(/│ state +up/);
+    await session.see(/RTT +UP IN +VER/);
     session.resize(20, 5);
     await session.see('have 20x5');
     session.resize(80, 24);

@@ -1,6 +1,6 @@
 import type { PlannedChangeView } from '../../../src/core/rebalance/topology-views.js';
 import type { EventView, WatchTick } from '../../../src/core/views/event-views.js';
-import type { GossipNodeView } from '../../../src/core/views/gossip-views.js';
+import type { GossipActivity, GossipNodeView } from '../../../src/core/views/gossip-views.js';
 import type { HintReport } from '../../../src/core/views/hint-views.js';
 import type { LogFigures } from '../../../src/core/views/log-views.js';
 import type {
@@ -291,6 +291,26 @@ function gossipNode(cluster: FakeCluster, node: NodeView, i: number): GossipNode
   };
 }
 
+function activity(nodes: readonly NodeView[]): GossipActivity {
+  const peers = nodes.filter(({ viewing }) => !viewing).slice(0, 32);
+  return {
+    suspectPhi: 1.5,
+    exchanges: peers.map(({ name: peer, liveness }, i) => ({
+      ...{ peer, ageMs: 150 * i, inbound: i % 2 === 1, received: i % 3, sent: 1 },
+      tookMs: i % 2 === 1 ? undefined : 0.9,
+      error: liveness === 'up' ? '' : 'KV_UNREACHABLE',
+    })),
+    probes: peers
+      .filter(({ liveness }) => liveness !== 'up')
+      .map(({ name, forMs }) => ({
+        peer: name,
+        ageMs: forMs,
+        alive: false,
+        helpers: ['n2', 'n3'],
+      })),
+  };
+}
+
 /** One tick of the fake cluster. */
 export function fakeTick(cluster: FakeCluster): WatchTick {
   const view = status(cluster);
@@ -323,6 +343,7 @@ export function fakeTick(cluster: FakeCluster): WatchTick {
         sees: nodeReport === undefined ? undefined : seen,
       })),
     },
+    activity: activity(nodes),
     events: cluster.events ?? [],
   };
 }

@@ -6,6 +6,7 @@ import type { HintsAction, HintsDone } from '../../../src/core/views/hint-views.
 import type { OwnersView } from '../../../src/core/views/ring-views.js';
 import type { SourceNode, TickOptions, TickSource } from '../../../src/tui/source.js';
 import { HOT_VIEW } from '../views/traffic-views.js';
+import { FakeCalls } from './fake-calls.js';
 import { fakeTick, type FakeCluster } from './fake-cluster.js';
 import { fakeTopology } from './fake-plan.js';
 
@@ -62,7 +63,7 @@ export function fakeOwners(key: Uint8Array, viewedFrom = 'n1'): OwnersView {
 }
 
 /** A real-time source that emits one tick per interval, built from `at(second)`. */
-export class LivingSource implements TickSource {
+export class LivingSource extends FakeCalls implements TickSource {
   readonly #at: (second: number) => FakeCluster;
   readonly #startMs = performance.now();
   /** Nodes that do not respond. */
@@ -70,6 +71,7 @@ export class LivingSource implements TickSource {
   readonly #streams = new Map<AbortController, string>();
 
   constructor(at: (second: number) => FakeCluster) {
+    super();
     this.#at = at;
   }
 

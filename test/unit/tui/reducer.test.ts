@@ -3,7 +3,7 @@ import { frame } from '../../../src/tui/frame.js';
 import { plain } from '../../../src/tui/line.js';
 import { missedEvents } from '../../../src/tui/rows.js';
 import { makeTheme } from '../../../src/tui/theme.js';
-import { currentView, selectedId, tabsOf } from '../../../src/tui/views/registry.js';
+import { currentView, selectedId } from '../../../src/tui/views/registry.js';
 import { TABBED_VIEWS } from '../../../src/tui/state.js';
 import { fakeEvent, fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
 import { Bench, MANY_NODES, seasoned, busy } from './states.js';
@@ -120,10 +120,11 @@ describe('views', () => {
     expect(after('tab')).toBe('jobs');
     expect(after('tab')).toBe('events');
     expect(after('tab')).toBe('hot');
+    expect(after('tab')).toBe('keys');
     expect(after('tab')).toBe('overview');
-    expect(after('shift-tab')).toBe('hot');
-    expect(['1', '2', '3', '4', '5', '6', '7', '8', '9'].map((key) => after(key))).toEqual(
-      tabsOf(bench.state).map(({ view }) => view),
+    expect(after('shift-tab')).toBe('keys');
+    expect(['1', '2', '3', '4', '5', '6', '7', '8', '9', '0'].map((key) => after(key))).toEqual(
+      TABBED_VIEWS,
     );
     expect(after('7')).toBe('events');
     expect(after('?')).toBe('help');

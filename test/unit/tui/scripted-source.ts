@@ -5,6 +5,7 @@ import type { EventView, WatchTick } from '../../../src/core/views/event-views.j
 import type { HintsAction, HintsDone } from '../../../src/core/views/hint-views.js';
 import type { OwnersView } from '../../../src/core/views/ring-views.js';
 import type { PlanChange, SourceNode, TickOptions, TickSource } from '../../../src/tui/source.js';
+import { FakeCalls } from '../../support/tui/fake-calls.js';
 import { fakeRepair, fakeTopology } from '../../support/tui/fake-plan.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
 import { HOT_VIEW } from '../../support/views/traffic-views.js';
@@ -17,7 +18,7 @@ interface Stream {
 }
 
 /** A source whose replies and timing the test controls. */
-export class ScriptedSource implements TickSource {
+export class ScriptedSource extends FakeCalls implements TickSource {
   /** The node of each `watch` call, in order. */
   readonly watchedNodes: (string | undefined)[] = [];
   readonly intervals: number[] = [];
@@ -32,6 +33,7 @@ export class ScriptedSource implements TickSource {
   #stream: Stream | undefined;
 
   constructor(greeting: (node: string) => WatchTick | undefined) {
+    super();
     this.#greeting = greeting;
   }
 

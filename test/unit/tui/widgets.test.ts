@@ -11,7 +11,7 @@ import {
   justify,
 } from '../../../src/tui/line.js';
 import { makeTheme } from '../../../src/tui/theme.js';
-import { wrap } from '../../../src/tui/views/events.js';
+import { wrap } from '../../../src/tui/widgets/wrap.js';
 import { bar, stackedBar } from '../../../src/tui/widgets/bar.js';
 import { fit } from '../../../src/tui/widgets/fit.js';
 import { histogram } from '../../../src/tui/widgets/histogram.js';

@@ -1,0 +1,56 @@
+import type { ScanOptions } from '../../../src/client/scan.js';
+import type { Sibling } from '../../../src/core/operations.js';
+import type { CommandCall, KeyPage } from '../../../src/tui/source.js';
+import { START_MS } from './fake-cluster.js';
+
+const TIMES = {
+  version: { ms: START_MS - 5000, logical: 0, writerHi: 0, writerLo: 1 },
+  expiresAtMs: START_MS + 90_000,
+};
+
+/** The calls of a source that read keys and run commands. */
+export class FakeCalls {
+  /** The namespace `default`, with keys in Latin-1. A page examines 100 of them. */
+  readonly stored = new Map<string, string | Uint8Array>([['user:1', 'Ada']]);
+  pages = 0;
+  /** The commands that ran to their end. */
+  readonly commands: string[] = [];
+  refusal: Error | undefined;
+
+  async namespaces(): Promise<readonly string[]> {
+    return ['default', 'secret'];
+  }
+
+  async scan({ namespace, prefix, cursor }: ScanOptions): Promise<KeyPage> {
+    if (namespace !== 'default') throw new Error('missing role: reader');
+    this.pages += 1;
+    const end = Number(cursor ?? 0) + 100;
+    const entries = [...this.stored]
+      .slice(end - 100, end)
+      .filter(([key]) => key.startsWith(Buffer.from(prefix as Uint8Array).toString('latin1')))
+      .map(([key, { length }]) => ({
+        key: Buffer.from(key, 'latin1'),
+        sizeBytes: length,
+        ...TIMES,
+      }));
+    const progress = end / this.stored.size;
+    return { entries, progress, cursor: progress < 1 ? String(end) : undefined };
+  }
+
+  async values(key: Uint8Array): Promise<readonly Sibling[]> {
+    const value = this.stored.get(Buffer.from(key).toString('latin1'));
+    return value === undefined ? [] : [{ value: Buffer.from(value), ...TIMES }];
+  }
+
+  async requireOperator(): Promise<void> {
+    if (this.refusal !== undefined) throw this.refusal;
+  }
+
+  async command({ id, args, print, confirm }: CommandCall): Promise<boolean> {
+    const asks = id === 'node:join' || id === 'node:decommission';
+    if (asks || args.includes('--dry-run')) print('the plan\n');
+    if (asks) await confirm();
+    this.commands.push([id, ...args].join(' '));
+    return true;
+  }
+}

@@ -1,0 +1,53 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { plain } from '../../../src/tui/line.js';
+import { valueLines } from '../../../src/tui/value-lines.js';
+import { replicaLines } from '../../../src/tui/views/lookup.js';
+import { fakeOwners } from '../../support/tui/fake-source.js';
+import { open } from './open-dashboard.js';
+import { Bench } from './states.js';
+
+describe('the Keys view', () => {
+  it("shows the TTL, each replica's whole version and the value", async () => {
+    const { see, tty } = open({ initialView: 'keys' });
+    await see(/user:1 +3 B +5s ago +1m30s[^]*n2 .*0199f3a2b4c80000-5eed000000000001[^]*Ada/);
+    tty.type(']');
+    expect(await see(/namespace secret[^]*missing role: reader/)).not.toContain('Ada');
+  });
+
+  it('finds a binary key, and shows escape sequences as text', async () => {
+    const { see, tty, source } = open();
+    source.stored.set('\xff\x1b[2J', '\x1b[2Jgone\u202e');
+    tty.type('0/\\xff\r');
+    await see(/1 key [^]*0xff1b5b324a[^]*\\u001b\[2Jgone\\u202e/);
+  });
+
+  it('bounds the scan for a rare prefix, finds a whole key, and continues on request', async () => {
+    const { see, tty, source } = open();
+    for (let i = 1; i < 4000; i++) source.stored.set(`k${i}`, 'v');
+    source.stored.delete('k399');
+    source.stored.set('k399', 'the last');
+    tty.type(':keys k399\r');
+    await see(/1 key, 50.*m for more[^]*the last/);
+    expect(source.pages).toBe(20);
+    tty.type('m');
+    await see('11 keys   prefix');
+  });
+
+  it('marks a replica with an older version', () => {
+    const owners = fakeOwners(new Uint8Array());
+    const replicas = owners.replicas.with(1, { ...owners.replicas[1]!, version: '0100' });
+    const lines = replicaLines({ ...owners, replicas }, new Bench(80, 24).state);
+    expect(lines.map((line) => plain(line).includes('stale'))).toEqual([false, true, false]);
+  });
+
+  it('leaves no active character in any value, and bounds a large one', () => {
+    const texts = fc.string({ unit: 'binary-ascii' }).map((text) => Buffer.from(`${text}\x9b`));
+    fc.assert(
+      fc.property(fc.oneof(fc.uint8Array(), texts), (value) => {
+        expect(valueLines([{ value }]).join('')).not.toMatch(/[\p{Cc}\p{Cf}]/u);
+      }),
+    );
+    expect(valueLines([{ value: new Uint8Array(1 << 20) }])).toHaveLength(1025);
+  });
+});
