@@ -1,4 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import type { KvClient } from '../src/client/client.js';
 import { eachAtOnce } from '../src/stdx/at-once.js';
 
@@ -47,5 +48,31 @@ export class LongKeys extends DataSet {
   override key(n: number): Uint8Array {
     const at = ((n % this.keys) * 7_919) % NOISE_BYTES;
     return Buffer.concat([super.key(n), this.#padding.subarray(at)], 1_000);
+  }
+}
+
+/** Values that are pieces of real files, which take turns. */
+export class Documents extends DataSet {
+  readonly paths: readonly string[];
+  readonly #files: readonly Buffer[];
+  readonly #valueBytes: number;
+
+  constructor(
+    prefix: string,
+    { keys, valueBytes }: { readonly keys: number; readonly valueBytes: number },
+    paths: readonly string[],
+  ) {
+    super(prefix, keys, 0);
+    this.paths = paths;
+    this.#valueBytes = valueBytes;
+    this.#files = paths.map((path) => readFileSync(path));
+    const short = paths.find((_, at) => this.#files[at]!.length < valueBytes);
+    if (short !== undefined) throw new Error(`${short} is shorter than a value: lower --size`);
+  }
+
+  override value(n: number): Uint8Array {
+    const file = this.#files[n % this.#files.length]!;
+    const at = (n * 7_919) % (file.length - this.#valueBytes + 1);
+    return file.subarray(at, at + this.#valueBytes);
   }
 }

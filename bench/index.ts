@@ -18,6 +18,7 @@ const ALL = [
   'mission',
   'node-share',
   'space',
+  'compression',
   'refill',
   'scale',
   'size',

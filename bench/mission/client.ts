@@ -7,7 +7,7 @@ import { Tally } from '../../src/cli/bench/tally.js';
 import type * as Library from '../../src/client/package-entry.js';
 import { SystemClock } from '../../src/host/system-clock.js';
 import { eachAtOnce } from '../../src/stdx/at-once.js';
-import { DataSet, LongKeys } from '../data-set.js';
+import { DataSet, Documents, LongKeys } from '../data-set.js';
 import { dial, KINDS } from './floor-link.js';
 
 /** The process that sends load to kv or to the floor. It shares no heap with the benchmark. */
@@ -23,6 +23,8 @@ export interface ClientSetup {
   readonly valueBytes: number;
   /** Uses long keys, and reads none that it writes: their index entries would be in memory. */
   readonly isCold?: boolean;
+  /** Files to take the values from, instead of random bytes. */
+  readonly documents?: readonly string[] | undefined;
   readonly store: KvStore | { readonly ports: readonly number[] };
 }
 
@@ -41,7 +43,9 @@ const KEY_STRIDE = 1_000_003;
 process.on('disconnect', () => process.exit());
 const [setup] = (await once(process, 'message')) as [ClientSetup];
 const { keys, valueBytes, isCold = false, store } = setup;
-const data = new (isCold ? LongKeys : DataSet)('mission', keys, valueBytes);
+const data = setup.documents
+  ? new Documents('mission', setup, setup.documents)
+  : new (isCold ? LongKeys : DataSet)('mission', keys, valueBytes);
 
 async function kvTarget({ build, connections, options }: KvStore): Promise<Target> {
   const entry = pathToFileURL(join(build, 'dist/client/package-entry.js'));

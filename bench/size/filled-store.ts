@@ -6,7 +6,7 @@ import type { StorageOptions } from '../../src/env/storage.js';
 import { loadNativeChecksum } from '../../src/host/native-checksum.js';
 import { transientBytes } from '../../src/stdx/transient-bytes.js';
 import type { LevelDisk } from '../../src/store/io/level/level-disk.js';
-import { loadNativeSnappy } from '../../src/store/io/native-snappy.js';
+import { loadNativeSnappy } from '../../src/host/native-snappy.js';
 import { openStore, type OpenedStore } from '../../src/store/open-store.js';
 import type { Store } from '../../src/store/store.js';
 import { benchEnv } from '../store.js';

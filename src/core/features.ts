@@ -17,6 +17,7 @@ export const FEATURES = {
   redis: { format: 7, title: 'the Redis protocol' },
   limits: { format: 7, title: 'rate limits' },
   racks: { format: 8, title: 'rack changes' },
+  compression: { format: 8, title: 'compression' },
   inPlace: { format: 8, title: 'replacement in place' },
 } as const;
 

@@ -122,6 +122,11 @@ export interface LogUpkeep {
    */
   reclaim(signal: AbortSignal): Promise<void>;
   /**
+   * Rewrites the segments whose values should be compressed or decompressed, and reports progress.
+   * @throws KvError KV_STORE_FAILED, KV_DISK_FULL
+   */
+  convert(signal: AbortSignal, onShare: (share: number) => void): Promise<void>;
+  /**
    * Starts a new segment and returns all earlier ones, which hold every write that has resolved.
    * @throws KvError KV_STORE_FAILED; KV_UNAVAILABLE if the log is not rebuildable
    */
@@ -207,6 +212,8 @@ export interface StorageOptions {
   readonly diskReads?: number | undefined;
   /** Free space that background work must not use up. */
   readonly reserveBytes?: number | undefined;
+  /** The ids of the namespaces whose values a record log compresses, once they are known. */
+  readonly compressedNamespaces?: (() => ReadonlySet<number> | undefined) | undefined;
   /** Treats a missing map as damage instead of creating it. */
   readonly mustExist?: boolean | undefined;
   /** Fails with `WriteLogDamage` instead of skipping damaged writes. */

@@ -2127,11 +2127,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"scrub","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Scrub","jsonName":"scrub"},
             {"name":"rotten","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RottenCopies","jsonName":"rotten"},
             {"name":"log","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ValueLog","oneofIndex":2,"jsonName":"log","proto3Optional":true},
+            {"name":"compression_ratio","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":3,"jsonName":"compressionRatio","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_write_amplification"},
             {"name":"_tombstone_share"},
             {"name":"_log"},
+            {"name":"_compression_ratio"},
           ],
         },
         {
@@ -2149,10 +2151,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"stuck_bytes","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"stuckBytes"},
             {"name":"migration","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.LogMigration","oneofIndex":0,"jsonName":"migration","proto3Optional":true},
             {"name":"rebuilt","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"rebuilt","proto3Optional":true},
+            {"name":"saved_bytes","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":2,"jsonName":"savedBytes","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_migration"},
             {"name":"_rebuilt"},
+            {"name":"_saved_bytes"},
           ],
         },
         {
@@ -2326,6 +2330,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"restore","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.NamespaceRestore","jsonName":"restore"},
             {"name":"limit","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":2,"jsonName":"limit","proto3Optional":true},
             {"name":"key_limit","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":3,"jsonName":"keyLimit","proto3Optional":true},
+            {"name":"compression","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":4,"jsonName":"compression","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -2350,6 +2355,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_home"},
             {"name":"_limit"},
             {"name":"_key_limit"},
+            {"name":"_compression"},
           ],
         },
         {
@@ -2379,6 +2385,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"home","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"home","proto3Optional":true},
             {"name":"limit","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":2,"jsonName":"limit","proto3Optional":true},
             {"name":"key_limit","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":3,"jsonName":"keyLimit","proto3Optional":true},
+            {"name":"compression","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":4,"jsonName":"compression","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -2395,6 +2402,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_home"},
             {"name":"_limit"},
             {"name":"_key_limit"},
+            {"name":"_compression"},
           ],
         },
         {

@@ -10,6 +10,8 @@ import type { SegmentName } from './backup-log.js';
 
 /** A removal is first, because it can have the same position as the value after it. */
 const KINDS = ['removed', 'stored', 'corrupt', 'hinted', 'proposed'] as const;
+/** Flags the kind of an event that has `savedBytes`. */
+const COMPRESSED = 0x80;
 const BALLOT_BYTES = 16;
 
 /** What one node's log says about one key. Encoded events sort by node, then in log order. */
@@ -21,6 +23,8 @@ export interface KeyEvent {
   readonly kind: (typeof KINDS)[number];
   /** The length of the record at that position. */
   readonly length: number;
+  /** How much shorter it is there, if it is compressed. */
+  readonly savedBytes?: number;
   /** The record, or only its head if it is large. */
   readonly bytes: Uint8Array;
   /** The version of the proposal, or the version that a corrupt record claims. */
@@ -72,7 +76,9 @@ export function decodeSubject(bytes: Uint8Array): Subject {
 /** The result is valid only until the next call of an encoder. */
 export function encodeKeyEvent(event: KeyEvent): Uint8Array {
   const fields = new FieldWriter().u16(event.source).u32(event.segment).u32(event.position);
-  fields.u8(KINDS.indexOf(event.kind)).u32(event.length);
+  const { kind, length, savedBytes = 0 } = event;
+  fields.u8(KINDS.indexOf(kind) + (savedBytes > 0 ? COMPRESSED : 0)).u32(length);
+  if (savedBytes > 0) fields.u32(savedBytes);
   return fields
     .optional(event.version, (one) => fields.version(one))
     .optional(event.file, ({ seed, bytes }) => fields.u32(seed).u32(bytes))
@@ -82,12 +88,14 @@ export function encodeKeyEvent(event: KeyEvent): Uint8Array {
 
 export function decodeKeyEvent(bytes: Uint8Array): KeyEvent {
   const fields = new FieldReader(bytes);
+  const [source, segment, position, kind] = [fields.u16(), fields.u32(), fields.u32(), fields.u8()];
   return {
-    source: fields.u16(),
-    segment: fields.u32(),
-    position: fields.u32(),
-    kind: KINDS[fields.u8()]!,
+    source,
+    segment,
+    position,
+    kind: KINDS[kind % COMPRESSED]!,
     length: fields.u32(),
+    savedBytes: kind < COMPRESSED ? 0 : fields.u32(),
     version: fields.optional(() => fields.version()),
     file: fields.optional(() => ({ seed: fields.u32(), bytes: fields.u32() })),
     bytes: fields.raw(),

@@ -24,6 +24,7 @@ import {
   headOf,
   isDataKey,
   namespaceOfKey,
+  plainValue,
   unsealRuns,
   unsealU48,
   WATERMARKS,
@@ -124,7 +125,7 @@ export class LogReader {
       if (operation.kind === 'put' && place !== undefined) {
         position += place.length;
         const value = body.subarray(place.position - bodyAt, position - bodyAt);
-        this.#put({ key: operation.key, value, place });
+        this.#put({ key: operation.key, value: plainValue(operation.key, value, place), place });
       } else if (operation.kind === 'remove')
         this.#remove(operation.key, { segment: frame.segment, position });
       else if (operation.kind === 'carried') this.#remove(operation.key, operation.origin);
@@ -165,8 +166,8 @@ export class LogReader {
     const { segment, position, head } = place;
     // Only the head of a large value is protected by the frame's checksum.
     if (head !== undefined && versionOfRecord(head).ms > atMs) return;
-    const version =
-      value.length < RECORD_OVERHEAD.plain ? undefined : versionOfRecord(head ?? value);
+    const start = head ?? value;
+    const version = start.length < RECORD_OVERHEAD.plain ? undefined : versionOfRecord(start);
     this.#emit(key, {
       source,
       segment,
@@ -232,12 +233,22 @@ export class LogReader {
     else if (record.version.ms <= atMs) {
       const { length } = value;
       const isLarge = length > INLINE_BYTES && !this.#parts.inlined.has(namespaceOfData(key));
-      const { segment } = within.place;
+      const { segment, savedBytes } = within.place;
       const position =
         within.place.position + (isLarge ? value.byteOffset - within.value.byteOffset : 0);
       const bytes = isLarge ? headOf(value) : value;
       const file = isLarge ? this.#segment : undefined;
-      this.#emit(key, { source, segment, position, kind, length, bytes, version, file });
+      this.#emit(key, {
+        source,
+        segment,
+        position,
+        kind,
+        length,
+        savedBytes,
+        bytes,
+        version,
+        file,
+      });
     }
     return record !== 'corrupt';
   }

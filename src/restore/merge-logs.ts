@@ -20,7 +20,7 @@ import { assert } from '../stdx/assert.js';
 import { byteText } from '../stdx/byte-text.js';
 import { equalBytes, fromHex, toHex } from '../stdx/bytes.js';
 import type { Item } from '../stdx/sort/item-format.js';
-import type { Origin } from '../store/api/format.js';
+import { plainValue, type Origin } from '../store/api/format.js';
 import { damagedPart, type BackupLogs } from './backup-log.js';
 import { BackupOwners } from './backup-owners.js';
 import { ExternalSort } from './external-sort.js';
@@ -352,11 +352,12 @@ function keyOf(backup: BackupLogs, section: number, { key: dataKey, value }: Ite
 async function load(
   { logs }: BackupLogs,
   dataKey: Uint8Array,
-  { source, segment: number, position, length, bytes, file }: KeyEvent,
+  { source, segment: number, position, length, savedBytes = 0, bytes, file }: KeyEvent,
 ): Promise<StoredRecord> {
   const log = logs[source]!;
   const segment = file && { number, seed: file.seed, bytes: file.bytes };
-  const record = decodeRecord(dataKey, segment ? await log.read(segment, position, length) : bytes);
+  const read = segment && (await log.read(segment, position, length - savedBytes));
+  const record = decodeRecord(dataKey, read ? plainValue(dataKey, read, { savedBytes }) : bytes);
   if (typeof record === 'object') return record;
   if (segment === undefined) throw damagedWork();
   throw damagedPart(log.name, `${log.pathOf(segment)} changed during the restore`);

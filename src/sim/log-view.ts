@@ -1,10 +1,12 @@
 import type { Disk, KeyRange, Storage } from '../env/storage.js';
+import { crc32c } from '../stdx/crc32c.js';
 import {
   decodeIndexEntry,
   encodeIndexEntry,
   isOwnKey,
   isRecordKey,
   LOG_FOLDER,
+  plainValue,
   segmentName,
   SHARD_FOLDER,
 } from '../store/api/format.js';
@@ -81,12 +83,16 @@ class LogView implements FolderView {
     const entry = isRecordKey(key) ? decodeIndexEntry(key, held) : undefined;
     if (value === undefined || entry === undefined) return value;
     const { place } = entry;
-    if (value.length === place.length) {
+    if (value.length === place.length + place.savedBytes) {
       const part = { ...place, name: segmentName(place.segment) };
-      this.#disk.logFiles(LOG_FOLDER).damage(part, () => value);
+      const at = crc32c(value) % place.length;
+      const change = (stored: Uint8Array): Uint8Array =>
+        place.savedBytes === 0 ? value : stored.with(at, stored[at]! + 1);
+      this.#disk.logFiles(LOG_FOLDER).damage(part, change);
       if (place.head !== undefined) return held;
     }
-    return encodeIndexEntry(key, value, { ...place, length: value.length, head: undefined });
+    const inline = { length: value.length, savedBytes: 0, head: undefined };
+    return encodeIndexEntry(key, value, { ...place, ...inline });
   }
 
   #refresh(): void {
@@ -105,7 +111,7 @@ class LogView implements FolderView {
     if (entry === undefined || entry.value !== undefined) return entry?.value ?? held;
     const part = { ...entry.place, name: segmentName(entry.place.segment) };
     const value = this.#disk.logFiles(LOG_FOLDER).read(part);
-    return value instanceof Uint8Array ? value : held;
+    return value instanceof Uint8Array ? plainValue(key, value, entry.place) : held;
   }
 
   #following(storage: Storage): Storage {

@@ -10,9 +10,12 @@ export const LOG_FOLDER = 'log-0';
 
 /** The file that names the format of a data directory. */
 export const FORMAT_FILE = 'FORMAT';
-/** The current format, described in docs/internals/storage-format.md. */
+/** The usual format, described in docs/internals/storage-format.md. */
 export const DATA_FORMAT_NUMBER = 2;
 const DATA_FORMAT = `kv-data ${DATA_FORMAT_NUMBER}\n`;
+/** The format from the moment that a namespace asks for compression. */
+export const COMPRESSED_FORMAT_NUMBER = 3;
+const COMPRESSED_FORMAT = `kv-data ${COMPRESSED_FORMAT_NUMBER}\n`;
 /**
  * The format without a record log. A new directory starts in it and is upgraded when its store is
  * opened.
@@ -33,12 +36,12 @@ export async function checkFormat(
     return undefined;
   }
   const text = utf8Decode(found);
-  if (text === DATA_FORMAT || text === FIRST_FORMAT)
+  if ([FIRST_FORMAT, DATA_FORMAT, COMPRESSED_FORMAT].includes(text))
     return wayBackNotice('data', Number(text.split(' ')[1]), DATA_FORMAT_NUMBER);
   throw new KvError(
     'KV_FORMAT_UNKNOWN',
     `the data directory has format ${JSON.stringify(text.slice(0, 40).trim())}, ` +
-      `but this version of kv supports ${JSON.stringify(DATA_FORMAT.trim())}; ` +
+      `but this version of kv supports up to ${JSON.stringify(COMPRESSED_FORMAT.trim())}; ` +
       'use the version that wrote it, or a newer one',
   );
 }
@@ -46,7 +49,7 @@ export async function checkFormat(
 /** Whether the directory's store keeps its values in a record log. */
 export async function hasRecordLog(disk: Pick<Disk, 'readFile'>): Promise<boolean> {
   const found = await disk.readFile(FORMAT_FILE);
-  return found !== undefined && utf8Decode(found) === DATA_FORMAT;
+  return found !== undefined && [DATA_FORMAT, COMPRESSED_FORMAT].includes(utf8Decode(found));
 }
 
 /**
@@ -55,4 +58,9 @@ export async function hasRecordLog(disk: Pick<Disk, 'readFile'>): Promise<boolea
  */
 export async function noteRecordLog(disk: Pick<Disk, 'replaceFile'>): Promise<void> {
   await disk.replaceFile(FORMAT_FILE, utf8Encode(DATA_FORMAT));
+}
+
+/** Makes releases that would misread a compressed value reject the directory. */
+export async function noteCompression(disk: Pick<Disk, 'replaceFile'>): Promise<void> {
+  await disk.replaceFile(FORMAT_FILE, utf8Encode(COMPRESSED_FORMAT));
 }

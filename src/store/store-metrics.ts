@@ -22,6 +22,7 @@ export function storeMetrics(
     readonly sequence: () => number;
     readonly corrupt: () => CorruptionReport;
     readonly log: () => LogFigures | undefined;
+    readonly compressionRatio: () => number;
   },
 ): StoreMetrics {
   metrics.gaugeFrom(
@@ -45,6 +46,10 @@ export function storeMetrics(
       help: 'Corrupt records seen in the last day that are not healed yet.',
     },
     () => read.corrupt().unhealed,
+  );
+  metrics.gaugeFrom(
+    { name: 'kv_store_compression_ratio', help: 'Stored size of the records over their own size.' },
+    read.compressionRatio,
   );
   logMetrics(metrics, read.log);
   return {

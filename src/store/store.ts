@@ -123,6 +123,7 @@ export class Store {
       sequence: () => this.#writer.sequence,
       corrupt: () => this.corruptRecords.report(),
       log: () => storage.logFigures(),
+      compressionRatio: () => this.compressionRatio(),
     });
     parts.env.metrics.gaugeFrom(
       { name: 'kv_store_keys_with_siblings', help: 'Stored keys with more than one value.' },
@@ -424,6 +425,12 @@ export class Store {
     return this.#size.bytes;
   }
 
+  /** The stored size of the records over `recordBytes`. */
+  compressionRatio(): number {
+    const savedBytes = this.#storage.logFigures()?.savedBytes ?? 0;
+    return savedBytes < this.#size.bytes ? 1 - savedBytes / this.#size.bytes : 1;
+  }
+
   /**
    * Estimates the records' size on disk: the last measurement, plus writes that came later or may
    * still be in memory.
@@ -433,7 +440,8 @@ export class Store {
     const stale = this.#parts.env.clock.monotonicMs() - atMs >= LIMITS.loadRefreshMs;
     if (stale && !isRefreshing && !this.#closing) this.#refreshLoad();
     const unmeasured = this.#writer.writtenBytes - atWritten;
-    return diskBytes + unmeasured + (atWritten % this.#options.writeBufferBytes);
+    const recent = unmeasured + (atWritten % this.#options.writeBufferBytes);
+    return diskBytes + Math.round(recent * this.compressionRatio());
   }
 
   /**

@@ -1,5 +1,6 @@
 import { readU32be, readU48be, writeU32be, writeU48be } from '../stdx/bytes.js';
 import { crc32c } from '../stdx/crc32c.js';
+import { ownBytes } from '../stdx/transient-bytes.js';
 
 const PREFIX = 0x6d;
 const MARKER = 0x62;
@@ -131,8 +132,8 @@ export function sequenceOf(key: Uint8Array): number {
 }
 
 /** Appends a checksum that covers both the key and `body`. */
-export function seal(key: Uint8Array, body: Uint8Array): Uint8Array {
-  const sealed = new Uint8Array(body.length + CHECKSUM);
+export function seal(key: Uint8Array, body: Uint8Array, allocate = ownBytes): Uint8Array {
+  const sealed = allocate(body.length + CHECKSUM);
   sealed.set(body);
   writeU32be(sealed, body.length, crc32c(body, crc32c(key)));
   return sealed;

@@ -80,7 +80,7 @@ describe('lint rules', () => {
 
   it.each([
     'src/node/io/seeds.ts',
-    'src/store/io/native-snappy.ts',
+    'src/store/io/api.ts',
     'src/restore/io/open-backup.ts',
     'src/host/turn.ts',
   ])('let %s read clocks and paths', async (path) => {

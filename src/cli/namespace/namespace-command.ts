@@ -29,6 +29,8 @@ export abstract class NamespaceCommand extends TopologyCommand {
     } catch (cause) {
       // Older nodes have no code for this; they reject the action that carries the mode or limits.
       const refusal = cause instanceof KvError && cause.code === 'KV_USAGE' ? cause.message : '';
+      if (/action "[a-z-]+-with-compression"/.test(refusal))
+        throw waitsForUpgrade([described.name], 'compression');
       if (/action "[a-z-]+-with-limits"/.test(refusal))
         throw waitsForUpgrade([described.name], 'limits');
       const isOlder = /"create-(?:serial|siblings)"/.test(refusal);

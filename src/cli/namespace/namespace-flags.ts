@@ -4,6 +4,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
 import { isName } from '../../core/metadata/names.js';
+import { parseCompression } from '../../core/metadata/namespaces.js';
 import { parseRateLimit, RATE_COUNT_MAX, type RateLimit } from '../../core/rate-limit.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import { parseDuration } from '../../stdx/duration.js';
@@ -29,6 +30,14 @@ export const DEFAULT_LEVEL_FLAG = {
     helpValue: 'LEVEL',
     summary: 'consistency level for requests that do not set one',
     parse: async (text) => knownLevel(text),
+  })(),
+};
+
+export const COMPRESSION_FLAG = {
+  compression: Flags.custom({
+    helpValue: 'snappy|none',
+    summary: 'how nodes compress values on disk and in backups',
+    parse: async (text) => parseCompression(text),
   })(),
 };
 

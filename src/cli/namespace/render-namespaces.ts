@@ -24,7 +24,9 @@ export function renderNamespaces({ namespaces }: SizedNamespaces, options: Rende
       cleanText(`the restore of ${one.name} is ${restoreText(restore)}`),
     );
   });
-  const columns = namespaces.some(hasLimits) ? [...COLUMNS, ...LIMIT_COLUMNS] : COLUMNS;
+  const columns = [...COLUMNS, ...(namespaces.some(hasLimits) ? LIMIT_COLUMNS : [])];
+  if (namespaces.some(({ compression }) => compression !== undefined))
+    columns.push({ title: 'COMPRESSION', cell: ({ compression = 'none' }) => compression });
   const table = renderTable(columns, namespaces, options);
   return document(notes.length === 0 ? table : [...table, '', ...notes]);
 }
@@ -49,7 +51,7 @@ const LIMIT_COLUMNS: readonly Column<SizedNamespace>[] = [
 
 /** Renders a namespace's properties, one per line. */
 export function renderNamespace(namespace: SizedNamespace, options: RenderOptions): string {
-  const { name, copies, defaultLevel, id, restore, limit, keyLimit } = namespace;
+  const { name, copies, defaultLevel, id, restore, limit, keyLimit, compression } = namespace;
   return document([
     options.paint('bold', cleanText(name)),
     `  replication  ${replicationText(namespace)}`,
@@ -58,6 +60,7 @@ export function renderNamespace(namespace: SizedNamespace, options: RenderOption
     `  consistency  ${defaultLevel}`,
     `  mode         ${modeText(namespace)}`,
     `  id           ${id}`,
+    ...(compression === undefined ? [] : [`  compression  ${compression}`]),
     ...(limit === undefined ? [] : [`  limit        ${formatRateLimit(limit)} per node`]),
     ...(keyLimit === undefined ? [] : [`  key limit    ${formatRateLimit(keyLimit)} per node`]),
     ...(restore === undefined ? [] : [`  restore      ${cleanText(restoreText(restore))}`]),

@@ -74,6 +74,7 @@ function hasDefaultsOf(a: NamespaceSpec, b: NamespaceSpec): boolean {
   return (
     a.defaultLevel === b.defaultLevel &&
     a.defaultTtlMs === b.defaultTtlMs &&
+    a.compression === b.compression &&
     limitsText(a) === limitsText(b)
   );
 }
@@ -83,10 +84,10 @@ function changeOf(
   spec: NamespaceSpec,
 ): NamespaceChange | undefined {
   if (existing === undefined) return { action: 'create', namespace: spec };
-  const { name, defaultTtlMs, defaultLevel, limit, keyLimit } = spec;
+  const { name, defaultTtlMs, defaultLevel, limit, keyLimit, compression } = spec;
   return hasDefaultsOf(existing, spec)
     ? undefined
-    : { action: 'alter', name, defaultTtlMs, defaultLevel, limit, keyLimit };
+    : { action: 'alter', name, defaultTtlMs, defaultLevel, limit, keyLimit, compression };
 }
 
 /** Checks the data centres of a new namespace. A sole data centre may take the place of another. */
@@ -109,7 +110,7 @@ function placed(
 
 /** Drops a home or a default level that the replicas cannot provide. */
 function fitted(spec: NamespaceSpec, described: DescribeView): NamespaceSpec {
-  const { name, mode, replication, defaultTtlMs, limit, keyLimit } = spec;
+  const { name, mode, replication, defaultTtlMs, limit, keyLimit, compression } = spec;
   const counts = replicationNow(spec, described);
   const dcs = Object.keys(counts);
   const keepsHome = spec.home === undefined || dcs.includes(spec.home);
@@ -120,7 +121,17 @@ function fitted(spec: NamespaceSpec, described: DescribeView): NamespaceSpec {
   let { defaultLevel } = spec;
   if (defaultLevel === 'local-serial' && home === undefined) defaultLevel = 'serial';
   if (replicas < (LEVEL_REPLICAS.get(defaultLevel) ?? 0)) defaultLevel = 'all';
-  return { name, mode, home, replication, defaultTtlMs, defaultLevel, limit, keyLimit };
+  return {
+    name,
+    mode,
+    home,
+    replication,
+    defaultTtlMs,
+    defaultLevel,
+    limit,
+    keyLimit,
+    compression,
+  };
 }
 
 function differences(
@@ -140,6 +151,7 @@ function differences(
     ['default level', spec.defaultLevel],
     ['default TTL', spec.defaultTtlMs === undefined ? 'none' : formatDuration(spec.defaultTtlMs)],
     ['limit', limitsText(spec)],
+    ['compression', spec.compression ?? 'none'],
   ];
   const before = settingsOf(wanted);
   return settingsOf(actual).flatMap(([setting, value], at) =>

@@ -35,12 +35,10 @@ export function renderStorage(
 ): string {
   const rows = views.flatMap((view) => view.shards.map((shard) => ({ ...shard, view, nowMs })));
   const levels = views.length === 1 || options.wide ? rows : [];
+  const isCompressed = rows.some(({ log }) => log?.savedBytes !== undefined);
+  const columns = COLUMNS.filter(({ title }) => isCompressed || title !== 'RATIO');
   return document([
-    ...renderLongTable(
-      { columns: COLUMNS, rank: fullness, first: 'the fullest disks' },
-      rows,
-      options,
-    ),
+    ...renderLongTable({ columns, rank: fullness, first: 'the fullest disks' }, rows, options),
     ...levels.flatMap((row) => ['', ...levelLines(row, options)]),
     ...withGap(
       fewOf(
@@ -90,6 +88,7 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: 'NODE', cell: ({ view }) => view.node },
   { title: 'SHARD', cell: ({ name }) => name, wide: true },
   { title: 'LOAD', align: 'right', cell: ({ loadBytes }) => formatSize(loadBytes) },
+  { title: 'RATIO', align: 'right', cell: (row) => row.compressionRatio?.toFixed(2) ?? UNKNOWN },
   {
     title: 'LOG',
     align: 'right',

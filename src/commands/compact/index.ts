@@ -14,7 +14,7 @@ import { failedExit } from '../../cli/storage/storage-verdict.js';
 export default class Compact extends StorageCommand {
   static override readonly summary = 'compact tables, dropping obsolete records';
 
-  static override readonly description = `Nodes reclaim space automatically as data is written. Use this command to reclaim it now, for example after many deletes. It garbage-collects the record log and compacts the index; with --range, it only compacts the index.
+  static override readonly description = `Nodes reclaim space automatically as data is written. Use this command to reclaim it now, for example after many deletes. It garbage-collects the record log, applies each namespace's compression to older values, and compacts the index; with --range, it only compacts the index.
 
 Nodes compact one at a time, or 16 at a time above 32 members. Ctrl-C detaches; only the nodes that have started continue.`;
 

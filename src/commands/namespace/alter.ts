@@ -4,6 +4,7 @@ import { ACCEPT_LINK_FLAG, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { describedEndpoint } from '../../cli/member-caller.js';
 import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
 import {
+  COMPRESSION_FLAG,
   DEFAULT_LEVEL_FLAG,
   defaultTtlFlag,
   LIMIT_FLAGS,
@@ -28,6 +29,7 @@ const SETTING_FLAGS = [
   'default-consistency',
   'limit',
   'key-limit',
+  'compression',
 ];
 
 /** Flags for the plan that a replication change requires. */
@@ -58,7 +60,7 @@ type ReplicationFlags = ConnectionFlags & Interfaces.InferredFlags<typeof REPLIC
 export default class NamespaceAlter extends NamespaceCommand {
   static override readonly summary = "change a namespace's defaults, limits or replication";
 
-  static override readonly description = `Existing values keep the TTL they were written with.
+  static override readonly description = `Existing values keep the TTL they were written with. They follow a change of compression when garbage collection or \`kv compact\` moves them.
 
 Each node applies the limits by itself, and refuses the excess with KV_RATE_LIMITED. The client library waits and sends it again.
 
@@ -87,6 +89,7 @@ If the default level would come to depend on the link between data centres, add 
     'no-default-ttl': Flags.boolean({ summary: 'never expire values written without --ttl' }),
     ...DEFAULT_LEVEL_FLAG,
     ...LIMIT_FLAGS,
+    ...COMPRESSION_FLAG,
     ...REPLICATION_FLAGS,
   };
 
@@ -103,8 +106,8 @@ If the default level would come to depend on the link between data centres, add 
       throw new KvError('KV_USAGE', `--${planFlag} needs --replication or --home`);
     const defaultTtlMs = flags['no-default-ttl'] ? 'none' : flags['default-ttl'];
     const defaultLevel = flags['default-consistency'];
-    const { limit, 'key-limit': keyLimit } = flags;
-    if ((defaultTtlMs ?? defaultLevel ?? limit ?? keyLimit) === undefined)
+    const { limit, 'key-limit': keyLimit, compression } = flags;
+    if ((defaultTtlMs ?? defaultLevel ?? limit ?? keyLimit ?? compression) === undefined)
       throw new KvError('KV_USAGE', 'no changes were specified', {
         hints: ['kv help namespace alter'],
       });
@@ -116,6 +119,7 @@ If the default level would come to depend on the link between data centres, add 
         defaultLevel,
         limit,
         keyLimit,
+        compression,
       })),
     );
     await this.printChanged(changed, 'altered');

@@ -1,6 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
 import {
+  COMPRESSION_FLAG,
   DEFAULT_LEVEL_FLAG,
   defaultTtlFlag,
   LIMIT_FLAGS,
@@ -23,7 +24,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
     '<%= config.bin %> <%= command.id %> accounts --mode serial',
     '<%= config.bin %> <%= command.id %> carts --mode siblings',
     '<%= config.bin %> <%= command.id %> sessions --replication 2 --default-ttl 1h',
-    '<%= config.bin %> <%= command.id %> imports --limit 2000/s',
+    '<%= config.bin %> <%= command.id %> imports --limit 2000/s --compression snappy',
     '<%= config.bin %> <%= command.id %> audit --replication dc1=3,dc2=2 --default-consistency each-quorum',
   ];
 
@@ -48,6 +49,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
     }),
     ...DEFAULT_LEVEL_FLAG,
     ...LIMIT_FLAGS,
+    ...COMPRESSION_FLAG,
   };
 
   async run(): Promise<void> {
@@ -68,6 +70,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
           defaultLevel: flags['default-consistency'] ?? defaultLevelOf(mode),
           limit: flags.limit === 'off' ? undefined : flags.limit,
           keyLimit: flags['key-limit'] === 'off' ? undefined : flags['key-limit'],
+          compression: flags.compression === 'none' ? undefined : flags.compression,
         },
       })),
     );

@@ -86,6 +86,7 @@ for the rules and the scenario file syntax.`);
     'ring-changes': Flags.boolean({
       summary: 'add, remove and kill nodes and change replication during the run',
     }),
+    compression: Flags.boolean({ summary: 'switch compression on and off, and compact nodes' }),
     heal: Flags.boolean({
       summary: 'turn healing on and let a machine die for good; needs 4 nodes in a data centre',
     }),
@@ -110,12 +111,13 @@ for the rules and the scenario file syntax.`);
     const scenario = typeof faults === 'string' ? undefined : faults;
     const file = flags.faults;
     const size = sizeOf(flags, scenario === undefined ? undefined : { file, scenario });
-    const ring = { ringChanges: flags['ring-changes'], heal: flags.heal };
+    const { heal, compression } = flags;
+    const drills = { ringChanges: flags['ring-changes'], heal, compression };
     const schedule = typeof faults === 'string' ? faults : faults.faults;
     const mode = flags.mode === 'lww' ? undefined : flags.mode;
     const { graceMs, racks } = scenario ?? {};
     const traffic = trafficOf(flags, size);
-    const options = { ...size, ...traffic, mode, faults: schedule, graceMs, racks, ...ring };
+    const options = { ...size, ...traffic, mode, faults: schedule, graceMs, racks, ...drills };
     if (isFaultFree(schedule, size.minutes))
       await this.note(
         scenario === undefined
@@ -207,6 +209,7 @@ function extrasOf(options: CampaignPlan['options']): readonly string[] {
     ...(mode === undefined ? [] : [`mode ${mode}`]),
     ...(ringChanges === true ? ['ring-changes'] : []),
     ...(options.heal === true ? ['heal'] : []),
+    ...(options.compression === true ? ['compression'] : []),
     ...(routers === undefined ? [] : [`routers ${routers}`]),
     ...(hotKeys === true ? ['hot-keys'] : []),
   ];

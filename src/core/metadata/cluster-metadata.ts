@@ -72,6 +72,8 @@ export interface NamespaceSpec extends NamespaceLimits {
   readonly defaultTtlMs: number | undefined;
   /** Consistency level for an operation that specifies none. */
   readonly defaultLevel: string;
+  /** How nodes compress its values on disk. Absent means not at all. */
+  readonly compression?: 'snappy' | undefined;
 }
 
 /**
@@ -286,7 +288,7 @@ export type PlanEnd = 'done' | 'cancelled';
 /** The namespace settings that can be altered without moving data. */
 export type NamespaceDefaults = Pick<
   NamespaceSpec,
-  'defaultTtlMs' | 'defaultLevel' | 'limit' | 'keyLimit'
+  'defaultTtlMs' | 'defaultLevel' | 'limit' | 'keyLimit' | 'compression'
 >;
 
 /** One decided step of the log: entry N+1 applies to state N only. */

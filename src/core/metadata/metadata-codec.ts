@@ -138,6 +138,7 @@ const NAMESPACE_DEFAULTS = {
   defaultLevel: text,
   limit: optional(readRateLimit),
   keyLimit: optional(readRateLimit),
+  compression: optional(oneOf(['snappy'] as const)),
 };
 
 const NAMESPACE_SPEC = {

@@ -54,6 +54,8 @@ export function formatOf(change: MetadataChange): number {
   if (withoutDerived(change) !== change) return DERIVED_SINCE;
   if (change.kind === 'schedule-backups' && change.schedule && usesBucket(change.schedule.order))
     return 8;
+  if (change.kind === 'create-namespace' && change.namespace.compression !== undefined) return 8;
+  if (change.kind === 'alter-namespace' && change.compression !== undefined) return 8;
   if (change.kind === 'init' && change.initialNodes !== undefined) return 7;
   if (change.kind === 'revoke-certs' && change.holder === 'router') return 7;
   if ('duringPlan' in change && change.duringPlan !== undefined) return 7;

@@ -1,4 +1,5 @@
-import { nearest, shortened } from '../../stdx/nearest.js';
+import { memoize } from '../../stdx/memoize.js';
+import { nearest, quoted, shortened } from '../../stdx/nearest.js';
 import { namesText } from '../../stdx/wording.js';
 import { KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
@@ -59,6 +60,18 @@ export function checkNamespaceName(name: string): void {
     );
 }
 
+/** @throws KvError KV_USAGE */
+export function parseCompression(text: string): 'snappy' | 'none' {
+  if (text === 'snappy' || text === 'none') return text;
+  throw new KvError('KV_USAGE', `unknown compression ${quoted(text)}: use snappy or none`);
+}
+
+/** The ids of the namespaces whose values are compressed. */
+export const compressedIds = memoize(
+  (namespaces: readonly Namespace[]): ReadonlySet<number> =>
+    new Set(namespaces.filter((one) => one.compression !== undefined).map(({ id }) => id)),
+);
+
 /**
  * Adds a namespace.
  * @throws KvError KV_NAMESPACE_EXISTS, KV_USAGE, KV_LEVEL_UNKNOWN, KV_LEVEL_NOT_HERE
@@ -86,10 +99,11 @@ export function createNamespace(state: ClusterMetadata, spec: NamespaceSpec): Cl
  */
 export function alterNamespace(
   state: ClusterMetadata,
-  { id, defaultTtlMs, defaultLevel, limit, keyLimit }: NamespaceDefaults & Pick<Namespace, 'id'>,
+  change: NamespaceDefaults & Pick<Namespace, 'id'>,
 ): ClusterMetadata {
+  const { id, defaultTtlMs, defaultLevel, limit, keyLimit, compression } = change;
   const before = namespaceWithId(state, id);
-  const after: Namespace = { ...before, defaultTtlMs, defaultLevel, limit, keyLimit };
+  const after: Namespace = { ...before, defaultTtlMs, defaultLevel, limit, keyLimit, compression };
   checkDefaults(after);
   checkLevel(state, after);
   return { ...state, namespaces: state.namespaces.map((one) => (one === before ? after : one)) };

@@ -7,6 +7,8 @@ export interface LogFigures {
   readonly bytes: number;
   /** Live bytes; the rest is garbage. */
   readonly neededBytes: number;
+  /** How much more the live records would take uncompressed. Absent until compression is used. */
+  readonly savedBytes?: number | undefined;
   /** Bytes written, including moved records. */
   readonly writtenBytes: number;
   /** Key and value bytes written to the index for those records. */

@@ -34,6 +34,7 @@ export type NamespaceChange =
       readonly defaultLevel: string | undefined;
       readonly limit?: RateLimit | 'off' | undefined;
       readonly keyLimit?: RateLimit | 'off' | undefined;
+      readonly compression?: NamespaceSpec['compression'] | 'none';
     }
   | { readonly action: 'drop'; readonly name: string };
 

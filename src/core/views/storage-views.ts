@@ -36,6 +36,8 @@ export interface ShardView {
    * while there are no tables.
    */
   readonly tombstoneShare?: number | undefined;
+  /** The stored size of the records over `loadBytes`. Absent from older nodes. */
+  readonly compressionRatio?: number | undefined;
   readonly sequence: number;
   readonly gridComplete: boolean;
   readonly scrub: ScrubView;

@@ -32,7 +32,6 @@ import { inBatches, nextTurn } from '../../env/incremental.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
 import { memoize } from '../../stdx/memoize.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import { DATA_FORMAT_NUMBER } from '../../store/api/format.js';
 import type { Inspection } from '../coordinator/inspect.js';
 import type { HotKeys } from '../hot/hot-keys.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
@@ -161,7 +160,7 @@ export class AdminService {
       formats: {
         metadata: METADATA_FORMAT,
         metadataInUse: metadata.minFormat,
-        data: DATA_FORMAT_NUMBER,
+        data: this.upkeep.dataFormat(),
       },
     };
   }

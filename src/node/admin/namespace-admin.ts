@@ -94,6 +94,7 @@ function entryOf(change: NamespaceChange, before: Namespace | undefined): Metada
   if (change.action === 'drop') return { kind: 'drop-namespace', id: before.id };
   const { defaultTtlMs = before.defaultTtlMs, defaultLevel = before.defaultLevel } = change;
   const { limit = before.limit, keyLimit = before.keyLimit } = change;
+  const { compression = before.compression } = change;
   return {
     kind: 'alter-namespace',
     id: before.id,
@@ -101,6 +102,7 @@ function entryOf(change: NamespaceChange, before: Namespace | undefined): Metada
     defaultLevel,
     limit: limit === 'off' ? undefined : limit,
     keyLimit: keyLimit === 'off' ? undefined : keyLimit,
+    compression: compression === 'none' ? undefined : compression,
   };
 }
 

@@ -4,6 +4,7 @@ import type {
   StorageView,
   TombstonesView,
 } from '../../core/views/storage-views.js';
+import { COMPRESSED_FORMAT_NUMBER, DATA_FORMAT_NUMBER } from '../../store/api/format.js';
 import { joinedView } from '../joined-view.js';
 import type { MetadataService, PeerDirectory } from '../services.js';
 import { storageView, type StorageViewParts } from './storage-view.js';
@@ -33,6 +34,12 @@ export class StorageAdmin {
     const { metadata, peers } = this.#parts;
     const view = joinedView(metadata);
     return await tombstonesView({ ...this.#parts, nameOf: (id) => peers.nameOf(id) }, view);
+  }
+
+  /** The format of the data directory. */
+  dataFormat(): number {
+    const isPlain = this.#parts.store.engine.logFigures()?.savedBytes === undefined;
+    return isPlain ? DATA_FORMAT_NUMBER : COMPRESSED_FORMAT_NUMBER;
   }
 
   /** Starts, stops or reports on a storage job. */

@@ -52,6 +52,7 @@ async function shardView({ store, hashTree, scrubber }: StorageViewParts): Promi
     ...figures,
     log,
     loadBytes: store.recordBytes(),
+    compressionRatio: store.compressionRatio(),
     writtenBytes,
     writeAmplification: amplification({ ...figures, log }, writtenBytes),
     tombstoneShare: recordBytes === 0 ? undefined : Math.min(1, tombstoneBytes / recordBytes),

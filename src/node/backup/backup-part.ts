@@ -280,7 +280,9 @@ export class BackupPart {
     this.#checkNamespaces(summary);
     const { segments, metadata: own } = this.#sealed;
     const { members } = own?.epoch === summary.metadata.epoch ? own : summary.metadata;
-    const metadata = { ...summary.metadata, members };
+    // Compression may have begun after the driver's snapshot. Older releases must refuse the part.
+    const minFormat = Math.max(summary.metadata.minFormat, own?.minFormat ?? 0);
+    const metadata = { ...summary.metadata, members, minFormat };
     return { summary: { ...summary, metadata }, nodeId: this.#env.ownId, segments };
   }
 

@@ -1,13 +1,14 @@
 import { KvError } from '../../core/errors.js';
 import { awaitedShortage } from '../../host/descriptors.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
+import { loadNativeSnappy } from '../../host/native-snappy.js';
 import { isIoLate } from '../../host/pending-io.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from '../../server/process/daemon.js';
 import { tuneHeap } from '../../server/process/heap.js';
 import { processLog } from '../../server/process/process-log.js';
 import type { RawSettings } from '../../server/settings/gather-settings.js';
 import { LateTableDamage } from '../../store/api/open.js';
-import { LevelDisk, loadNativeSnappy } from '../../store/io/api.js';
+import { LevelDisk } from '../../store/io/api.js';
 import { highestBootIn } from '../identity/hello-validation.js';
 import { readIdentity } from '../identity/identity-file.js';
 import { namedTilde, nodeConfig } from './config/node-config.js';

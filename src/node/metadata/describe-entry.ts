@@ -46,7 +46,7 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
     case 'create-namespace':
       return `namespace ${change.namespace.name} is created`;
     case 'alter-namespace':
-      return `namespace ${namespaceOf(change.id)} has new defaults${hasLimits(change) ? ` and limits: ${limitsText(change)}` : ''}`;
+      return `namespace ${namespaceOf(change.id)} has new defaults${change.compression ? ` (compression ${change.compression})` : ''}${hasLimits(change) ? ` and limits: ${limitsText(change)}` : ''}`;
     case 'drop-namespace':
       return `namespace ${change.id} is dropped`;
     case 'set-restore':

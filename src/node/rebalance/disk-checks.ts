@@ -1,6 +1,6 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
-import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
+import { compressedIds, DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
 import type { NodeReport } from '../../core/views/node-views.js';
@@ -11,7 +11,7 @@ import type { Move } from './plan-preview.js';
 
 type DiskReports = ReadonlyMap<
   NodeId,
-  Pick<NodeReport, 'loadBytes' | 'diskBytes' | 'diskFreeBytes' | 'diskReserveBytes'>
+  Pick<NodeReport, 'loadBytes' | 'diskBytes' | 'diskFreeBytes' | 'diskReserveBytes' | 'log'>
 >;
 
 /** The share of a disk's free space that a plan must leave unused. */
@@ -126,13 +126,15 @@ interface Gain {
  * data. Sorted largest first.
  */
 function gainsOf(view: ClusterView, moves: readonly Move[], reports: DiskReports): readonly Gain[] {
+  // Values that are still compressed after it was switched off arrive at their full size.
+  const expands = compressedIds(view.metadata.namespaces).size === 0;
   const gained = moves.flatMap(({ namespaces, gains }) => {
     // The others have equal gains. `default` comes first if it is among them.
     const namespace = namespaces[0]!;
     const { holds } = view.placementOf(namespace).shares();
-    const kept = [...reports].map(([nodeId, { loadBytes, diskBytes }]) => ({
+    const kept = [...reports].map(([nodeId, { loadBytes, diskBytes, log }]) => ({
       holds: holds.get(nodeId) ?? 0,
-      loadBytes: diskBytes ?? loadBytes,
+      loadBytes: (diskBytes ?? loadBytes) + (expands ? (log?.savedBytes ?? 0) : 0),
     }));
     const density = bytesOfRing(kept) ?? 0;
     return [...gains].map(([nodeId, share]) => {

@@ -1,3 +1,4 @@
+import { compressedIds } from '../../core/metadata/namespaces.js';
 import { DROPPED_FRAME_TEXT } from '../../core/repair/recovery-text.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
@@ -53,12 +54,16 @@ export async function openNode(
   stalls.start();
   try {
     await disk.start();
+    const compressedNamespaces = (): ReadonlySet<number> | undefined => {
+      const view = services()?.metadata.current();
+      return view && compressedIds(view.metadata.namespaces);
+    };
     const refuses = disk.refuse.bind(disk);
     const { store, hashTree } = await openStore({
       env,
       readiness,
       refuses,
-      options: { ...(options.storage ?? STORE_OPTIONS), reserveBytes },
+      options: { ...(options.storage ?? STORE_OPTIONS), reserveBytes, compressedNamespaces },
       cacheBytes: options.cacheBytes,
       treeCacheBytes: options.treeCacheBytes,
       isExpected: directory.plan.kind === 'member',

@@ -5,6 +5,7 @@ import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { hasPlainFiles, type BackupAccess } from '../../host/backup/backup-target.js';
 import { readBackups, type StoredBackup } from '../../host/backup/read-backups.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
+import { loadNativeSnappy } from '../../host/native-snappy.js';
 import { formatShare } from '../../stdx/figures.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { countOf, namesText } from '../../stdx/wording.js';
@@ -58,7 +59,7 @@ export async function withBackup<T>(
   const state = { isComplete: false };
   const complete = (): void => void (state.isComplete = true);
   // Without the addon a restore is only slower.
-  await loadNativeChecksum({ warn: () => undefined });
+  await Promise.all([loadNativeChecksum(undefined), loadNativeSnappy(undefined)]);
   try {
     const result = await use(await openBackup(request, { files, folder, complete }));
     if (share.job === 0 && state.isComplete) await folder.delete();

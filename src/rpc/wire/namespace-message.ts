@@ -1,6 +1,7 @@
 import { canonicalLevel } from '../../core/consistency-level.js';
 import { KvError } from '../../core/errors.js';
 import { NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
+import { parseCompression } from '../../core/metadata/namespaces.js';
 import { defaultLevelOf } from '../../core/mode-rules.js';
 import { hasLimits, type RateLimit } from '../../core/rate-limit.js';
 import type {
@@ -18,8 +19,8 @@ import type {
 import { required } from './required.js';
 import { wordOf } from './words.js';
 
-/** Makes an older node refuse an action, instead of ignoring its limits. */
-export const WITH_LIMITS = '-with-limits';
+/** They make an older node refuse an action, instead of ignoring its options. */
+export const ACTION_SUFFIXES = /-with-(?:limits|compression)/g;
 const OFF = { count: 0, periodMs: 0 };
 
 const modeOf = wordOf(...NAMESPACE_MODES);
@@ -67,6 +68,7 @@ function namespaceFromMessage(message: Namespace): NamespaceView {
   return {
     ...message,
     mode: modeOf(mode),
+    compression: message.compression === 'snappy' ? 'snappy' : undefined,
     replication: isRequested ? replication : undefined,
     defaultTtlMs,
   };
@@ -74,16 +76,19 @@ function namespaceFromMessage(message: Namespace): NamespaceView {
 
 /** Builds a `ChangeNamespace` request. */
 export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest {
-  const message = withoutLimits(change);
-  const limits = change.action === 'create' ? change.namespace : change;
-  if (!('limit' in limits || 'keyLimit' in limits) || !hasLimits(limits)) return message;
-  const [limit, keyLimit] = [limits.limit, limits.keyLimit].map((one) =>
+  const message = withoutOptions(change);
+  if (change.action === 'drop') return message;
+  const options = change.action === 'create' ? change.namespace : change;
+  const { compression } = options;
+  let action = message.action + (hasLimits(options) ? '-with-limits' : '');
+  if (compression !== undefined) action += '-with-compression';
+  const [limit, keyLimit] = [options.limit, options.keyLimit].map((one) =>
     one === 'off' ? OFF : one,
   );
-  return { ...message, action: message.action + WITH_LIMITS, limit, keyLimit };
+  return { ...message, action, limit, keyLimit, compression };
 }
 
-function withoutLimits(change: NamespaceChange): ChangeNamespaceRequest {
+function withoutOptions(change: NamespaceChange): ChangeNamespaceRequest {
   const { action } = change;
   switch (action) {
     case 'create': {
@@ -117,7 +122,8 @@ function withoutLimits(change: NamespaceChange): ChangeNamespaceRequest {
 export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceChange {
   const { name, home, replication, defaultTtlMs, limit, keyLimit } = message;
   const defaultLevel = canonicalLevel(message.defaultLevel);
-  const action = message.action.replace(WITH_LIMITS, '');
+  const action = message.action.replace(ACTION_SUFFIXES, '');
+  const compression = message.compression ? parseCompression(message.compression) : undefined;
   switch (action) {
     case 'create':
     case 'create-serial':
@@ -133,6 +139,7 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
         defaultLevel: defaultLevel === '' ? defaultLevelOf(mode) : defaultLevel,
         limit,
         keyLimit,
+        compression: compression === 'none' ? undefined : compression,
       } as const;
       return { action: 'create', namespace };
     }
@@ -144,6 +151,7 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
         defaultLevel: defaultLevel === '' ? undefined : defaultLevel,
         limit: isOff(limit) ? 'off' : limit,
         keyLimit: isOff(keyLimit) ? 'off' : keyLimit,
+        compression,
       };
     case 'drop':
       return { action, name };

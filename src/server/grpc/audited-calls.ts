@@ -5,7 +5,7 @@ import type { BackupRequest } from '../../generated/kv/v1/backup.js';
 import { RestoreService } from '../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../generated/kv/v1/security.js';
 import { UsersService } from '../../generated/kv/v1/users.js';
-import { isOff, WITH_LIMITS } from '../../rpc/wire/namespace-message.js';
+import { ACTION_SUFFIXES, isOff } from '../../rpc/wire/namespace-message.js';
 import type { ObservedCall } from './call-observer.js';
 import { methodName } from './forwarded-call.js';
 
@@ -103,13 +103,14 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
   describer(AdminService.changeTopology, 'cluster', topologyAction),
   describer(AdminService.changeNamespace, 'namespace', (change) =>
     auditedAction(
-      change.action.replace(WITH_LIMITS, ''),
+      change.action.replace(ACTION_SUFFIXES, ''),
       change.name,
       replicas(change.replication),
       option('ttl-ms', change.defaultTtlMs),
       option('level', change.defaultLevel),
       rate('limit', change.limit),
       rate('key-limit', change.keyLimit),
+      option('compression', change.compression),
     ),
   ),
   describer(AdminService.drain, 'node', ({ drained }) =>

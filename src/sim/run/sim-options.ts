@@ -29,6 +29,8 @@ export interface SimOptions {
   readonly ringChanges?: boolean | undefined;
   /** Whether healing is on, and a machine dies for good. */
   readonly heal?: boolean | undefined;
+  /** Whether compression is switched on and off, and nodes compact. */
+  readonly compression?: boolean | undefined;
   /** Three of every four clients use this many routers, which have faults of their own. */
   readonly routers?: number | undefined;
   /** Whether keys become hot in bursts, and some reads accept a cached copy. `lww` only. */

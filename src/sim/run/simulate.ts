@@ -48,6 +48,7 @@ import { cacheBytesOf, settingsOf } from './settings-of.js';
 import type { SimHost, SimOptions } from './sim-options.js';
 import { checkStuckClocks } from './stuck-clocks.js';
 import { Supervisor } from './supervisor.js';
+import { switchCompression } from './switch-compression.js';
 import { Timeline } from './timeline.js';
 import { TreeWatch } from './tree-watch.js';
 import { ViewReader } from './view-reader.js';
@@ -194,7 +195,7 @@ class Simulation {
   }
 
   async #play(): Promise<void> {
-    const { nodes, minutes } = this.#options;
+    const { seed, nodes, minutes, compression = false } = this.#options;
     await this.#cluster.boot(nodes);
     const hasDrill = hasForgetDrill(this.#options);
     if (hasDrill) await this.#ring.beginDrill();
@@ -214,6 +215,7 @@ class Simulation {
     if (this.#options.faults !== 'none') this.#routers?.startFaults();
     const bursts = this.#options.hotKeys === true ? this.#startBursts() : undefined;
     const healing = this.#options.heal === true ? this.#startHealing() : undefined;
+    if (compression) switchCompression(this.#cluster, chanceOf(seed, 'codec'), minutes * MINUTE_MS);
     await this.#work(minutes * MINUTE_MS);
     bursts?.stop();
     this.#routers?.stop();
@@ -332,6 +334,7 @@ class Simulation {
       client: isUnary ? unaryCaller(this.#cluster, process) : client,
       isUnary,
       caches: hotKeys,
+      shortBytes: this.#options.compression === true ? 2_000 : undefined,
       process,
       keys: this.#keys,
       recorder: this.#recorder,

@@ -38,6 +38,8 @@ export interface SimClientParts {
   readonly random: Random;
   /** Mean time between the end of an operation and the next one, in ms. */
   readonly thinkMs: number;
+  /** The longest padding of a usual value. */
+  readonly shortBytes?: number | undefined;
   readonly dcs: number;
   readonly onEnd: (operation: EndedOperation) => void;
 }
@@ -196,9 +198,9 @@ export class SimClient {
 
   /** Appends `|` and padding of random length. The padding starts with its own length. */
   #payload(value: string): Uint8Array {
-    const { random } = this.#parts;
+    const { random, shortBytes = 200 } = this.#parts;
     const large = random.nextFloat() < LARGE_SHARE;
-    const length = Math.max(1, Math.floor(random.nextFloat() * (large ? LARGE_BYTES : 200)));
+    const length = Math.max(1, Math.floor(random.nextFloat() * (large ? LARGE_BYTES : shortBytes)));
     return utf8Encode(`${value}|${paddingOf(length)}`);
   }
 }

@@ -1,6 +1,12 @@
 /** The store's folders, keys, frames and segments. It loads neither the writer nor LevelDB. */
 
-export { checkFormat, DATA_FORMAT_NUMBER, LOG_FOLDER, SHARD_FOLDER } from '../format.js';
+export {
+  checkFormat,
+  COMPRESSED_FORMAT_NUMBER,
+  DATA_FORMAT_NUMBER,
+  LOG_FOLDER,
+  SHARD_FOLDER,
+} from '../format.js';
 export { slotIdOf } from '../hash-tree/tree-keys.js';
 export {
   expiryKey,
@@ -11,6 +17,7 @@ export {
 } from '../indexes/index-keys.js';
 export { valueExpiresAtMs } from '../indexes/record-indexes.js';
 export { decodeLeadMark, LEAD_MARK_MS, type LeadMark } from '../lead-mark.js';
+export { plainValue } from '../log/compression.js';
 export {
   FRAME_HEADER,
   frameEntries,

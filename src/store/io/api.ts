@@ -3,4 +3,3 @@
 export { Ballast } from './files/ballast.js';
 export { PinnedFiles } from './files/pinned-files.js';
 export { LevelDisk } from './level/level-disk.js';
-export { loadNativeSnappy } from './native-snappy.js';

@@ -2,7 +2,7 @@ import type { Storage } from '../../env/storage.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { SYSTEM_KEYS } from '../system-keys.js';
 import type { FrameOperation } from './frame.js';
-import { GAP_KEY, isOwnKey, WHOLE_KEY } from './own-keys.js';
+import { GAP_KEY, isOwnKey, SAVED_KEY, WHOLE_KEY } from './own-keys.js';
 import { isSystemKey } from './record-keys.js';
 
 type RawPut = Extract<FrameOperation, { readonly kind: 'put-raw' }>;
@@ -18,7 +18,7 @@ export class CarriedKeys {
     const carried = new CarriedKeys();
     for await (const { key, value } of index.iterate(SYSTEM_KEYS))
       carried.apply({ kind: 'put-raw', key, value });
-    for (const key of [WHOLE_KEY, GAP_KEY]) {
+    for (const key of [WHOLE_KEY, GAP_KEY, SAVED_KEY]) {
       const value = await index.get(key);
       if (value !== undefined) carried.apply({ kind: 'put-raw', key, value });
     }

@@ -1,3 +1,4 @@
+import { KvError } from '../../core/errors.js';
 import { PACE, type Pace } from '../../core/pace-limits.js';
 import { isReceiptKey } from '../../core/serial/state-format.js';
 import type { LogFigures } from '../../core/views/log-views.js';
@@ -35,6 +36,7 @@ export interface CollectorParts {
   readonly holds: Pick<SegmentHolds, 'remove' | 'pinnedBelow'>;
   readonly index: Storage;
   readonly knownPlace: EvacuationParts['knownPlace'];
+  readonly compression: EvacuationParts['compression'];
   readonly table: SegmentTable;
   readonly log: Pick<RecordLog, 'firstBytes' | 'fitInto'>;
   readonly limits: LogLimits;
@@ -59,9 +61,12 @@ type CollectorFigures = Pick<
 /** A request to free the garbage in all segments below a number. */
 interface Reclaim {
   readonly below: number;
+  /** Converts the values of the segment with that number instead. */
+  readonly converts: boolean;
   readonly done: Deferred<void>;
 }
 
+const NO_ROOM = 'too little free space to compress or decompress the remaining values: make room';
 const WRITES_AT_ONCE = 4;
 /** A segment with a larger live share is not worth rewriting. */
 const MAX_LIVE_SHARE = 0.95;
@@ -167,9 +172,9 @@ export class Collector {
   }
 
   /** Frees the garbage in the segments below a number, however little the log has in total. @throws KvError */
-  async reclaim(below: number, signal: AbortSignal): Promise<void> {
+  async reclaim(below: number, signal: AbortSignal, converts = false): Promise<void> {
     if (signal.aborted || this.#isStopped()) return;
-    const reclaim = { below, done: new Deferred<void>() };
+    const reclaim = { below, converts, done: new Deferred<void>() };
     const forget = onAbort(signal, () => {
       reclaim.done.resolve();
     });
@@ -191,7 +196,9 @@ export class Collector {
         const victim = this.#choose((segment) => fits(segment) && !this.#isStuck(segment));
         if (this.#isStopped()) break;
         this.#isCollecting = victim !== undefined;
-        await (victim === undefined ? this.#sleep() : this.#collect(victim));
+        const conversion = [...this.#reclaims].find(({ converts }) => converts);
+        if (victim !== undefined) await this.#collect(victim);
+        else await (conversion === undefined ? this.#sleep() : this.#convert(conversion, fits));
         this.#space.borrowedBytes = 0;
       } catch (error) {
         this.#space.borrowedBytes = 0;
@@ -256,7 +263,8 @@ export class Collector {
     const oldest = all[0]!;
     const active = all[all.length - 1]!.number;
     let reclaimed: Segment | undefined;
-    for (const { below, done } of this.#reclaims) {
+    for (const { below, converts, done } of this.#reclaims) {
+      if (converts) continue;
       const min = this.#leastLive(Math.min(below, active), isEligible);
       if (min === undefined) done.resolve();
       reclaimed ??= min;
@@ -296,15 +304,32 @@ export class Collector {
     return min;
   }
 
+  /** Collects a segment, however live it is, if that changes the form of a value. */
+  async #convert(request: Reclaim, fits: (segment: Segment) => boolean): Promise<void> {
+    const victim = this.#parts.table.get(request.below);
+    if (victim !== undefined && !this.#isStuck(victim)) {
+      const probe = this.#evacuationOf(victim);
+      await this.#write(probe.findUnconverted(), 0).finally(() => probe.end());
+      if (probe.hasUnconverted && (!fits(victim) || (await this.#collect(victim)).hasUnconverted))
+        request.done.reject(new KvError('KV_DISK_FULL', NO_ROOM));
+    }
+    this.#reclaims.delete(request);
+    request.done.resolve();
+  }
+
+  #evacuationOf(victim: Segment): Evacuation {
+    const oldest = this.#parts.table.all()[0]!.number;
+    const keyFileBytes = this.#parts.keyFiles.lengthOf(victim.number);
+    const growthBytes = this.#space.growthBytes - victim.liveBytes;
+    const shared = { pacer: this.#pacer, bitmaps: this.#bitmaps, growthBytes };
+    return new Evacuation({ victim, oldest, keyFileBytes, ...shared, ...this.#parts });
+  }
+
   /** Moves records only when the index and the live count agree, and deletes the segment only when that count is zero. */
-  async #collect(victim: Segment): Promise<void> {
-    const { table, keyFiles, checkpointed, checkpoint } = this.#parts;
-    const { number } = victim;
-    while (number >= checkpointed()) await checkpoint();
-    const oldest = table.all()[0]!.number;
-    const keyFileBytes = keyFiles.lengthOf(number);
-    const shared = { pacer: this.#pacer, bitmaps: this.#bitmaps, ...this.#parts };
-    const evacuation = new Evacuation({ victim, oldest, keyFileBytes, ...shared });
+  async #collect(victim: Segment): Promise<Evacuation> {
+    const { checkpointed, checkpoint } = this.#parts;
+    while (victim.number >= checkpointed()) await checkpoint();
+    const evacuation = this.#evacuationOf(victim);
     this.#evacuation = evacuation;
     try {
       await this.#evacuate(victim, evacuation);
@@ -313,6 +338,7 @@ export class Collector {
       evacuation.end();
     }
     if (!this.#isStopped()) await this.#finish(victim, evacuation);
+    return evacuation;
   }
 
   async #evacuate({ number, bytes, liveBytes }: Segment, evacuation: Evacuation): Promise<void> {

@@ -2,8 +2,15 @@ import type { Pacer } from '../../env/pacer.js';
 import type { LogFolder, Storage } from '../../env/storage.js';
 import { cacheHash } from '../../stdx/byte-cache.js';
 import type { SpareBuffer } from '../../stdx/spare-buffer.js';
-import { frameEntries, logBytesOf, type FrameOperation, type Origin } from './frame.js';
-import { decodeIndexEntry, isSamePlace, type Place } from './index-entry.js';
+import type { Compression } from './compression.js';
+import {
+  frameEntries,
+  logBytesOf,
+  type FrameOperation,
+  type Origin,
+  type StoredValue,
+} from './frame.js';
+import { decodeIndexEntry, isSamePlace, plainLength, type Place } from './index-entry.js';
 import type { LogLimits } from './log-limits.js';
 import type { KnownPlace } from './place-cache.js';
 import { keepsRemoval, isWholeValue, RECORD_RANGES } from './record-keys.js';
@@ -11,9 +18,8 @@ import { SegmentReader } from './segment-reader.js';
 import type { Segment } from './segment-table.js';
 
 /** A live record that is appended to the log again. */
-export interface Move {
+export interface Move extends StoredValue {
   readonly key: Uint8Array;
-  readonly value: Uint8Array;
   /**
    * The writer skips the move unless the record is still here. `index` means a format 1 value,
    * stored in the index.
@@ -44,6 +50,9 @@ export interface EvacuationParts {
   readonly bitmaps: SpareBuffer;
   /** Returns a record's location if that needs no lookup. */
   readonly knownPlace: (key: Uint8Array) => KnownPlace | undefined;
+  readonly compression: Pick<Compression, 'wants' | 'converted'>;
+  /** The room for what decompression adds to the moved values. */
+  readonly growthBytes: number;
   readonly victim: Segment;
   readonly keyFileBytes: number;
   /** Number of the oldest segment of the log. */
@@ -61,7 +70,7 @@ interface Page {
   readonly removals: FrameOperation[];
   entries: number;
   bytes: number;
-  /** The part of `bytes` that `records` take. */
+  /** The size of `records` without compression. */
   wantedBytes: number;
 }
 
@@ -77,6 +86,8 @@ const STEP_ENTRIES = 512;
 export class Evacuation {
   /** A frame was unreadable, so its removals are lost. */
   hasGap = false;
+  /** The result of `findUnconverted`. After `move`, whether one stayed so for lack of room. */
+  hasUnconverted = false;
   /** Bytes that the heads of the moved values add to the log. They do not count as live. */
   headBytes = 0;
   /** Live records that failed their checksum and stay in place, up to `STEP_ENTRIES`. */
@@ -90,6 +101,7 @@ export class Evacuation {
   #changed: Uint8Array | undefined;
   #isMoving = false;
   #unmarkedBytes: number;
+  #grownBytes = 0;
   #hasRemovals = false;
   /** Live records in damaged frames. */
   readonly #strays: Candidate[] = [];
@@ -135,6 +147,22 @@ export class Evacuation {
       this.#marks[place.position >>> 5]! |= bitOf(place);
     else this.#marksPastEnd.add(place.position);
     this.#unmarkedBytes -= logBytesOf(key, place);
+  }
+
+  /** Looks for a value, live or not, that a move would compress or decompress. */
+  async *findUnconverted(): AsyncGenerator<EvacuationStep, void, undefined> {
+    const { compression } = this.#parts;
+    const reader = this.#openReader();
+    const differs = (key: Uint8Array, place: Place): boolean =>
+      compression.wants(key, plainLength(place)) === (place.savedBytes === 0);
+    for await (const { records, bytes } of this.#pages(differs)) {
+      for (const { key, place } of records) {
+        const value = await reader.bytes(place.position, place.length);
+        this.hasUnconverted = compression.converted(key, value, place) !== undefined;
+        if (this.hasUnconverted) return;
+      }
+      yield scanned(bytes);
+    }
   }
 
   /** Marks the segment's records that the index points to. */
@@ -219,7 +247,7 @@ export class Evacuation {
         if (operation.kind === 'put' && place !== undefined) {
           if (isWanted(operation.key, place)) {
             page.records.push({ key: operation.key, place });
-            page.wantedBytes += place.length;
+            page.wantedBytes += plainLength(place);
           }
           page.bytes += place.length;
         } else page.removals.push(...carriedOf(operation, frame, oldest));
@@ -243,13 +271,23 @@ export class Evacuation {
       const value = isWholeValue(key, logged, place.length)
         ? logged
         : await this.#inline(key, place);
-      if (value !== undefined)
-        moves.push({ key, value, from: place, isUnchanged: this.#isUnchanged });
+      const stored = value && this.#formOf(key, value, place);
+      if (stored !== undefined)
+        moves.push({ key, from: place, isUnchanged: this.#isUnchanged, ...stored });
       else if (this.corruptKeys.length < STEP_ENTRIES) this.corruptKeys.push(key.slice());
-      movedBytes += value?.length ?? 0;
-      this.headBytes += place.head?.length ?? 0;
+      movedBytes += stored?.value.length ?? 0;
+      if (stored?.original === undefined) this.headBytes += place.head?.length ?? 0;
     }
     return { moves, operations: removals, movedBytes, scannedBytes: bytes };
+  }
+
+  #formOf(key: Uint8Array, value: Uint8Array, place: Place): StoredValue {
+    const converted = this.#parts.compression.converted(key, value, place);
+    if (place.savedBytes === 0) return converted ?? { value };
+    if (converted && (this.#grownBytes += place.savedBytes) <= this.#parts.growthBytes)
+      return converted;
+    this.hasUnconverted ||= converted !== undefined;
+    return { value, original: place };
   }
 
   /** The index's copy of a small value. */

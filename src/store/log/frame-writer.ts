@@ -57,16 +57,18 @@ export class FrameWriter {
   }
 
   #put({ segment, position }: FrameTarget, operation: PutOperation, placed: Placed): void {
-    const { key, value } = operation;
-    const isSmall = value.length < INLINE_BYTES;
-    this.#begin(isSmall ? codec.PUT : codec.PUT_LARGE, key);
-    const head = isSmall ? undefined : headOf(value);
-    const place = { segment, position: position + this.#bodyAt, length: value.length, head };
+    const { key, value, original } = operation;
+    const { length } = value;
+    const savedBytes = original?.savedBytes ?? 0;
+    const head = original?.head ?? (length < INLINE_BYTES ? undefined : headOf(value));
+    this.#begin(head === undefined ? codec.PUT : codec.PUT_LARGE, key, original && codec.SNAPPY);
+    const place = { segment, position: position + this.#bodyAt, length, savedBytes, head };
     const replaced = placed(operation, place);
     this.#u32(replaced.segment);
     this.#u32(replaced.bytes);
     this.#u32(value.length);
     if (head !== undefined) this.#bytes(head);
+    if (original !== undefined) this.#u32(savedBytes);
     this.#frame.set(value, this.#bodyAt);
     this.#bodyAt += value.length;
   }
@@ -100,10 +102,9 @@ export class FrameWriter {
     }
   }
 
-  #begin(op: number, key: Uint8Array): void {
+  #begin(op: number, key: Uint8Array, valueCodec = 0): void {
     this.#frame[this.#entryAt] = op;
-    // The second byte is reserved for a value codec.
-    this.#frame[this.#entryAt + 1] = 0;
+    this.#frame[this.#entryAt + 1] = valueCodec;
     writeU16be(this.#frame, this.#entryAt + 2, key.length);
     this.#entryAt += codec.ENTRY;
     this.#bytes(key);
@@ -141,8 +142,8 @@ function sizeOf(operations: readonly FrameOperation[]): {
     directoryBytes += codec.ENTRY + (operation.kind === 'drop' ? 0 : operation.key.length);
     switch (operation.kind) {
       case 'put': {
-        const isSmall = operation.value.length < INLINE_BYTES;
-        directoryBytes += codec.PUT_FIELDS + (isSmall ? 0 : HEAD_BYTES);
+        const headBytes = operation.value.length < INLINE_BYTES ? 0 : HEAD_BYTES;
+        directoryBytes += codec.PUT_FIELDS + (operation.original ? codec.SNAPPY_FIELDS : headBytes);
         bodyBytes += operation.value.length;
         break;
       }

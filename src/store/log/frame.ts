@@ -31,9 +31,15 @@ export const PUT_RAW = 5;
 export const REMOVE_RAW = 6;
 export const DROP = 7;
 
+/** The codec of a compressed value. Its entry ends with `head | saved bytes u32be`. */
+export const SNAPPY = 1;
+export const SNAPPY_FIELDS = HEAD_BYTES + 4;
+
 /** Log bytes that a record occupies, and frees when it is replaced. */
 export function logBytesOf(key: Uint8Array, place: Place): number {
-  return ENTRY + PUT_FIELDS + key.length + place.length;
+  // A compressed value can be tiny. With its head as garbage, it would be collected for ever.
+  const headBytes = place.savedBytes > 0 ? SNAPPY_FIELDS : 0;
+  return ENTRY + PUT_FIELDS + headBytes + key.length + place.length;
 }
 
 /** Log bytes that a record's removal occupies. */
@@ -49,18 +55,24 @@ export interface Replaced {
 
 export const NOTHING_REPLACED: Replaced = { segment: 0, bytes: 0 };
 
+/** A value in the form in which it is appended. */
+export interface StoredValue {
+  readonly value: Uint8Array;
+  /** Describes the uncompressed value, if `value` is compressed. */
+  readonly original?: Pick<Place, 'head' | 'savedBytes'> | undefined;
+}
+
 /** One change in a frame. */
 export type FrameOperation =
   /**
    * Writes a record or a hint. In a decoded frame, `value` is the head of a large value, or empty
    * for a small one.
    */
-  | {
+  | (StoredValue & {
       readonly kind: 'put';
       readonly isNew?: boolean | undefined;
       readonly key: Uint8Array;
-      readonly value: Uint8Array;
-    }
+    })
   | { readonly kind: 'remove'; readonly key: Uint8Array }
   /**
    * Removes a record that may still exist in an older segment. Applies only to records written
@@ -166,6 +178,7 @@ export class DirectoryCursor {
   keyStart = 0;
   keyEnd = 0;
   #op = 0;
+  #isCompressed = false;
   #end = 0;
   /** The current value's position in the segment, and its length. */
   #position: number;
@@ -186,11 +199,13 @@ export class DirectoryCursor {
     const at = this.#end;
     if (at >= directory.length) return false;
     const op = (this.#op = directory[at]!);
+    this.#isCompressed = directory[at + 1] === SNAPPY;
     this.keyStart = at + ENTRY;
     const fields = (this.keyEnd = this.keyStart + readU16be(directory, at + 2));
     this.#position += this.#length;
     this.#length = op === PUT || op === PUT_LARGE ? readU32be(directory, fields + 8) : 0;
     if (op === PUT) this.#end = fields + PUT_FIELDS;
+    else if (this.#isCompressed) this.#end = fields + PUT_FIELDS + SNAPPY_FIELDS;
     else if (op === PUT_LARGE) this.#end = fields + PUT_FIELDS + HEAD_BYTES;
     else if (op === PUT_RAW) this.#end = fields + 4 + readU32be(directory, fields);
     else if (op === REMOVE_RAW) this.#end = fields;
@@ -204,8 +219,10 @@ export class DirectoryCursor {
     const at = this.keyEnd;
     const key = directory.subarray(this.keyStart, at);
     if (op === PUT || op === PUT_LARGE) {
-      const head = op === PUT ? undefined : directory.subarray(at + PUT_FIELDS, this.#end);
-      const place = { segment, position: this.#position, length: this.#length, head };
+      const headEnd = at + PUT_FIELDS + HEAD_BYTES;
+      const head = op === PUT ? undefined : directory.subarray(at + PUT_FIELDS, headEnd);
+      const savedBytes = this.#isCompressed ? readU32be(directory, headEnd) : 0;
+      const place = { segment, position: this.#position, length: this.#length, savedBytes, head };
       const operation = { kind: 'put', key, value: head ?? NO_VALUE } as const;
       return { operation, replaced: readReplaced(directory, at), place };
     }

@@ -29,6 +29,11 @@ export class FreeSpace {
     return Math.max(0, this.#fullBytes - this.#table.totals.bytes + this.borrowedBytes);
   }
 
+  /** How much the log may grow by decompression: live data stays under 3/4 of the usable space. */
+  get growthBytes(): number {
+    return (3 * this.roomBytes - this.#table.totals.liveBytes) / 4;
+  }
+
   measured(freeBytes: number): void {
     this.#fullBytes = this.#table.totals.bytes + freeBytes - this.#reserveBytes;
   }

@@ -1,5 +1,5 @@
 import { RECORD_HEAD } from '../../core/version/record-codec.js';
-import { readU32be, writeU32be } from '../../stdx/bytes.js';
+import { concatBytes, readU32be, writeU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
 
@@ -8,11 +8,18 @@ export interface Place {
   readonly segment: number;
   readonly position: number;
   readonly length: number;
+  /** How much longer the value was before compression; 0 if it is not compressed. */
+  readonly savedBytes: number;
   /**
    * The first bytes and checksum of a large value. Undefined for a small value, which the index
    * stores whole.
    */
   readonly head: Uint8Array | undefined;
+}
+
+/** The length of the value as it was written. */
+export function plainLength({ length, savedBytes }: Place): number {
+  return length + savedBytes;
 }
 
 export function isSamePlace(a: Place, b: Place): boolean {
@@ -30,6 +37,8 @@ export interface IndexEntry {
 const FIRST_TAG = 0x80;
 const INLINE = 0x81;
 const HEAD = 0x82;
+/** Like `HEAD`, followed by `saved bytes u32be`. */
+const COMPRESSED = 0x83;
 
 /**
  * `tag | segment u32be | position u32be | length u32be | crc32c u32be`, followed by the value or
@@ -45,9 +54,13 @@ export const INLINE_BYTES = 512;
 
 /** Encodes an index entry. For a large value, it uses `place.head` and ignores `value`. */
 export function encodeIndexEntry(key: Uint8Array, value: Uint8Array, place: Place): Uint8Array {
-  const content = place.head ?? value;
+  let content = place.head ?? value;
+  if (place.savedBytes > 0) {
+    content = concatBytes(content, new Uint8Array(4));
+    writeU32be(content, HEAD_BYTES, place.savedBytes);
+  }
   const entry = transientBytes(ENTRY + content.length);
-  entry[0] = place.head === undefined ? INLINE : HEAD;
+  entry[0] = place.head === undefined ? INLINE : place.savedBytes > 0 ? COMPRESSED : HEAD;
   writeU32be(entry, 1, place.segment);
   writeU32be(entry, 5, place.position);
   writeU32be(entry, 9, place.length);
@@ -80,14 +93,16 @@ export function isPlainValue(stored: Uint8Array): boolean {
  */
 export function decodeIndexEntry(key: Uint8Array, entry: Uint8Array): IndexEntry | undefined {
   const hasValue = isInline(entry);
-  if (entry.length < ENTRY || (!hasValue && entry[0] !== HEAD)) return undefined;
+  const isCompressed = entry[0] === COMPRESSED;
+  if (entry.length < ENTRY || (!hasValue && !isCompressed && entry[0] !== HEAD)) return undefined;
   const content = entry.subarray(ENTRY);
   if (readU32be(entry, FIXED) !== checksumOf(key, entry, content)) return undefined;
   const place = {
     segment: readU32be(entry, 1),
     position: readU32be(entry, 5),
     length: readU32be(entry, 9),
-    head: hasValue ? undefined : content,
+    savedBytes: isCompressed ? readU32be(content, HEAD_BYTES) : 0,
+    head: hasValue ? undefined : isCompressed ? content.subarray(0, HEAD_BYTES) : content,
   };
   return { place, value: hasValue ? content : undefined };
 }

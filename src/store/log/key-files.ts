@@ -11,6 +11,7 @@ const WRITE_BYTES = 256 * 1024;
 export interface KeyFilesParts {
   readonly files: LogFolder;
   readonly limits: LogLimits;
+  readonly compression?: { readonly savedBytes: number | undefined };
   /** Lengths of the existing key files, by segment number. */
   readonly lengths: ReadonlyMap<number, number>;
 }
@@ -47,7 +48,10 @@ export class KeyFiles {
 
   /** Starts the key file of an empty segment that will grow to about `segmentBytes`. */
   begin(segmentBytes: number): void {
-    this.#buffer = this.#spare.take(Math.floor(segmentBytes * this.#parts.limits.keyFileShare));
+    const { limits, compression } = this.#parts;
+    // Compression shrinks only the bodies, and a rebuild should still not have to read them.
+    const share = limits.keyFileShare * ((compression?.savedBytes ?? 0) > 0 ? 2 : 1);
+    this.#buffer = this.#spare.take(Math.floor(segmentBytes * share));
     this.#buffered = 0;
   }
 

@@ -76,16 +76,30 @@ export class Locator {
       this.#find(move.key, move.isUnchanged?.(move.key) === true ? move.from : undefined),
     );
     await this.#lookUp();
-    for (const [at, { key, value, from }] of moves.entries()) {
+    for (const [at, { key, value, original, from }] of moves.entries()) {
       const { place } = records[at]!;
       const isSame =
         typeof place === 'object' && typeof from === 'object'
           ? isSamePlace(place, from)
           : place === from;
       if (!isSame) continue;
-      this.operations.push({ kind: 'put', key, value });
+      this.operations.push({ kind: 'put', key, value, original });
       this.records.push(records[at]);
     }
+  }
+
+  /** How the frame changes the bytes that compression saves. Call it before the frame is encoded. */
+  addedSavings(): number {
+    const latest = new Map<Located, number>();
+    let bytes = 0;
+    for (const [at, record] of this.records.entries()) {
+      if (record === undefined) continue;
+      const [operation, { place }] = [this.operations[at]!, record];
+      const after = operation.kind === 'put' ? (operation.original?.savedBytes ?? 0) : 0;
+      bytes += after - (latest.get(record) ?? (typeof place === 'object' ? place.savedBytes : 0));
+      latest.set(record, after);
+    }
+    return bytes;
   }
 
   /** Adds the records' changes to a batch for the index. Call it when the frame is durable. */

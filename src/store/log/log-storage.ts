@@ -30,10 +30,11 @@ import { applyOperation } from './apply-operation.js';
 import type { CarriedKeys } from './carried-keys.js';
 import { checkSegment } from './check-segment.js';
 import { Collector } from './collector.js';
+import type { Compression } from './compression.js';
 import type { BackgroundWrite } from './evacuation.js';
 import type { Placed } from './frame-writer.js';
-import { logBytesOf, NOTHING_REPLACED, type FrameOperation, type Replaced } from './frame.js';
-import { decodeIndexEntry, type Place } from './index-entry.js';
+import { logBytesOf, NOTHING_REPLACED, type Replaced } from './frame.js';
+import { decodeIndexEntry, plainLength, type Place } from './index-entry.js';
 import type { KeyFiles } from './key-files.js';
 import { Locator, knownPlace, placeOf, type Located, type LocatorParts } from './locator.js';
 import type { LogLimits } from './log-limits.js';
@@ -74,6 +75,7 @@ export interface LogStorageParts {
   readonly files: LogFolder;
   readonly keyFiles: KeyFiles;
   readonly carried: CarriedKeys;
+  readonly compression: Compression;
   readonly table: SegmentTable;
   readonly log: RecordLog;
   readonly limits: LogLimits;
@@ -185,7 +187,7 @@ export class LogStorage implements Storage, LogUpkeep {
 
   getHead(key: Uint8Array, forWrite = false): Eventually<ValueHead | undefined> {
     const large = this.#largeAt(key);
-    if (large !== undefined) return { length: large.length, bytes: large.head };
+    if (large !== undefined) return { length: plainLength(large), bytes: large.head };
     const note = this.#places.reading();
     return whenReady(this.#proposals.get(key), (held) => {
       if (forWrite && isRecordKey(key)) note(key, placeOf(key, held));
@@ -206,8 +208,11 @@ export class LogStorage implements Storage, LogUpkeep {
 
   /** Resolves when the write is durable, regardless of `sync`. */
   write(operations: readonly BatchOperation[]): Promise<void> {
-    const written = this.#enqueue({ moves: [], operations: mapped(operations, frameOperation) });
-    const throttled = this.#collector.admit(sizeOf(operations));
+    const changes = mapped(operations, this.#parts.compression.frameOperation);
+    const written = this.#enqueue({ moves: [], operations: changes });
+    let bytes = sizeOf(operations);
+    for (const one of changes) if (one.kind === 'put') bytes -= one.original?.savedBytes ?? 0;
+    const throttled = this.#collector.admit(bytes);
     return throttled === undefined
       ? written
       : Promise.all([written, throttled]).then(() => undefined);
@@ -260,6 +265,7 @@ export class LogStorage implements Storage, LogUpkeep {
       segments: table.size,
       bytes,
       neededBytes: Math.max(0, liveBytes),
+      savedBytes: this.#parts.compression.savedBytes,
       writtenBytes: log.writtenBytes,
       indexedBytes: this.#indexedBytes,
       ...this.#collector.figures,
@@ -280,6 +286,18 @@ export class LogStorage implements Storage, LogUpkeep {
       await this.#enqueue({ moves: [], operations: [] });
     }
     await this.#collector.reclaim(log.end.segment, signal);
+  }
+
+  async convert(signal: AbortSignal, onShare: (share: number) => void): Promise<void> {
+    const { log, table, compression } = this.#parts;
+    if (!compression.isUsed()) return onShare(1);
+    await log.sealEarly();
+    await this.#enqueue({ moves: [], operations: [] });
+    const sealed = table.all().slice(0, -1);
+    for (const [at, { number }] of sealed.entries()) {
+      await this.#collector.reclaim(number, signal, true);
+      if (!signal.aborted) onShare((at + 1) / sealed.length);
+    }
   }
 
   async seal(): Promise<SealedLog> {
@@ -377,7 +395,7 @@ export class LogStorage implements Storage, LogUpkeep {
     const mark: BatchOperation = isWhole
       ? { type: 'put', key: WHOLE_KEY, value: whole }
       : { type: 'del', key: WHOLE_KEY };
-    this.#parts.carried.apply(frameOperation(mark));
+    this.#parts.carried.apply(this.#parts.compression.frameOperation(mark));
     // Write the log first here too, because a non-empty index must have a log.
     await this.#writeFirstFrame();
     await this.#parts.index.write([mark], { sync: false });
@@ -434,7 +452,7 @@ export class LogStorage implements Storage, LogUpkeep {
    * `await` costs more than the work around it.
    */
   async #work(): Promise<void> {
-    const { index, log } = this.#parts;
+    const { index, log, compression } = this.#parts;
     this.#isWorking = true;
     let writes: readonly Write[] = [];
     try {
@@ -444,6 +462,8 @@ export class LogStorage implements Storage, LogUpkeep {
         const locator = new Locator(this.#locating);
         const locating = locator.locate(writes);
         if (locating !== undefined) await locating;
+        const upgrading = compression.count(locator);
+        if (upgrading !== undefined) await upgrading;
         if (locator.operations.length > 0) {
           const entries: BatchOperation[] = [];
           await log.append(locator.operations, this.#placing(locator, entries));
@@ -571,13 +591,4 @@ export class LogStorage implements Storage, LogUpkeep {
     }
     yield await this.#values.entries(page);
   }
-}
-
-function frameOperation(operation: BatchOperation): FrameOperation {
-  const { key } = operation;
-  if (operation.type === 'put')
-    return isRecordKey(key)
-      ? { kind: 'put', key, value: operation.value, isNew: operation.isNew }
-      : { kind: 'put-raw', key, value: operation.value };
-  return { kind: isRecordKey(key) ? 'remove' : 'remove-raw', key };
 }

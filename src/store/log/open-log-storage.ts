@@ -5,6 +5,7 @@ import { StoreDamage } from '../../env/store-damage.js';
 import { sealU48, unsealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
 import { CarriedKeys } from './carried-keys.js';
+import { Compression } from './compression.js';
 import { logBytesOf, type Frame } from './frame.js';
 import { IndexBatch } from './index-batch.js';
 import { decodeIndexEntry } from './index-entry.js';
@@ -18,6 +19,7 @@ import {
   decodeCheckpoint,
   GAP_KEY,
   REBUILD_KEY,
+  SAVED_KEY,
   STORE_KEYS,
   type Checkpoint,
 } from './own-keys.js';
@@ -246,17 +248,21 @@ async function forgetLostValues(
 ): Promise<number> {
   const batch = new IndexBatch(index);
   let highest = 0;
+  let savedBytes = 0;
   for (const { number } of table.all()) table.set(number, 'liveBytes', 0);
   for (const range of RECORD_RANGES)
     for await (const { key, value } of index.iterate(range)) {
       const place = decodeIndexEntry(key, value)?.place;
       if (place === undefined) continue;
       highest = Math.max(highest, place.segment);
-      if (place.head === undefined || (await isWholeInLog(segments.files, key, place)))
+      if (place.head === undefined || (await isWholeInLog(segments.files, key, place))) {
         table.count(place.segment, 'liveBytes', logBytesOf(key, place));
-      else batch.add({ type: 'del', key });
+        savedBytes += place.savedBytes;
+      } else batch.add({ type: 'del', key });
       if (batch.isFull) await batch.write();
     }
+  if (savedBytes > 0 || (await index.get(SAVED_KEY)) !== undefined)
+    batch.add({ type: 'put', key: SAVED_KEY, value: sealU48(SAVED_KEY, savedBytes) });
   await batch.write();
   return highest;
 }
@@ -270,9 +276,10 @@ async function storageOf(
   const { files } = segments;
   await segments.keepKeyFiles(table.all().slice(0, -1));
   await segments.keepRuns(0);
-  const keyFiles = new KeyFiles({ files, limits, lengths: segments.keyFileLengths });
-  const log = new RecordLog({ files, keyFiles, random: env.random, table, end, limits });
   const carried = await CarriedKeys.read(index);
+  const compression = new Compression({ env, carried, ...options });
+  const keyFiles = new KeyFiles({ files, limits, compression, lengths: segments.keyFileLengths });
+  const log = new RecordLog({ files, keyFiles, random: env.random, table, end, limits });
   return new LogStorage({
     env,
     folder,
@@ -284,6 +291,7 @@ async function storageOf(
     log,
     limits,
     reserveBytes: options.reserveBytes ?? 0,
+    compression,
     hold: segments.persistedHold(),
     rebuilt,
   });

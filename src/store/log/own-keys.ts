@@ -27,6 +27,9 @@ export function isPositionKey(key: Uint8Array): boolean {
 /** Present when every record is in the log, so that the index can be rebuilt from the log alone. */
 export const WHOLE_KEY = ownKey(0x77);
 
+/** The bytes that compression saves in the live records. Absent until it is first used. */
+export const SAVED_KEY = ownKey(0x7a);
+
 /** A segment number before which frames were lost. While an older segment exists, a rebuild could revive what those frames removed. */
 export const GAP_KEY = ownKey(0x67);
 

@@ -5,9 +5,10 @@ import { HEAD_BYTES, type Place } from './index-entry.js';
 /** Enough for about 100,000 keys. */
 const CAPACITY_BYTES = 8 * 1024 * 1024;
 
-/** `segment u32 | position u32 | length u32`, followed by the head of a large value. */
+/** `segment u32 | position u32 | length u32`, then a large value's head, then any `saved bytes u32`. */
 const FIXED = 12;
 const large = new Uint8Array(FIXED + HEAD_BYTES);
+const compressed = new Uint8Array(large.length + 4);
 const small = new Uint8Array(FIXED);
 const WORDS = { none: new Uint8Array(0), index: new Uint8Array(1) };
 
@@ -29,8 +30,8 @@ export class PlaceCache {
     if (bytes === undefined) return undefined;
     const place = decodeLocation(bytes, 0, bytes.length);
     if (typeof place === 'string' || bytes.length === FIXED) return place;
-    const { segment, position, length } = place;
-    return { segment, position, length, head: bytes.subarray(FIXED) };
+    const { segment, position, length, savedBytes } = place;
+    return { segment, position, length, savedBytes, head: bytes.subarray(FIXED, large.length) };
   }
 
   /** Like `get`, but omits the head of a large value, which saves a copy. */
@@ -78,6 +79,7 @@ function decodeLocation(bytes: Uint8Array, at: number, length: number): KnownPla
     segment: readU32be(bytes, at),
     position: readU32be(bytes, at + 4),
     length: readU32be(bytes, at + 8),
+    savedBytes: length > large.length ? readU32be(bytes, at + large.length) : 0,
     head: undefined,
   };
 }
@@ -85,10 +87,11 @@ function decodeLocation(bytes: Uint8Array, at: number, length: number): KnownPla
 /** The result is valid until the next call. */
 function encode(place: KnownPlace): Uint8Array {
   if (typeof place === 'string') return WORDS[place];
-  const bytes = place.head === undefined ? small : large;
+  const bytes = place.head === undefined ? small : place.savedBytes > 0 ? compressed : large;
   writeU32be(bytes, 0, place.segment);
   writeU32be(bytes, 4, place.position);
   writeU32be(bytes, 8, place.length);
   if (place.head !== undefined) bytes.set(place.head, FIXED);
+  if (bytes === compressed) writeU32be(bytes, large.length, place.savedBytes);
   return bytes;
 }

@@ -1,10 +1,12 @@
 import type { HeadEntry, LogFolder, StorageEntry, ValueHead } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { whenReady, type Eventually } from '../../stdx/eventually.js';
+import { plainValue } from './compression.js';
 import {
   decodeIndexEntry,
   isInline,
   isPlainValue,
+  plainLength,
   type IndexEntry,
   type Place,
 } from './index-entry.js';
@@ -72,7 +74,7 @@ export class ValueReader {
    */
   valueAt(key: Uint8Array, place: Place): Eventually<Uint8Array | undefined> {
     return whenReady(readAt(this.#parts.files, place), (value) =>
-      value === UNREADABLE ? this.#readMoved(key, place) : value,
+      value === UNREADABLE ? this.#readMoved(key, place) : plainValue(key, value, place),
     );
   }
 
@@ -80,7 +82,8 @@ export class ValueReader {
     const held = await this.#parts.current(key);
     const stored = held && valueOrPlace(key, held);
     if (stored === undefined || stored instanceof Uint8Array) return stored;
-    return stored.segment === segment ? UNREADABLE : await readAt(this.#parts.files, stored);
+    if (stored.segment === segment) return UNREADABLE;
+    return plainValue(key, await readAt(this.#parts.files, stored), stored);
   }
 }
 
@@ -130,7 +133,7 @@ export function headOf(key: Uint8Array, held: Uint8Array): ValueHead {
   const entry = entryOf(key, held);
   return entry instanceof Uint8Array
     ? { length: entry.length, bytes: entry }
-    : { length: entry.place.length, bytes: entry.value ?? entry.place.head ?? UNREADABLE };
+    : { length: plainLength(entry.place), bytes: entry.value ?? entry.place.head ?? UNREADABLE };
 }
 
 /** Maps index entries to heads. `onError` sees the error that ends the iteration. */
@@ -163,5 +166,5 @@ export function headsIn(
 /** Estimates the length of the value that an index entry describes. */
 export function lengthOf({ key, value }: StorageEntry): number {
   if (!isRecordKey(key) || isPlainValue(value) || isInline(value)) return value.length;
-  return decodeIndexEntry(key, value)?.place.length ?? value.length;
+  return headOf(key, value).length;
 }

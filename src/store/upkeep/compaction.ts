@@ -34,7 +34,7 @@ export async function compact(
   const log = scope.range === undefined ? engine.logFigures() : undefined;
   job.plan(
     parts.length,
-    parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, garbageOf(log)),
+    parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, workOf(log)),
   );
   job.note({ beforeBytes: await storeBytes(engine) });
   if (log !== undefined) await reclaim({ engine, clock }, log, job);
@@ -51,7 +51,7 @@ export async function compact(
 
 const RECLAIM_POLL_MS = 200;
 
-/** Garbage-collects the log, and reports the bytes that it frees. */
+/** Garbage-collects the log and converts its values, and reports the progress in bytes. */
 async function reclaim(
   { engine, clock }: CompactionParts,
   before: LogFigures,
@@ -59,7 +59,7 @@ async function reclaim(
 ): Promise<void> {
   let doneBytes = 0;
   const reach = (bytes: number): void => {
-    const more = Math.max(0, Math.min(bytes, garbageOf(before)) - doneBytes);
+    const more = Math.max(0, Math.min(bytes, workOf(before)) - doneBytes);
     doneBytes += more;
     job.advance(more);
   };
@@ -74,10 +74,16 @@ async function reclaim(
   } finally {
     timer.cancel();
   }
-  if (!job.signal.aborted) reach(Infinity);
+  if (job.signal.aborted) return;
+  const fromBytes = doneBytes;
+  await engine.logUpkeep()?.convert(job.signal, (share) => {
+    reach(fromBytes + Math.round(share * (workOf(before) - fromBytes)));
+  });
 }
 
-function garbageOf(log: LogFigures | undefined): number {
+/** The garbage, and the live bytes too if they may need converting. */
+function workOf(log: LogFigures | undefined): number {
+  if (log?.savedBytes !== undefined) return log.bytes;
   return log === undefined ? 0 : Math.max(0, log.bytes - log.neededBytes);
 }
 

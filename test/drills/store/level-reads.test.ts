@@ -9,8 +9,8 @@ import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import { LevelStorage } from '../../../src/store/io/level/level-storage.js';
-import { useNativeSnappy } from '../../../src/store/io/level/tables/snappy.js';
-import { loadNativeSnappy } from '../../../src/store/io/native-snappy.js';
+import { useNativeSnappy } from '../../../src/stdx/snappy.js';
+import { loadNativeSnappy } from '../../../src/host/native-snappy.js';
 
 const KIB = 1024;
 const OPTIONS: StorageOptions = {

@@ -48,6 +48,7 @@ async function visitsOfIdleCollector(segments: number): Promise<number> {
     log: { firstBytes: 0, fitInto: nothing },
     ...{ knownPlace: nothing, onCorrupt: nothing, onIndexDamage: nothing },
     ...{ checkpointed: () => 0, checkpoint: async () => undefined, gapBefore: () => 0 },
+    compression: { wants: nothing, converted: nothing },
     write: async () => undefined,
   });
   collector.start();

@@ -70,6 +70,8 @@ export async function openLog(
     readonly log?: LogRecorder;
     readonly reserveBytes?: number;
     readonly cacheBytes?: number;
+    /** Whether all records are compressed; undefined if that is not known yet. */
+    readonly compresses?: () => boolean | undefined;
     readonly lost?: readonly KeyBounds[] | undefined;
   } = {},
 ): Promise<LogStorage> {
@@ -81,11 +83,22 @@ export async function openLog(
     random: new SeededRandom(1),
     log: (options.log ?? new LogRecorder()).logger('log'),
   };
+  const compressedNamespaces = (): ReadonlySet<number> | undefined => {
+    const isOn = options.compresses?.();
+    return isOn === undefined
+      ? undefined
+      : Object.assign(new Set(isOn ? [0] : []), { has: () => isOn });
+  };
   const storage = await openLogStorage({
     env,
     folder: 'index',
     logFolder: 'log',
-    options: { ...INDEX_OPTIONS, cacheBytes, reserveBytes: options.reserveBytes },
+    options: {
+      ...INDEX_OPTIONS,
+      cacheBytes,
+      reserveBytes: options.reserveBytes,
+      compressedNamespaces,
+    },
     lost: options.lost,
     hasLog,
     acceptsLoss: options.acceptsLoss,
@@ -137,6 +150,7 @@ export async function contentOf(
 export function drawBatch(
   random: Prng,
   version: number,
+  prefixes = PREFIXES,
 ): {
   readonly operations: readonly BatchOperation[];
   readonly apply: (to: Map<string, number>) => void;
@@ -145,7 +159,7 @@ export function drawBatch(
   const changes: [string, number | undefined][] = [];
   const count = 1 + random.int(6);
   for (let i = 0; i < count; i++) {
-    const name = `${PREFIXES[random.int(PREFIXES.length)]!}${random.int(12)}`;
+    const name = `${prefixes[random.int(prefixes.length)]!}${random.int(12)}`;
     const key = keyOf(name);
     const isLarge = /^[dhp]/.test(name) && random.int(2) === 0;
     if (random.int(4) === 0) {

@@ -85,7 +85,7 @@ const report: NodeReport = {
   recovery: { forMs: 61_000.5, ranges: 64, back: 61, alone: 8, aloneIn: ['r1'] },
   damage: { rotten: 12, unhealed: 3, unreadable: 1 },
   log: {
-    ...{ segments: 41, bytes: 9_000_000_000, neededBytes: 7_000_000_000 },
+    ...{ segments: 41, bytes: 9_000_000_000, neededBytes: 7_000_000_000, savedBytes: 6_000 },
     ...{ writtenBytes: 8_000_000_000, indexedBytes: 1_000_000, movedBytes: 2_000_000 },
     ...{ freedSegments: 12, freedBytes: 3_000_000, stuckSegments: 2, stuckBytes: 4_000_000 },
     ...{ migration: { leftBytes: 5_000_000, waitsFor: 'space' }, rebuilt: 'a table was missing' },

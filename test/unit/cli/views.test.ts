@@ -236,3 +236,12 @@ describe('untrusted text', () => {
     expect(renderStatus(status, PLAIN_OPTIONS)).not.toMatch(/[\u001B\u202E]/);
   });
 });
+
+it('the storage table has the ratio once a node compresses', () => {
+  const view = exampleStorage[0]!;
+  const shard = view.shards[0]!;
+  const shards = [
+    { ...shard, compressionRatio: 0.37, log: shard.log && { ...shard.log, savedBytes: 1 } },
+  ];
+  expect(renderStorage([{ ...view, shards }], PLAIN_OPTIONS, 0)).toMatch(/RATIO.*\n.* 0\.37 /);
+});

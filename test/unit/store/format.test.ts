@@ -19,7 +19,7 @@ it('a new directory starts with format 1 and is accepted from then on', async ()
   expect(await checkFormat(disk)).toBeUndefined();
 });
 
-it.each(['kv-data 3\n', '', 'kv-data 1', '\u0000garbage'])(
+it.each(['kv-data 4\n', '', 'kv-data 1', '\u0000garbage'])(
   'a directory with format %j is rejected and left unchanged',
   async (format) => {
     const disk = new MemoryDisk();

@@ -14,6 +14,7 @@ const reported = (log: LogFigures | undefined): readonly number[] => {
   const corrupt = { rotten: 0, unhealed: 0 };
   storeMetrics(metrics, {
     ...{ queueBytes: () => 0, sequence: () => 0, corrupt: () => corrupt, log: () => log },
+    compressionRatio: () => 1,
   });
   const gauges = ['bytes', 'needed_bytes', 'stuck_segments', 'migration_bytes', 'index_rebuilt'];
   const counters = ['written_bytes_total', 'moved_bytes_total', 'freed_bytes_total'];

@@ -1197,7 +1197,11 @@ export interface Shard {
    * The record log, which holds the values. If present, `levels` describes its index. Absent from
    * older nodes.
    */
-  readonly log?: ValueLog | undefined;
+  readonly log?:
+    | ValueLog
+    | undefined;
+  /** The stored size of the records over `load_bytes`. Absent from older nodes. */
+  readonly compressionRatio?: number | undefined;
 }
 
 /** Record log statistics. Activity counters reset when the node starts. */
@@ -1222,7 +1226,11 @@ export interface ValueLog {
     | LogMigration
     | undefined;
   /** Why the index was rebuilt from the log at start-up. Absent if it was not. */
-  readonly rebuilt?: string | undefined;
+  readonly rebuilt?:
+    | string
+    | undefined;
+  /** How much more the live records would take uncompressed. Absent until compression is used. */
+  readonly savedBytes?: number | undefined;
 }
 
 /** Progress in moving values written by an older release into the log. */
@@ -1407,7 +1415,11 @@ export interface Namespace {
     | RateLimit
     | undefined;
   /** On the writes to one key or hash tag; absent if it is off. */
-  readonly keyLimit?: RateLimit | undefined;
+  readonly keyLimit?:
+    | RateLimit
+    | undefined;
+  /** `snappy`; absent if values are stored as they are. */
+  readonly compression?: string | undefined;
 }
 
 export interface Namespace_ReplicationEntry {
@@ -1441,7 +1453,8 @@ export interface ChangeNamespaceRequest {
   /**
    * One of: create, create-serial, create-siblings, alter, drop. The mode is part of the action so
    * that an older node refuses it instead of creating an lww namespace. For the same reason,
-   * add the suffix `-with-limits` if `limit` or `key_limit` is present.
+   * add the suffix `-with-limits` if `limit` or `key_limit` is present, and then
+   * `-with-compression` if `compression` is.
    */
   readonly action: string;
   readonly name: string;
@@ -1462,7 +1475,11 @@ export interface ChangeNamespaceRequest {
     | undefined;
   /** Absent means off for create and unchanged for alter. For alter, an empty message means off. */
   readonly limit?: RateLimit | undefined;
-  readonly keyLimit?: RateLimit | undefined;
+  readonly keyLimit?:
+    | RateLimit
+    | undefined;
+  /** One of: snappy, none. Absent means none for create and unchanged for alter. */
+  readonly compression?: string | undefined;
 }
 
 export interface ChangeNamespaceRequest_ReplicationEntry {
@@ -10700,6 +10717,7 @@ function createBaseShard(): Shard {
     scrub: undefined,
     rotten: undefined,
     log: undefined,
+    compressionRatio: undefined,
   };
 }
 
@@ -10740,6 +10758,9 @@ export const Shard: MessageFns<Shard> = {
     }
     if (message.log !== undefined) {
       ValueLog.encode(message.log, writer.uint32(98).fork()).join();
+    }
+    if (message.compressionRatio !== undefined) {
+      writer.uint32(105).double(message.compressionRatio);
     }
     return writer;
   },
@@ -10853,6 +10874,14 @@ export const Shard: MessageFns<Shard> = {
             message.log = ValueLog.decode(reader, reader.uint32());
             continue;
           }
+          case 13: {
+            if (tag !== 105) {
+              break;
+            }
+
+            message.compressionRatio = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -10880,6 +10909,7 @@ function createBaseValueLog(): ValueLog {
     stuckBytes: 0,
     migration: undefined,
     rebuilt: undefined,
+    savedBytes: undefined,
   };
 }
 
@@ -10920,6 +10950,9 @@ export const ValueLog: MessageFns<ValueLog> = {
     }
     if (message.rebuilt !== undefined) {
       writer.uint32(98).string(message.rebuilt);
+    }
+    if (message.savedBytes !== undefined) {
+      writer.uint32(104).uint64(message.savedBytes);
     }
     return writer;
   },
@@ -11031,6 +11064,14 @@ export const ValueLog: MessageFns<ValueLog> = {
             }
 
             message.rebuilt = reader.string();
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.savedBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -12425,6 +12466,7 @@ function createBaseNamespace(): Namespace {
     restore: undefined,
     limit: undefined,
     keyLimit: undefined,
+    compression: undefined,
   };
 }
 
@@ -12462,6 +12504,9 @@ export const Namespace: MessageFns<Namespace> = {
     }
     if (message.keyLimit !== undefined) {
       RateLimit.encode(message.keyLimit, writer.uint32(90).fork()).join();
+    }
+    if (message.compression !== undefined) {
+      writer.uint32(98).string(message.compression);
     }
     return writer;
   },
@@ -12571,6 +12616,14 @@ export const Namespace: MessageFns<Namespace> = {
             }
 
             message.keyLimit = RateLimit.decode(reader, reader.uint32());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.compression = reader.string();
             continue;
           }
         }
@@ -12860,6 +12913,7 @@ function createBaseChangeNamespaceRequest(): ChangeNamespaceRequest {
     home: undefined,
     limit: undefined,
     keyLimit: undefined,
+    compression: undefined,
   };
 }
 
@@ -12888,6 +12942,9 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
     }
     if (message.keyLimit !== undefined) {
       RateLimit.encode(message.keyLimit, writer.uint32(66).fork()).join();
+    }
+    if (message.compression !== undefined) {
+      writer.uint32(74).string(message.compression);
     }
     return writer;
   },
@@ -12970,6 +13027,14 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
             }
 
             message.keyLimit = RateLimit.decode(reader, reader.uint32());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.compression = reader.string();
             continue;
           }
         }

@@ -4,7 +4,7 @@ import { readU32be, writeU32be } from '../../../stdx/bytes.js';
 import { entriesOfRecord } from '../../indexes/record-indexes.js';
 import { logBytesOf, type Origin } from '../frame.js';
 import { IndexBatch } from '../index-batch.js';
-import { decodeIndexEntry, headOf, type IndexEntry } from '../index-entry.js';
+import { decodeIndexEntry, headOf, plainLength, type IndexEntry } from '../index-entry.js';
 import { REBUILD_KEY } from '../own-keys.js';
 import { isDataKey } from '../record-keys.js';
 import type { SegmentTable } from '../segment-table.js';
@@ -136,6 +136,6 @@ function entriesOfEntry(
 ): readonly BatchOperation[] {
   const head = place.head ?? (value && headOf(value));
   if (head === undefined) return [];
-  const after = decodeRecordHead(head, place.length);
+  const after = decodeRecordHead(head, plainLength(place));
   return after === 'unknown-format' ? [] : entriesOfRecord({ dataKey, before: undefined, after });
 }

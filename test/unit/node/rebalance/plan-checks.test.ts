@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { LogFigures } from '../../../../src/core/views/log-views.js';
 import type {
   MetadataChange,
   NamespaceSpec,
@@ -55,7 +56,7 @@ describe('the disk space check', () => {
    * Checks a replication increase on four nodes with 30 GiB each. The namespace may hold most of
    * that data.
    */
-  function checked(diskFreeBytes: number | undefined, name = ORDERS.name) {
+  function checked(diskFreeBytes: number | undefined, name = ORDERS.name, log?: LogFigures) {
     const views = new ViewsUnderTest(fourNodes());
     views.change({ kind: 'create-namespace', namespace: ORDERS });
     const namespace = views.now.metadata.namespaces.find((one) => one.name === name)?.id ?? 0;
@@ -63,7 +64,7 @@ describe('the disk space check', () => {
     views.change({ kind: 'stage-replication', namespace, replication: { dc1: copies } });
     views.change({ kind: 'begin-plan' });
     // Data that is compressed on the source disk is also compressed on the target.
-    const report = { loadBytes: 90 * GIB, diskBytes: 30 * GIB, diskFreeBytes };
+    const report = { loadBytes: 90 * GIB, diskBytes: 30 * GIB, diskFreeBytes, log };
     const reports = new Map([1, 2, 3, 4].map((n) => [idOf(n), report]));
     return allSteps(diskChecks(views.now, allSteps(movesOf(views.now)), reports));
   }
@@ -77,6 +78,11 @@ describe('the disk space check', () => {
       message: 'n1 has 10 GiB free but would receive up to 10 GiB',
     });
     expect(blockersOf(checks, 'enabled')).toEqual(checks);
+  });
+
+  it('counts values at their full size once compression is off', () => {
+    const [check] = checked(20 * GIB, 'default', { savedBytes: 60 * GIB } as LogFigures);
+    expect(check?.message).toContain('would receive up to 30 GiB');
   });
 
   it('warns if the nodes of a host together would reach the reserve', () => {

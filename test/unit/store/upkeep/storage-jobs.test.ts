@@ -250,12 +250,13 @@ describe('the progress of a job', () => {
       Object.assign(log, { freedBytes: 50, movedBytes: 10 });
       await pause(under.clock, 2_000, job.signal);
     };
+    const convert: LogUpkeep['convert'] = async (_signal, onShare) => onShare(1);
     const engine = {
       ...{ flush: async () => undefined, compact: async () => undefined },
       approximateSize: async () => 0,
       figures: async () => ({ levels: [], memoryBytes: 0 }),
       logFigures: () => ({ ...log }) as LogFigures,
-      logUpkeep: () => ({ reclaim }) as unknown as LogUpkeep,
+      logUpkeep: () => ({ reclaim, convert }) as unknown as LogUpkeep,
     };
     const job = jobOf((progress) => compact({ engine, clock: under.clock }, scope, progress));
     await under.scheduler.advance(1_000);
