@@ -1,6 +1,7 @@
 import { unreachable } from '../../stdx/unreachable.js';
 import { KvError } from '../errors.js';
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
+import { holderOf } from '../rebalance/in-place.js';
 import { isRevoked } from './certificate-times.js';
 import {
   certsSinceOf,
@@ -166,6 +167,9 @@ function ofForwarded(
   );
 }
 
+/** Tells a node with `--rejoin` that no range depends on it. */
+export const NOT_A_MEMBER = ', and the node is not a member';
+
 function ofCertificate(subject: Subject, metadata: ClusterMetadata): Rights {
   const { cluster, kind, name, issuedMs } = subject;
   if (cluster !== metadata.clusterName)
@@ -173,10 +177,11 @@ function ofCertificate(subject: Subject, metadata: ClusterMetadata): Rights {
       `the certificate is for cluster ${JSON.stringify(cluster)}, but this is ${metadata.clusterName}`,
       ['kv context list'],
     );
-  if (isRevoked(issuedMs, certsSinceOf(metadata, kind, name)))
-    return refused(`the certificate of ${kind} ${name} is revoked: a new one must be issued`, [
-      `kv help cert ${kind}`,
-    ]);
+  if (isRevoked(issuedMs, certsSinceOf(metadata, kind, name))) {
+    const gone = kind === 'node' && holderOf(metadata, name) === undefined ? NOT_A_MEMBER : '';
+    const text = `the certificate of ${kind} ${name} is revoked${gone}: a new one must be issued`;
+    return refused(text, [`kv help cert ${kind}`]);
+  }
   if (kind === 'user') return ofUser(name, metadata);
   const message = `a ${kind}'s certificate is not a login: use a user's certificate or password`;
   const own = ACTION_BITS.describe | (kind === 'router' ? ROUTER_ONLY : 0);

@@ -12,6 +12,8 @@ import { LevelDisk } from '../../store/io/api.js';
 import { highestBootIn } from '../identity/hello-validation.js';
 import { readIdentity } from '../identity/identity-file.js';
 import { namedTilde, nodeConfig } from './config/node-config.js';
+import { isRevocation } from './seeds.js';
+import { standBy } from './standby.js';
 import { startNode, type RunningNode } from './start-node.js';
 import type { WaitingOptions } from './waiting-node.js';
 
@@ -77,13 +79,16 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   } catch (error) {
     if (acceptRollback && error instanceof KvError && highestBootIn(error) > 0)
       log.info('peers have seen a later boot of this node: accepting the rollback above it');
-    else if (!(error instanceof LateTableDamage)) {
+    else if (config.rejoin && isShutOut(error)) {
+      log.warn(`${error.message}; standing by until ${name} has a new certificate`);
+      await standBy(config, log, isRevocation(error) ? undefined : known?.nodeId);
+    } else if (!(error instanceof LateTableDamage)) {
       if (known === undefined || config.join.length === 0 || !wasDiscarded(error)) throw error;
       // The node has only now learned that its join was discarded. Start again, so that it sends a
       // new request through --join.
       log.info('the pending join was discarded while this node was down: requesting to join again');
     }
-    running = await startNode(config, context);
+    running = await startNode({ ...config, name }, context);
   }
   const { drain, failed, reportWaiting } = running;
   void reportWaiting(options.waiting).catch((error: unknown) => {
@@ -113,6 +118,10 @@ function endAtSignals(): () => void {
     process.removeListener('SIGTERM', onTerminate);
     process.removeListener('SIGINT', onInterrupt);
   };
+}
+
+function isShutOut(error: unknown): error is KvError {
+  return error instanceof KvError && (error.code === 'KV_IDENTITY_REMOVED' || isRevocation(error));
 }
 
 /** Whether the node's pending join was discarded while it was down. */

@@ -134,7 +134,7 @@ export function clusterIn(responses: readonly SeedResponse[]): FoundCluster | un
   );
 }
 
-function viewsIn(responses: readonly SeedResponse[]): readonly DescribeView[] {
+export function viewsIn(responses: readonly SeedResponse[]): readonly DescribeView[] {
   return responses.flatMap((reply) => ('view' in reply ? [reply.view] : []));
 }
 

@@ -398,7 +398,7 @@ async function bind(
 }
 
 /** @throws KvError KV_CONFIG_INVALID unless the certificate files are absent or this node's */
-async function loadTls(
+export async function loadTls(
   config: NodeConfig,
   env: Pick<NodeEnv, 'clock' | 'log' | 'metrics' | 'audit'>,
 ): Promise<PortSecurity> {
@@ -412,7 +412,7 @@ async function loadTls(
   return new PortSecurity(settings, env);
 }
 
-function seedEnv(env: SeedEnv, tls: PortSecurity): SeedEnv {
+export function seedEnv(env: SeedEnv, tls: PortSecurity): SeedEnv {
   return { ...env, security: tls.gate.dial(true).security };
 }
 

@@ -1,5 +1,5 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo, Socket } from 'node:net';
+import type { AddressInfo, Server as TcpServer, Socket } from 'node:net';
 import { KvError } from '../../core/errors.js';
 import { formatAddress } from '../../stdx/address.js';
 import { TlsAcceptor, type TlsSource } from '../tls/tls-acceptor.js';
@@ -84,7 +84,8 @@ function acceptTls(server: Server, https: HttpTls | undefined): TlsAcceptor {
   return acceptor;
 }
 
-function bind(server: Server, address: { host: string; port: number }): Promise<number> {
+/** Returns the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
+export function bind(server: TcpServer, address: { host: string; port: number }): Promise<number> {
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => {
       reject(bindError(error, address));

@@ -49,6 +49,11 @@ export const NODE_SETTINGS = [
     help: 'join the cluster at these client addresses',
   },
   {
+    name: 'rejoin',
+    value: 'boolean',
+    help: 'once removed, wait for a new certificate and join as a new node',
+  },
+  {
     name: 'initial-nodes',
     value: 'text',
     helpValue: 'N',

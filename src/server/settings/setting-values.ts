@@ -88,6 +88,7 @@ function oneOf<const T extends readonly string[]>(values: T): Parse<T[number]> {
 const PARSERS = {
   init: parseBoolean,
   join: parseAddresses,
+  rejoin: parseBoolean,
   name: parseName,
   'cluster-name': parseName,
   'data-dir': parsePath,

@@ -46,6 +46,7 @@ export function describeSized(
   const values: Readonly<Record<NodeSettingName, string>> = {
     init: String(config.init),
     join: config.join.map(formatAddress).join(','),
+    rejoin: String(config.rejoin),
     'initial-nodes': String(config.initialNodes ?? (known === undefined ? 1 : '')),
     name: config.name ?? known?.name ?? config.defaultName,
     'cluster-name': config.clusterName ?? (known === undefined ? 'kv' : ''),

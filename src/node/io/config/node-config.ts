@@ -21,6 +21,7 @@ import { IDENTITY_FILE } from '../../identity/identity-file.js';
 /** The validated configuration of `kv node start`. */
 export interface NodeConfig extends ServerConfig, BackupAccess {
   readonly init: boolean;
+  readonly rejoin: boolean;
   /** If undefined, a cluster keeps the number that it has, and a new one waits for no node. */
   readonly initialNodes: number | undefined;
   /** If undefined, the name stored in the data directory is used. */
@@ -64,7 +65,11 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
   const name = raw.name?.value;
   const defaultName = hostLabel();
   const listen = raw.listen?.value ?? DEFAULT_LISTEN;
+  const rejoin = raw.rejoin?.value ?? false;
+  if (rejoin && (raw.join?.value[0] === undefined || raw['tls-dir'] === undefined))
+    throw invalid('--rejoin needs --join, and a --tls-dir outside the data directory');
   return {
+    rejoin,
     init: raw.init?.value ?? false,
     join: raw.join?.value ?? [],
     initialNodes: raw['initial-nodes']?.value,
