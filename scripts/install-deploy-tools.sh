@@ -21,3 +21,12 @@ fi
 
 [ -x .cache/venv/bin/pip ] || python3 -m venv .cache/venv
 .cache/venv/bin/pip install --quiet --only-binary :all: -r test/deploy/requirements.txt
+
+if [ ! -x .cache/kubernetes/bin/helm ]; then
+  if ! command -v micromamba >/dev/null; then
+    echo 'install micromamba, so that this script can install Kubernetes, etcd and Helm' >&2
+    exit 1
+  fi
+  micromamba create --quiet --yes --prefix "$PWD/.cache/kubernetes" --channel conda-forge \
+    kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4.2 etcd=3.4
+fi

@@ -1,6 +1,79 @@
-# Three nodes with TLS, in any namespace. They need the Secret that tls-secret.sh prints.
-# Set `image` to a registry that the cluster can reach, and size `resources` and `storage`.
-
+# Three nodes with TLS. In your copy, set `image`, `replicas` and the one `namespace`. See docs/kubernetes.md.
+# Generated from deploy/helm by `npm run gen:manifests`.
+---
+# Lowering `replicas` stops all surplus pods at once, whatever the disruption budget says. This
+# refuses it unless each has the label kv/left=true. Scaling to 0 is a deliberate shutdown.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: kv.storage
+spec:
+  paramKind: { apiVersion: v1, kind: Pod }
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [apps]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [statefulsets, statefulsets/scale]
+        resourceNames: [kv]
+  variables:
+    - { name: before, expression: 'oldObject.spec.?replicas.orValue(0)' }
+    - { name: after, expression: 'object.spec.?replicas.orValue(0)' }
+    - name: ordinal
+      expression: int(params.metadata.labels[?'apps.kubernetes.io/pod-index'].orValue('0'))
+  validations:
+    - expression: >-
+        variables.after == 0 || variables.ordinal < variables.after || variables.ordinal >= variables.before
+        || params.metadata.labels[?'kv/left'].orValue('') == 'true'
+      messageExpression: >-
+        'there are ' + string(variables.before) + ' pods, and ' + params.metadata.name
+        + ' may hold data: keep the number of replicas, or decommission the node and label its pod kv/left=true'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: kv.storage
+spec:
+  policyName: kv.storage
+  validationActions: [Deny]
+  paramRef:
+    selector:
+      matchLabels: { app: kv }
+    parameterNotFoundAction: Allow
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: kv
+  labels: { app: kv }
+---
+# Lets a starting pod read its machine's zone.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: kv.storage
+rules:
+  - { apiGroups: [''], resources: [nodes], verbs: [get] }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: kv.storage
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: kv.storage }
+subjects:
+  - { kind: ServiceAccount, name: kv, namespace: "storage" }
+---
+# With three replicas, every range keeps its quorum while one pod is away.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: kv
+  labels: { app: kv }
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: kv }
+---
 # Gives each pod its name. The pods wait for each other, so the names must resolve before they are ready.
 apiVersion: v1
 kind: Service
@@ -27,17 +100,6 @@ spec:
   ports:
     - { name: client, port: 7400, targetPort: client }
 ---
-# With three replicas, every range keeps its quorum while one pod is away.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: kv
-  labels: { app: kv }
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: { app: kv }
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -48,18 +110,19 @@ spec:
   replicas: 3
   # The first pod does not become ready until the others have started.
   podManagementPolicy: Parallel
-  # Gives a restarted node time to receive its hints before a rollout stops the next one.
-  minReadySeconds: 30
+  # A rolling update would stop a pod while another is down, so `kv cluster restart` does that work.
+  # The null clears the default that an earlier manifest has left.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   selector:
     matchLabels: { app: kv }
   template:
     metadata:
       labels: { app: kv }
     spec:
+      serviceAccountName: kv
       automountServiceAccountToken: false
+      # Their variables would start with KV_, like settings.
       enableServiceLinks: false
-      # The preStop hook, up to 10 s for running requests, and closing the store.
-      terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -67,6 +130,8 @@ spec:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      # The preStop hook, up to 10 s for running requests, and closing the store.
+      terminationGracePeriodSeconds: 40
       # kv counts each pod as a host, so no two may share a machine.
       affinity:
         podAntiAffinity:
@@ -80,34 +145,102 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { app: kv }
+      initContainers:
+        - name: zone
+          image: kv
+          imagePullPolicy: IfNotPresent
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: "2"
+              memory: 4Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          command: [node, --input-type=module, --eval]
+          args:
+            - |
+              // Writes the zone of the pod's machine into the node's settings, as its rack.
+              import { readFileSync, writeFileSync } from 'node:fs';
+              const { ZONE, LABEL, MACHINE, NAMESPACE, ACCOUNT, ROLE } = process.env;
+              const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
+              async function machineZone() {
+                if (!ROLE) throw new Error(`the pod has no label ${LABEL}: set zones.readNodes=true`);
+                const server = `https://${host.includes(':') ? `[${host}]` : host}:${port}`;
+                const response = await fetch(`${server}/api/v1/nodes/${MACHINE}`, {
+                  headers: { authorization: `Bearer ${readFileSync('/api/token', 'utf8')}` },
+                  signal: AbortSignal.timeout(30_000),
+                });
+                const binding = `${ACCOUNT}-${NAMESPACE} --clusterrole ${ROLE} --serviceaccount ${NAMESPACE}:${ACCOUNT}`;
+                if (response.status === 403)
+                  throw new Error(`forbidden; run: kubectl create clusterrolebinding ${binding}`);
+                if (!response.ok) throw new Error(`the API server responded with ${response.status}`);
+                return (await response.json()).metadata.labels?.[LABEL];
+              }
+              try {
+                const zone = ZONE || (await machineZone());
+                writeFileSync('/tmp/zone.toml', zone ? `rack = "${zone}"\n` : '');
+                console.log(zone ? `rack ${zone}` : `${MACHINE} has no label ${LABEL}: using the default rack`);
+              } catch (error) {
+                console.error(`cannot read the zone of ${MACHINE}: ${(error.cause ?? error).message}`);
+                process.exitCode = 1;
+              }
+          env:
+            - { name: LABEL, value: topology.kubernetes.io/zone }
+            - name: ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
+            - { name: MACHINE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+            - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            - { name: ACCOUNT, value: kv }
+            - { name: ROLE, value: kv.storage }
+            - { name: NODE_EXTRA_CA_CERTS, value: /api/ca.crt }
+          volumeMounts:
+            # The node itself gets no token.
+            - { name: api, mountPath: /api, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
       containers:
         - name: kv
           image: kv
           imagePullPolicy: IfNotPresent
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: "2"
+              memory: 4Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: DOMAIN, value: kv.$(NAMESPACE).svc }
-            - { name: KV_NODE_NAME, value: $(POD) }
-            - { name: KV_NODE_ADVERTISE, value: $(POD).$(DOMAIN) }
-            - { name: KV_NODE_DATA_DIR, value: /data/node }
-            - { name: KV_NODE_TLS_DIR, value: /etc/kv/tls }
-            # Leave these three unchanged when you raise `replicas`.
-            - { name: KV_NODE_INIT, value: 'true' }
-            - { name: KV_NODE_INITIAL_NODES, value: '3' }
+            - name: KV_NODE_ADVERTISE
+              value: "$(POD).$(DOMAIN)"
+            - name: KV_NODE_CONFIG
+              value: "/tmp/zone.toml"
+            - name: KV_NODE_DATA_DIR
+              value: "/data/node"
+            - name: KV_NODE_INIT
+              value: "true"
+            - name: KV_NODE_INITIAL_NODES
+              value: "3"
             - name: KV_NODE_JOIN
-              value: kv-0.$(DOMAIN):7400,kv-1.$(DOMAIN):7400,kv-2.$(DOMAIN):7400
+              value: "kv-0.$(DOMAIN):7400,kv-1.$(DOMAIN):7400,kv-2.$(DOMAIN):7400"
+            - name: KV_NODE_NAME
+              value: "$(POD)"
+            - name: KV_NODE_REJOIN
+              value: "true"
+            - name: KV_NODE_TLS_DIR
+              value: "/etc/kv/tls"
           ports:
             - { name: client, containerPort: 7400 }
             - { name: peer, containerPort: 8400 }
             - { name: http, containerPort: 9400 }
-          # The node sizes its caches for half of the memory limit, and leaves the rest to the page cache.
-          # A CPU limit would pause it, and its peers would suspect it.
-          resources:
-            requests: { cpu: '2', memory: 4Gi }
-            limits: { memory: 4Gi }
-          # The probes need no certificate. /livez also answers while a node waits for its peers or
-          # rebuilds its index, so only a hung process is restarted.
+          # /livez also answers while the process waits for others, so only a hung one is restarted.
           startupProbe:
             httpGet: { path: /livez, port: http }
             periodSeconds: 2
@@ -118,20 +251,16 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # With ?data, a pod that is getting its data back holds up evictions and rollouts.
+          # With ?data, a pod that is getting its data back holds up evictions.
           readinessProbe:
             httpGet: { path: '/readyz?data', port: http }
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 2
           lifecycle:
-            # Keeps serving until kv-client has stopped sending new connections here.
+            # Keeps serving until the Service has stopped sending new connections here.
             preStop:
               exec: { command: [sleep, '5'] }
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /data }
             # Without subPath, renewed certificates reach the running node.
@@ -143,6 +272,11 @@ spec:
           secret: { secretName: kv-tls, defaultMode: 288 }
         - name: tmp
           emptyDir: {}
+        - name: api
+          projected:
+            sources:
+              - serviceAccountToken: { path: token }
+              - configMap: { name: kube-root-ca.crt }
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

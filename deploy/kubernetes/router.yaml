@@ -1,16 +1,5 @@
-# Two routers for the nodes of kv.yaml, in the same namespace. They need the Secret that
-# `tls-secret.sh DIR ROUTER` prints. Set `image` as in kv.yaml, and scale `replicas` freely.
-
-# The address for clients. It leads only to routers that are ready.
-apiVersion: v1
-kind: Service
-metadata:
-  name: kv-router
-  labels: { app: kv-router }
-spec:
-  selector: { app: kv-router }
-  ports:
-    - { name: client, port: 7400, targetPort: client }
+# Two routers for the nodes of kv.yaml. In your copy, set `image`. See docs/kubernetes.md.
+# Generated from deploy/helm by `npm run gen:manifests`.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -23,6 +12,17 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: { app: kv-router }
+---
+# The address for clients. It leads only to routers that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: kv-router
+  labels: { app: kv-router }
+spec:
+  selector: { app: kv-router }
+  ports:
+    - { name: client, port: 7400, targetPort: client }
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -42,16 +42,17 @@ spec:
       labels: { app: kv-router }
     spec:
       automountServiceAccountToken: false
-      # Their variables would start with KV_ROUTER_, like the router's settings.
+      # Their variables would start with KV_, like settings.
       enableServiceLinks: false
-      # On SIGTERM a router serves for 5 s more, so it needs no preStop hook, and exits within 10 s.
-      terminationGracePeriodSeconds: 20
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
         runAsGroup: 1000
         fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      # On SIGTERM a router serves for 5 s more, so it needs no preStop hook, and exits within 10 s.
+      terminationGracePeriodSeconds: 20
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -67,26 +68,35 @@ spec:
         - name: router
           image: kv
           imagePullPolicy: IfNotPresent
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: "2"
+              memory: 2Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
           command: [kv, router]
           env:
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: DOMAIN, value: kv.$(NAMESPACE).svc }
             - name: KV_ROUTER_JOIN
-              value: kv-0.$(DOMAIN):7400,kv-1.$(DOMAIN):7400,kv-2.$(DOMAIN):7400
-            - { name: KV_ROUTER_LISTEN, value: '0.0.0.0:7400' }
-            - { name: KV_ROUTER_TLS_DIR, value: /etc/kv/tls }
-            # One for each requested CPU.
-            - { name: KV_ROUTER_WORKERS, value: '2' }
+              value: "kv-0.$(DOMAIN):7400,kv-1.$(DOMAIN):7400,kv-2.$(DOMAIN):7400"
+            - name: KV_ROUTER_LISTEN
+              value: "0.0.0.0:7400"
+            - name: KV_ROUTER_TLS_DIR
+              value: "/etc/kv/tls"
+            - name: KV_ROUTER_WORKERS
+              value: "2"
           ports:
             - { name: client, containerPort: 7400 }
             - { name: http, containerPort: 9400 }
-          resources:
-            requests: { cpu: '2', memory: 2Gi }
-            limits: { memory: 2Gi }
-          # /livez also answers while no node does, so an outage of the nodes restarts no router.
+          # /livez also answers while the process waits for others, so only a hung one is restarted.
           startupProbe:
             httpGet: { path: /livez, port: http }
-            periodSeconds: 1
+            periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 60
           livenessProbe:
@@ -99,10 +109,6 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           volumeMounts:
             # Without subPath, a renewed certificate reaches the running router.
             - { name: tls, mountPath: /etc/kv/tls, readOnly: true }

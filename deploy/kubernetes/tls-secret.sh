@@ -1,6 +1,7 @@
 #!/bin/sh
 # Prints the Secret kv-tls: ca.crt, and each node's certificate and key. It never includes ca.key.
 # With the name of a router's certificate, it prints kv-router-tls, which holds no node's key.
+# For a Helm release with another name than kv, set RELEASE.
 #
 #     deploy/kubernetes/tls-secret.sh ~/.config/kv/certs/prod | kubectl apply --server-side -f -
 set -eu
@@ -17,15 +18,15 @@ entry() {
 }
 
 case $# in
-1) name=kv ;;
-2) name=kv-router ;;
+1) name=${RELEASE:-kv} ;;
+2) name=${RELEASE:-kv}-router ;;
 *) fail "usage: $0 DIR [ROUTER], where DIR is an authority's directory, such as ~/.config/kv/certs/prod" ;;
 esac
 
 # Collect all entries first: applying half a Secret would delete the other half.
 entries=$(
   entry ca.crt "$1/ca.crt"
-  if [ "$name" = kv-router ]; then
+  if [ $# = 2 ]; then
     entry router.crt "$1/routers/$2/router.crt"
     entry router.key "$1/routers/$2/router.key"
   else

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { PACKAGE_FILE } from '../support/processes/installed-kv.js';
@@ -6,12 +6,10 @@ import { Stage } from '../support/processes/stage.js';
 import { ROOT } from '../support/processes/staged-process.js';
 import { COMPOSE_FILE, composeMembers, SERVICES } from './compose.js';
 import { buildImage, buildsParent, type Image } from './image.js';
-import { NODES, Pod, ROUTERS, SecretVolume } from './kubernetes.js';
 import { endOf, mainPid, outputOf } from './sandbox.js';
-import { commandsOf, expectCluster, expectRouter, Site, stop } from './site.js';
+import { expectCluster, expectRouter, Site, stop } from './site.js';
 import { Machine, unitSetting } from './systemd.js';
 import { tool } from './tools.js';
-import { defined } from '../support/defined.js';
 
 /** Long enough for a build that cannot reuse `dist/` or npm's cache. */
 const BUILD_MS = 600_000;
@@ -86,87 +84,6 @@ describe('the Compose file', () => {
     await expectCluster(site, members.slice(0, 3), 'n1:7400,n2:7400,n3:7400');
     expect(await router.isReady()).toBe(true);
     await expectRouter(site, started, '-e router:7400');
-  });
-});
-
-describe('the Kubernetes manifests', () => {
-  const validate = (file: string) => stage.run([tool('kubernetes-validate'), '--strict', file]);
-
-  it.for([NODES, ROUTERS])(
-    'match the schemas, and select the pods and ports that they define: $file',
-    async ({ file, resources, workload, container }) => {
-      const report = await outputOf(validate(file));
-      expect(report.match(/^INFO .* passed /gm)).toHaveLength(resources.length);
-
-      const { labels } = workload.spec.template.metadata;
-      const text = JSON.stringify(resources);
-      const selectors = text.match(/(?<="(?:selector|matchLabels)":)\{[^{}]*\}/g);
-      expect(new Set(selectors)).toEqual(new Set([JSON.stringify(labels)]));
-      const targets = text.match(/(?<="targetPort":")\w+/g);
-      expect(container.ports.map(({ name }) => name)).toEqual(
-        expect.arrayContaining(defined(targets ?? undefined)),
-      );
-      expect(image.ports).toEqual(
-        expect.arrayContaining(container.ports.map((one) => one.containerPort)),
-      );
-    },
-  );
-
-  it('let the first pods find each other before they are ready', () => {
-    const { serviceName } = NODES.workload.spec;
-    expect(NODES.workload.spec).toMatchObject({ podManagementPolicy: 'Parallel' });
-    expect(
-      NODES.resources.find(
-        ({ kind, metadata }) => kind === 'Service' && metadata.name === serviceName,
-      ),
-    ).toMatchObject({ spec: { clusterIP: 'None', publishNotReadyAddresses: true } });
-  });
-
-  it('form a cluster with TLS that survives a moved pod, grows, and renews a certificate', async () => {
-    const secret = new SecretVolume(site, NODES);
-    const secretFile = join(site.home, 'secret.yaml');
-    const apply = async (commands: string, volume = secret): Promise<void> => {
-      const kubectl = 'kubectl() { [ "${*: -1}" != - ] || cat > ~/secret.yaml; }';
-      await site.shell(`${kubectl}\n${commands}`);
-      volume.apply(readFileSync(secretFile, 'utf8'));
-    };
-    await apply(commandsOf('docs/deployment.md#kubernetes'));
-    await outputOf(validate(secretFile));
-    expect(readdirSync(secret.dir)).not.toContain('ca.key');
-
-    const pod = (ordinal: number): Pod => new Pod(site, ordinal, { namespace: 'storage', secret });
-    const pods = Array.from({ length: NODES.workload.spec.replicas }, (_, ordinal) => pod(ordinal));
-    const endpoints = pods.map(({ host }) => `${host}:7400`).join();
-    await site.shell(`kv context add prod -e ${endpoints}`);
-    const [first] = await expectCluster(site, pods, endpoints);
-
-    site.network.publish('kv-client.storage.svc', pods[1]!.address);
-    await site.shell('kv get before --context prod -e kv-client.storage.svc:7400');
-
-    const routerSecret = new SecretVolume(site, ROUTERS);
-    await apply(commandsOf('docs/deployment.md#routers-in-kubernetes'), routerSecret);
-    expect(readdirSync(routerSecret.dir).filter((file) => file.endsWith('.key'))).toEqual([
-      'router.key',
-    ]);
-    const router = new Pod(site, 0, { namespace: 'storage', secret: routerSecret });
-    const started = router.start();
-    await started.line(/listening for clients on/);
-    expect(await router.isReady()).toBe(true);
-    site.network.publish('kv-router.storage.svc', router.address);
-    await expectRouter(site, started, '--context prod -e kv-router.storage.svc:7400');
-
-    await apply(commandsOf('docs/deployment.md#more-pods-and-new-certificates'));
-    const added = pod(3);
-    await added.start().line(/waiting to join/);
-    expect(await added.passes(NODES.container.startupProbe)).toBe(true);
-    expect(await added.passes(NODES.container.livenessProbe)).toBe(true);
-    await first?.line(/loaded the certificates/);
-  });
-
-  it('print no Secret if a file is missing', async () => {
-    const end = await endOf(stage.run(['deploy/kubernetes/tls-secret.sh', stage.dir]));
-    expect(end).toMatchObject({ code: 2, stdout: '' });
-    expect(end.stderr).toMatch(/^cannot read .*ca\.crt: .*\n$/);
   });
 });
 

@@ -1,8 +1,17 @@
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, statfsSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  statfsSync,
+  symlinkSync,
+} from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join, posix } from 'node:path';
 import { cleanEnv } from '../support/processes/kv-process.js';
 import type { Stage } from '../support/processes/stage.js';
+import { ROOT } from '../support/processes/staged-process.js';
 import { requireRoot } from './network.js';
 import { createRoot, outputOf, sandboxed, type Variables } from './sandbox.js';
 
@@ -19,6 +28,8 @@ export interface Image {
   readonly healthCheck: readonly string[];
   readonly ports: readonly number[];
   readonly volumes: readonly string[];
+  /** Files that are mounted instead of copied. */
+  readonly mounts?: Variables;
 }
 
 interface Build {
@@ -41,15 +52,23 @@ export function buildsParent(): string {
 }
 
 /** Runs the instructions of `deploy/Dockerfile` in a clone or a release. It fails on unknown ones. */
-export async function buildImage(stage: Stage, context: string): Promise<Image> {
+export async function buildImage(stage: Stage, context: string, skipped?: RegExp): Promise<Image> {
   const build = { stage, context, roots: new Map<string, string>() };
   let image: Image | undefined;
   for (const line of linesOf(join(context, 'deploy/Dockerfile'))) {
+    if (skipped?.test(line) === true) continue;
     if (line.startsWith('FROM ')) image = baseImage(build, line);
     else if (image !== undefined) image = await apply(build, image, line);
   }
   if (image === undefined) throw new Error('the Dockerfile has no FROM');
   return image;
+}
+
+/** Returns an image with the Dockerfile's settings that runs this checkout, and so needs no build. */
+export async function checkoutImage(stage: Stage): Promise<Image> {
+  const image = await buildImage(stage, ROOT, /^(?:RUN|COPY) /);
+  symlinkSync('/project/bin/run.js', join(image.root, 'usr/local/bin/kv'));
+  return { mounts: { '/project': ROOT }, ...image };
 }
 
 function linesOf(file: string): readonly string[] {

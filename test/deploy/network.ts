@@ -49,8 +49,9 @@ export class Network {
   }
 
   #writeHosts(): void {
-    const lines = [...this.#addresses].map(([name, address]) => `${address} ${name}\n`);
-    writeFileSync(this.hostsFile, lines.join(''));
+    const lines = [...this.#addresses].map(([name, address]) => `${address.padEnd(15)} ${name}\n`);
+    // A lookup must never find the file empty, so it is overwritten and not truncated.
+    writeFileSync(this.hostsFile, lines.join(''), { flag: lines.length > 1 ? 'r+' : 'w' });
   }
 }
 

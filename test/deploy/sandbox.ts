@@ -92,9 +92,9 @@ export function mainPid(sandbox: StagedProcess): number {
 }
 
 /** Kills the process in a sandbox. One that has changed its user would outlive bwrap. */
-export function killInside(sandbox: StagedProcess): void {
+export function killInside(sandbox: StagedProcess, signal: NodeJS.Signals = 'SIGKILL'): void {
   try {
-    for (const pid of sandbox.running ? childrenOf(sandbox) : []) process.kill(pid, 'SIGKILL');
+    for (const pid of sandbox.running ? childrenOf(sandbox) : []) process.kill(pid, signal);
   } catch (error) {
     // It has just exited by itself.
     if (errorCode(error) !== 'ENOENT' && errorCode(error) !== 'ESRCH') throw error;

@@ -14,8 +14,6 @@ export interface Member {
   start(): StagedProcess;
   /** Runs the checks that the supervisor runs. */
   isReady(): Promise<boolean>;
-  /** Runs what the supervisor runs before it sends SIGTERM. */
-  beforeStop?(): Promise<void>;
 }
 
 /** A place to deploy the image, with a network and an operator's shell. */
@@ -46,7 +44,11 @@ export class Site {
 
   /** Runs a command on the image's read-only files, in the network. */
   run(command: readonly string[], sandbox: Omit<Sandbox, 'root' | 'isReadOnly'>): StagedProcess {
-    const readable = { ...sandbox.readable, '/etc/hosts': this.network.hostsFile };
+    const readable = {
+      ...this.image.mounts,
+      ...sandbox.readable,
+      '/etc/hosts': this.network.hostsFile,
+    };
     const whole = { ...sandbox, readable, root: this.image.root, isReadOnly: true };
     const started = this.network.run(sandboxed(whole, command));
     onTestFinished(() => killInside(started));
@@ -55,13 +57,18 @@ export class Site {
 
   /** Runs a script as the operator, in the project's root, and returns its output. */
   async shell(script: string, writable: Sandbox['writable'] = {}): Promise<string> {
+    return await outputOf(this.start(script, writable));
+  }
+
+  /** Like `shell`, but returns the running script. */
+  start(script: string, writable: Sandbox['writable'] = {}): StagedProcess {
     const sandbox = {
       writable: { '/root': this.home, '/tmp': this.directory(0o1777), ...writable },
       readable: { '/project': ROOT },
       env: { HOME: '/root' },
       cwd: '/project',
     };
-    return await outputOf(this.run(['bash', '-euo', 'pipefail', '-c', script], sandbox));
+    return this.run(['bash', '-euo', 'pipefail', '-c', script], sandbox);
   }
 }
 
@@ -102,7 +109,6 @@ export async function expectCluster(
   await shell(`${healthy}; kv put before 1 -c all`);
   for (const member of members) expect(await member.isReady()).toBe(true);
 
-  await first.beforeStop?.();
   await stop(alone);
   expect(await first.isReady()).toBe(false);
   await shell('kv put during 2');

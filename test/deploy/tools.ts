@@ -18,19 +18,22 @@ const SYSTEM_TOOLS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Returns the path of a program from the system, or else from the virtual environment.
+ * Returns the path of a program from the system, or else from those in `.cache/`.
  * @throws Error with one line that says what to install
  */
 export function tool(name: string): string {
   const debian = SYSTEM_TOOLS[name];
   const system = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin'];
-  const found = (debian === undefined ? [VENV_BIN] : system)
+  const isConda = /^(?:kube|helm$|etcd$)/.test(name);
+  const found = (
+    debian === undefined ? [isConda ? join(ROOT, '.cache/kubernetes/bin') : VENV_BIN] : system
+  )
     .map((folder) => join(folder, name))
     .find((path) => existsSync(path));
   if (found !== undefined) return found;
-  const what =
-    debian === undefined
-      ? 'test/deploy/requirements.txt into .cache/venv'
-      : `the Debian package ${debian}`;
+  const own = isConda
+    ? 'it into .cache/kubernetes/bin'
+    : 'test/deploy/requirements.txt into .cache/venv';
+  const what = debian === undefined ? own : `the Debian package ${debian}`;
   throw new Error(`${name} is missing: run scripts/install-deploy-tools.sh, or install ${what}`);
 }

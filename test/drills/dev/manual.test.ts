@@ -67,11 +67,11 @@ const REPLACEMENTS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * A restore needs empty namespaces, so its page comes first. `cli.md` has no sequence to follow, and
- * `data-centres.test.ts` runs its own page.
+ * A restore needs empty namespaces, so its page comes first. `cli.md` has no sequence to follow,
+ * `data-centres.test.ts` runs its own page, and `test/deploy` runs that of Kubernetes.
  */
 const PAGES = [...new Set(['docs/backup.md', ...USER_PAGES])].filter(
-  (one) => one !== 'docs/cli.md' && one !== 'docs/data-centres.md',
+  (one) => !['docs/cli.md', 'docs/data-centres.md', 'docs/kubernetes.md'].includes(one),
 );
 const scripts = PAGES.flatMap(shellBlocksOf).filter(({ isScript }) => isScript);
 const blocks = scripts.filter(({ section }) => !(section in SECTIONS_NOT_RUN));

@@ -1,0 +1,84 @@
+{{/* The number of nodes. */}}
+{{- define "kv.replicas" -}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name -}}
+{{- .Values.replicas | default (dig "spec" "replicas" 3 $live) | int -}}
+{{- end }}
+
+{{/* For objects outside any namespace. */}}
+{{- define "kv.globalName" -}}
+{{ .Release.Name }}.{{ .Release.Namespace }}
+{{- end }}
+
+{{- define "kv.metadata" -}}
+metadata:
+  name: {{ . }}
+  labels: { app: {{ . }} }
+{{- end }}
+
+{{- define "kv.join" -}}
+{{ .Release.Name }}-0.$(DOMAIN):7400,{{ .Release.Name }}-1.$(DOMAIN):7400,{{ .Release.Name }}-2.$(DOMAIN):7400
+{{- end }}
+
+{{/* Takes a prefix, the chart's settings and the user's, which win. */}}
+{{- define "kv.settings" -}}
+{{- $prefix := first . }}
+{{- range $name, $value := mergeOverwrite (index . 1) (last . | default dict) }}
+{{- if not (kindIs "invalid" $value) }}
+{{- $text := kindIs "float64" $value | ternary (int64 $value) $value }}
+- name: {{ $prefix }}{{ $name | upper | replace "-" "_" }}
+  value: {{ quote $text }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "kv.clientPorts" -}}
+- { name: client, port: 7400, targetPort: client }
+{{- if .Values.redis.enabled }}
+- { name: redis, port: 6379, targetPort: redis }
+{{- end }}
+{{- end }}
+
+{{/* Takes all values, and those of the nodes or the routers. */}}
+{{- define "kv.pod" -}}
+automountServiceAccountToken: false
+# Their variables would start with KV_, like settings.
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+{{- $placement := pick (last .) "nodeSelector" "tolerations" "priorityClassName" }}
+{{- range $field, $value := merge $placement (pick (first .) "imagePullSecrets") }}
+{{- if $value }}
+{{ $field }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the same. */}}
+{{- define "kv.container" -}}
+image: {{ (first .).image }}
+imagePullPolicy: {{ (first .).imagePullPolicy }}
+resources: {{- toYaml (last .).resources | nindent 2 }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end }}
+
+{{- define "kv.liveness" -}}
+# /livez also answers while the process waits for others, so only a hung one is restarted.
+startupProbe:
+  httpGet: { path: /livez, port: http }
+  periodSeconds: 2
+  timeoutSeconds: 2
+  failureThreshold: 60
+livenessProbe:
+  httpGet: { path: /livez, port: http }
+  periodSeconds: 10
+  timeoutSeconds: 5
+  failureThreshold: 6
+{{- end }}

@@ -1,0 +1,217 @@
+{{- $name := .Release.Name }}
+{{- $values := list .Values .Values }}
+{{- $replicas := include "kv.replicas" . | int }}
+{{- $zones := .Values.zones }}
+{{- $backup := .Values.backup }}
+
+{{- /* A running cluster keeps its number, so that growing does not outdate its pods. */}}
+{{- $initial := max 3 $replicas }}
+{{- range dig "spec" "template" "spec" "containers" list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
+{{- range .env }}{{ if eq .name "KV_NODE_INITIAL_NODES" }}{{ $initial = min $initial (int .value) }}{{ end }}{{ end }}
+{{- end }}
+{{- if and $replicas (gt (int .Values.initialNodes) $replicas) }}
+{{- fail (printf "initialNodes is more than the %d replicas: lower it, or raise replicas" $replicas) }}
+{{- end }}
+
+{{- $settings := dict "name" "$(POD)" "advertise" "$(POD).$(DOMAIN)" "data-dir" "/data/node" "tls-dir" "/etc/kv/tls" }}
+{{- $_ := merge $settings (dict "init" true "initial-nodes" (.Values.initialNodes | default $initial) "join" (include "kv.join" .)) }}
+{{- if $zones.label }}{{ $_ = set $settings "config" "/tmp/zone.toml" }}{{ end }}
+{{- if .Values.redis.enabled }}{{ $_ = set $settings "redis-listen" "0.0.0.0:6379" }}{{ end }}
+{{- if and .Values.monitoring.enabled (not .Values.monitoring.certificateSecret) }}
+{{- $_ = set $settings "metrics-access" "open" }}
+{{- end -}}
+
+# Gives each pod its name. The pods wait for each other, so the names must resolve before they are ready.
+apiVersion: v1
+kind: Service
+{{ include "kv.metadata" $name }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: { app: {{ $name }} }
+  ports:
+    {{- include "kv.clientPorts" . | nindent 4 }}
+    - { name: peer, port: 8400, targetPort: peer }
+    - { name: http, port: 9400, targetPort: http }
+---
+# The address for clients. It leads only to pods that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-client
+  labels: { app: {{ $name }} }
+spec:
+  selector: { app: {{ $name }} }
+  ports:
+    {{- include "kv.clientPorts" . | nindent 4 }}
+---
+# With three replicas, every range keeps its quorum while one pod is away.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+{{ include "kv.metadata" $name }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: {{ $name }} }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+{{ include "kv.metadata" $name }}
+spec:
+  serviceName: {{ $name }}
+  replicas: {{ $replicas }}
+  # The first pod does not become ready until the others have started.
+  podManagementPolicy: Parallel
+  # A rolling update would stop a pod while another is down, so `kv cluster restart` does that work.
+  # The null clears the default that an earlier manifest has left.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
+  selector:
+    matchLabels: { app: {{ $name }} }
+  template:
+    metadata:
+      labels: { app: {{ $name }} }
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      serviceAccountName: {{ $name }}
+      {{- include "kv.pod" $values | nindent 6 }}
+      # The preStop hook, up to 10 s for running requests, and closing the store.
+      terminationGracePeriodSeconds: 40
+      # kv counts each pod as a host, so no two may share a machine.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: { app: {{ $name }} }
+      {{- if $zones.label }}
+      topologySpreadConstraints:
+        - topologyKey: {{ $zones.label }}
+          maxSkew: 1
+          whenUnsatisfiable: {{ $zones.whenUnsatisfiable }}
+          labelSelector:
+            matchLabels: { app: {{ $name }} }
+      initContainers:
+        - name: zone
+          {{- include "kv.container" $values | nindent 10 }}
+          command: [node, --input-type=module, --eval]
+          args:
+            - |
+              {{- .Files.Get "files/zone.mjs" | replace "\n\n" "\n" | trim | nindent 14 }}
+          env:
+            - { name: LABEL, value: {{ $zones.label }} }
+            - name: ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ $zones.label }}']" } }
+            - { name: MACHINE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+            - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            - { name: ACCOUNT, value: {{ $name }} }
+            {{- if $zones.readNodes }}
+            - { name: ROLE, value: {{ include "kv.globalName" . }} }
+            {{- end }}
+            - { name: NODE_EXTRA_CA_CERTS, value: /api/ca.crt }
+          volumeMounts:
+            # The node itself gets no token.
+            - { name: api, mountPath: /api, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+      {{- end }}
+      containers:
+        - name: kv
+          {{- include "kv.container" $values | nindent 10 }}
+          env:
+            - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            - { name: DOMAIN, value: {{ $name }}.$(NAMESPACE).svc }
+            {{- include "kv.settings" (list "KV_NODE_" $settings .Values.settings) | trim | nindent 12 }}
+            {{- with $backup.endpoint }}
+            - { name: KV_S3_ENDPOINT, value: {{ quote . }} }
+            {{- end }}
+            {{- if $backup.keySecret }}
+            - { name: KV_BACKUP_KEY_FILE, value: /etc/kv/backup/key }
+            {{- end }}
+            {{- with $backup.region }}
+            - { name: AWS_REGION, value: {{ quote . }} }
+            {{- end }}
+            {{- range .Values.env }}
+            - {{ toJson . }}
+            {{- end }}
+          {{- with $backup.credentialsSecret }}
+          envFrom:
+            - secretRef: { name: {{ quote . }} }
+          {{- end }}
+          ports:
+            - { name: client, containerPort: 7400 }
+            - { name: peer, containerPort: 8400 }
+            - { name: http, containerPort: 9400 }
+            {{- if .Values.redis.enabled }}
+            - { name: redis, containerPort: 6379 }
+            {{- end }}
+          {{- include "kv.liveness" . | nindent 10 }}
+          # With ?data, a pod that is getting its data back holds up evictions.
+          readinessProbe:
+            httpGet: { path: '/readyz?data', port: http }
+            periodSeconds: {{ .Values.redis.enabled | ternary 1 5 }}
+            timeoutSeconds: 3
+            failureThreshold: 2
+          lifecycle:
+            # Keeps serving until the Service has stopped sending new connections here.
+            preStop:
+              exec: { command: [sleep, '5'] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            # Without subPath, renewed certificates reach the running node.
+            - { name: tls, mountPath: /etc/kv/tls, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+            {{- if $backup.keySecret }}
+            - { name: backup-key, mountPath: /etc/kv/backup, readOnly: true }
+            {{- end }}
+            {{- if $backup.claim }}
+            - { name: backups, mountPath: /backups }
+            {{- end }}
+      volumes:
+        - name: tls
+          # 288 is the mode 0440. A node refuses a key that everyone can read.
+          {{- if .Values.tls.issuer }}
+          projected:
+            defaultMode: 288
+            sources:
+              {{- range until $replicas }}
+              - secret:
+                  name: {{ $name }}-{{ . }}-tls
+                  optional: {{ ne . 0 }}
+                  items:
+                    - { key: tls.crt, path: {{ $name }}-{{ . }}.crt }
+                    - { key: tls.key, path: {{ $name }}-{{ . }}.key }
+                    {{- if eq . 0 }}
+                    - { key: ca.crt, path: ca.crt }
+                    {{- end }}
+              {{- end }}
+          {{- else }}
+          secret: { secretName: {{ $name }}-tls, defaultMode: 288 }
+          {{- end }}
+        - name: tmp
+          emptyDir: {}
+        {{- if $zones.label }}
+        - name: api
+          projected:
+            sources:
+              - serviceAccountToken: { path: token }
+              - configMap: { name: kube-root-ca.crt }
+        {{- end }}
+        {{- with $backup.keySecret }}
+        - name: backup-key
+          secret: { secretName: {{ quote . }}, defaultMode: 288 }
+        {{- end }}
+        {{- with $backup.claim }}
+        - name: backups
+          persistentVolumeClaim: { claimName: {{ quote . }} }
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: { storage: {{ .Values.storage.size }} }

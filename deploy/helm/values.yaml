@@ -1,0 +1,109 @@
+# docs/kubernetes.md has the procedures. Every name starts with the release's, which is `kv` here.
+
+# Build it with deploy/Dockerfile. Running nodes keep their image and settings until you restart them.
+image: kv
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The number of nodes. Without it, a running cluster keeps its size, and a new one has three.
+# Set it if your tool renders the chart without access to the cluster, as Argo CD does.
+replicas: null
+# The first write waits for this many nodes. Without it, for all that you install.
+initialNodes: null
+# An admission policy that refuses to scale away members. It covers this `namespace`, or
+# StatefulSets of this name in the whole `cluster`. With `none`, only Helm itself checks.
+shrinkGuard: namespace
+
+zones:
+  # This label of a pod's machine is its rack. With '', there is one rack.
+  label: topology.kubernetes.io/zone
+  # Lets pods read their machine's labels, with a ClusterRole. From Kubernetes 1.35, the default
+  # label is also on the pod, so you can turn this off.
+  readNodes: true
+  # DoNotSchedule enforces an even spread, but strands restarted pods while a zone is away.
+  whenUnsatisfiable: ScheduleAnyway
+
+# A node sizes its caches for half of the memory limit, and leaves the rest to the page cache.
+# A CPU limit would pause it, and its peers would suspect it.
+resources:
+  requests: { cpu: '2', memory: 4Gi }
+  limits: { memory: 4Gi }
+# Kubernetes does not let these change. To enlarge volumes, edit their claims.
+storage:
+  size: 20Gi
+  className: ''
+nodeSelector: {}
+tolerations: []
+priorityClassName: ''
+podAnnotations: {}
+# Node settings from docs/configuration.md. For an image of 0.3.0, set `rejoin: null`.
+settings:
+  rejoin: true
+# More environment variables, as in a container.
+env: []
+
+tls:
+  # The cluster's name, for cert-manager and for the routers' metrics.
+  cluster: prod
+  # A CA or Vault issuer of cert-manager, such as { name: kv-ca, kind: Issuer }. Without it,
+  # create the Secrets with deploy/kubernetes/tls-secret.sh.
+  issuer: {}
+
+# Port 6379 on nodes and routers.
+redis:
+  enabled: false
+
+router:
+  enabled: false
+  replicas: 2
+  resources:
+    requests: { cpu: '2', memory: 2Gi }
+    limits: { memory: 2Gi }
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ''
+  podAnnotations: {}
+  # Router settings from docs/router.md. Use one worker for each requested CPU.
+  settings:
+    workers: 2
+  service:
+    type: ClusterIP
+    annotations: {}
+  # More names for cert-manager's certificate, such as the load balancer's.
+  dnsNames: []
+
+# Limits incoming connections. Each list has entries of a NetworkPolicy's `from`. An empty list
+# admits nobody but this release's own pods.
+networkPolicy:
+  enabled: false
+  clients: [{ podSelector: {} }]
+  monitoring: [{ namespaceSelector: {} }]
+  # The nodes of other data centres.
+  peers: []
+
+# Objects for the Prometheus operator.
+monitoring:
+  enabled: false
+  labels: {}
+  # A Secret with a reader's ca.crt, tls.crt and tls.key. Without it, /metrics needs no login.
+  certificateSecret: ''
+  # --set-file monitoring.rules=deploy/prometheus/kv-rules.yml
+  rules: ''
+  # --set-file monitoring.dashboard=deploy/grafana/kv.json
+  dashboard: ''
+
+backup:
+  # s3://bucket/prefix. Helm prints the command that schedules backups to it.
+  target: ''
+  # The server's URL, unless it is AWS.
+  endpoint: ''
+  region: ''
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For a role, use `serviceAccount`.
+  credentialsSecret: ''
+  # A Secret whose entry `key` encrypts the backups.
+  keySecret: ''
+  # Instead of S3: a ReadWriteMany claim, which all nodes mount at /backups.
+  claim: ''
+
+serviceAccount:
+  annotations: {}
