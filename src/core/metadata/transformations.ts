@@ -21,7 +21,7 @@ import {
 } from '../rebalance/plan-entries.js';
 import { changeSecurity, revokeRemoved } from '../security/security-changes.js';
 import { isSecurityChange, SECURITY_KINDS } from '../security/security-json.js';
-import { securityOf } from '../security/security-state.js';
+import { securityOf, type SecurityChange } from '../security/security-state.js';
 import type {
   ChangeOf,
   ClusterMetadata,
@@ -111,15 +111,17 @@ export function applyEntry(
   const minFormat = Math.max(state.minFormat, formatOfEntry(entry));
   if (change.kind === 'recover')
     return { ...recoverVoters(state, change, entry), epoch, minFormat };
-  const next = { ...restoreNames(applyChange(state, change)), epoch, minFormat };
+  const changed = isSecurityChange(change)
+    ? { ...state, security: changeSecurity(state, change) }
+    : applyChange(state, change);
+  const next = { ...restoreNames(changed), epoch, minFormat };
   return entry.atMs === undefined ? next : revokeRemoved(state, next, entry.atMs);
 }
 
 function applyChange(
   state: ClusterMetadata,
-  change: Exclude<MetadataChange, { kind: 'init' | 'recover' }>,
+  change: Exclude<MetadataChange, { kind: 'init' | 'recover' } | SecurityChange>,
 ): ClusterMetadata {
-  if (isSecurityChange(change)) return { ...state, security: changeSecurity(state, change) };
   switch (change.kind) {
     case 'join':
       return joinAtOnce(state, change);

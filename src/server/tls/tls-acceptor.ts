@@ -36,7 +36,7 @@ const TLS_HANDSHAKE = 0x16;
 const OPENING_MS = 5_000;
 /** Versions 1 and 2 of the header that a load balancer can send ahead of its client's bytes. */
 const PROXY_HEADER = /^(PROXY (TCP[46]|UNKNOWN)|\r\n\r\n\0\r\nQUIT\n)/;
-const NO_PROXY = 'kv does not support the PROXY protocol: turn it off in the load balancer';
+const NO_PROXY = 'the PROXY protocol is not supported: turn it off in the load balancer';
 /** That header comes at once. Without TLS, nothing else is worth waiting for. */
 const PROXY_WAIT_MS = 50;
 

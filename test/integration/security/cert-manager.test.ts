@@ -8,6 +8,7 @@ import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transp
 import { KvError } from '../../../src/core/errors.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { TlsDirectory, type TlsDirectoryParts } from '../../../src/server/tls/tls-directory.js';
+import { assert } from '../../../src/stdx/assert.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 import { writeTlsDir, type TlsFiles } from '../../support/security/certificates.js';
 import { openSecuredPort, readThrough } from '../../support/security/secured-port.js';
@@ -118,7 +119,8 @@ describe("cert-manager's Secret", () => {
   it('is renewed, and connections outlive an authority only if it keeps its key', async () => {
     const dir = mount(await secret(N1, root));
     const directory = open(dir);
-    const { own } = directory.current()!;
+    const own = directory.current()?.own;
+    assert(own !== undefined, 'the files are loaded');
 
     mount(await secret(N1, await issue(root.name, undefined, root.keys)), dir);
     directory.reload();

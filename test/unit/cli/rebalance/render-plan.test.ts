@@ -51,7 +51,7 @@ it('a check that passes by giving up data is a warning', () => {
   const checks: PlanCheck[] = [
     { name: 'quorum', passed: true, message: 'lost', code: 'KV_IRREVERSIBLE' },
   ];
-  const view = { ...stagedPlan, preview: { ...stagedPlan.preview!, checks } };
+  const view = { ...stagedPlan, preview: stagedPlan.preview && { ...stagedPlan.preview, checks } };
   expect(renderPlan(view, { checks: 'strict', next: [] }, PLAIN_OPTIONS)).toMatch(/WARN +lost/);
 });
 

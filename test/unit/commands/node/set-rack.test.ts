@@ -11,7 +11,7 @@ import { runCommand } from '../../cli/run-command.js';
 const { described, status } = ringResponses;
 const first = status.nodes[0]!;
 const node = (name: string, startedRack?: string): NodeView => {
-  return { ...first, name, rack: 'a', report: { ...first.report!, startedRack } };
+  return { ...first, name, rack: 'a', report: first.report && { ...first.report, startedRack } };
 };
 
 async function run(words: string, last = node('n2', 'b')) {

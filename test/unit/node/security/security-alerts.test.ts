@@ -59,7 +59,7 @@ it.each([
       ...rest,
       name,
       node: name,
-      certificate: { ...certificate!, authority: name },
+      certificate: certificate && { ...certificate, authority: name },
       authorities: [own],
     };
   });
