@@ -87,6 +87,7 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
     } finally {
       script?.close();
       this.#connection.close();
+    for (const warning of script?.warnings ?? []) await this.note(cleanText(`warning: ${warning}`));
     }
   }
 
@@ -105,7 +106,6 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
       await this.note(`${stops ? 'stopped: ' : ''}${where} exited with ${exit}`);
       if (stops) return exit;
     }
-    for (const warning of script.warnings) await this.note(cleanText(`warning: ${warning}`));
     return failure;
   }
 

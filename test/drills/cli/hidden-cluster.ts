@@ -78,7 +78,7 @@ export class HiddenCluster {
 }
 
 /** Opens a local port that forwards connections to `to`. */
-export async function openTunnel(to: Endpoint): Promise<{ endpoint: Endpoint; close: () => void }> {
+export async function openTunnel(to: Endpoint): Promise<{ endpoint: Endpoint; dials: () => number; close: () => void }> {
   const sockets = new Set<Socket>();
   const server = createServer((near) => {
     const far = connect(to.port, to.host);
@@ -95,6 +95,7 @@ export async function openTunnel(to: Endpoint): Promise<{ endpoint: Endpoint; cl
   const { port } = server.address() as AddressInfo; // a TCP server
   return {
     endpoint: { host: '127.0.0.1', port },
+    dials: () => sockets.size / 2,
     close: () => {
       server.close();
       for (const socket of sockets) socket.destroy();

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { startNode, type RealNode } from '../../support/processes/real-node.js';
 import { Stage, type CommandEnd } from '../../support/processes/stage.js';
 import { TerminalSession } from '../../support/processes/terminal-session.js';
+import { openTunnel } from './hidden-cluster.js';
 
 const PASSWORD = 'PLANTED horse battery';
 const stage = new Stage();
@@ -61,6 +62,22 @@ it('a script keeps its namespace and level, and stops at the first failure', asy
   const end = await kv(`shell ${at()}`, `\uFEFF${lines.join('\r\n')}`);
   expect(end.stdout, end.stderr).toMatch(/\né\nprod\/shop local-quorum\n$/);
   expect([end.code, end.stderr]).toEqual([3, expect.stringContaining('line 7 of standard input')]);
+});
+
+it('the commands of a shell share one connection', async () => {
+  const tunnel = await openTunnel(nodes[0]!.client);
+  onTestFinished(tunnel.close);
+  const script = 'put a 1\nget a\nstatus\nstorage show\nscan';
+  const end = await kv(`shell --context prod -e 127.0.0.1:${tunnel.endpoint.port} --dial-timeout 1m`, script);
+  expect([end.code, tunnel.dials()], end.stderr).toEqual([0, 1]);
+});
+
+it('a bundle respects --metrics-access', async () => {
+  const { ready, process } = await startNode(stage, 'm1', ['--init', '--metrics-access', 'certificate']);
+  onTestFinished(() => process.kill());
+  const { names, stderr } = await bundle(`--context none -e ${ready.listen}`);
+  expect(names).not.toContain('metrics.txt');
+  expect(stderr).toContain('--metrics-access');
 });
 
 it('no command takes the rest of a script for its data or its confirmation', async () => {
