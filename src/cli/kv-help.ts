@@ -47,7 +47,10 @@ export class KvHelp extends Help {
   }
 
   protected override async showRootHelp(): Promise<void> {
-    if (this.opts.all === true) return await super.showRootHelp();
+    if (this.opts.all === true) {
+      await super.showRootHelp();
+      return;
+    }
     const { pjson } = this.config;
     const list = (title: string, rows: (string | undefined)[][]): string =>
       this.section(title, this.renderList(rows, { indentation: 2 }));

@@ -87,7 +87,8 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
     } finally {
       script?.close();
       this.#connection.close();
-    for (const warning of script?.warnings ?? []) await this.note(cleanText(`warning: ${warning}`));
+      for (const warning of script?.warnings ?? [])
+        await this.note(cleanText(`warning: ${warning}`));
     }
   }
 
@@ -160,7 +161,7 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
     } catch (error) {
       await this.catch(asError(error));
     }
-    return Number(process.exitCode);
+    return process.exitCode;
   }
 
   async #select(what: 'use' | 'consistency', [name, extra]: readonly string[]): Promise<void> {

@@ -33,7 +33,8 @@ function candidates(words: readonly string[], last: string, known: Vocabulary): 
     commands.find(({ id }) => id === first);
   const flags = Object.values(command?.flags ?? {}).filter(({ hidden }) => hidden !== true);
   if (last.startsWith('-')) return flags.map(({ name }) => `--${name}`);
-  const flag = flags.find(({ name, char }) => [`--${name}`, `-${char}`].includes(words.at(-1)!));
+  const before = words.at(-1) ?? '';
+  const flag = flags.find(({ name, char }) => [`--${name}`, `-${char}`].includes(before));
   if (flag?.type === 'option') return flag.options ?? valuesOf(flag.name);
   const below = commands.filter(({ id }) => id.startsWith(`${words.join(':')}:`));
   if (below.length > 0) return below.map(({ id }) => id.replace(/.*:/, ''));

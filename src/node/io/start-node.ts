@@ -107,8 +107,7 @@ const CLIENT_DRAIN_MS = 10_000;
 export async function startNode(given: NodeConfig, context: StartContext): Promise<RunningNode> {
   if (given.backupKeyFile !== undefined) await readKeyFile(given.backupKeyFile);
   const sized = await sizeNode(given);
-  const config = { ...given, ...sized.sizes };
-  const metrics = processMetrics();
+  const [config, metrics] = [{ ...given, ...sized.sizes }, processMetrics()];
   const { log } = context;
   const facts = new NodeProcessFacts(context.release);
   const fatal = new Deferred<KvError>();

@@ -78,7 +78,9 @@ export class HiddenCluster {
 }
 
 /** Opens a local port that forwards connections to `to`. */
-export async function openTunnel(to: Endpoint): Promise<{ endpoint: Endpoint; dials: () => number; close: () => void }> {
+export async function openTunnel(
+  to: Endpoint,
+): Promise<{ endpoint: Endpoint; dials: () => number; close: () => void }> {
   const sockets = new Set<Socket>();
   const server = createServer((near) => {
     const far = connect(to.port, to.host);

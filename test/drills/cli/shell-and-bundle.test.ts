@@ -68,12 +68,19 @@ it('the commands of a shell share one connection', async () => {
   const tunnel = await openTunnel(nodes[0]!.client);
   onTestFinished(tunnel.close);
   const script = 'put a 1\nget a\nstatus\nstorage show\nscan';
-  const end = await kv(`shell --context prod -e 127.0.0.1:${tunnel.endpoint.port} --dial-timeout 1m`, script);
+  const end = await kv(
+    `shell --context prod -e 127.0.0.1:${tunnel.endpoint.port} --dial-timeout 1m`,
+    script,
+  );
   expect([end.code, tunnel.dials()], end.stderr).toEqual([0, 1]);
 });
 
 it('a bundle respects --metrics-access', async () => {
-  const { ready, process } = await startNode(stage, 'm1', ['--init', '--metrics-access', 'certificate']);
+  const { ready, process } = await startNode(stage, 'm1', [
+    '--init',
+    '--metrics-access',
+    'certificate',
+  ]);
   onTestFinished(() => process.kill());
   const { names, stderr } = await bundle(`--context none -e ${ready.listen}`);
   expect(names).not.toContain('metrics.txt');

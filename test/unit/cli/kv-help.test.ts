@@ -22,7 +22,7 @@ async function help(...words: string[]): Promise<string> {
 it('lists every command or its topic once, with a summary of one line', async () => {
   const text = await help();
   const listed = text.match(/(?<=^ {2})[a-z]+(?= {2,}\w)/gm);
-  expect(listed?.sort()).toEqual([...new Set(ids.map((id) => id.split(':')[0]))].sort());
+  expect(listed?.sort()).toEqual([...new Set(ids.map((id) => id.replace(/:.*/, '')))].sort());
   expect(text).not.toMatch(/^ {3}|^.{81}/m);
 });
 
