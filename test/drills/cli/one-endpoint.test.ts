@@ -154,7 +154,7 @@ const PLAN_ROWS: readonly Row[] = [
  * tests, and so have user changes, which need TLS and are never forwarded.
  */
 const ELSEWHERE =
-  /^(user:(?!list|show).*|dev(:.*)?|(cert|context|sim):.*|backup:(list|verify|delete)|node:(start|config|health)|version|explain|dashboard|router)$/;
+  /^(user:(?!list|show).*|dev(:.*)?|(cert|context|sim):.*|backup:(list|verify|delete|keygen)|node:(start|config|health)|version|explain|dashboard|router)$/;
 
 /** Concurrent commands compete for the CPU with each other and with the rest of the machine. */
 const TIMEOUT_MS = 240_000;
