@@ -8,13 +8,13 @@ const ADVICE: readonly (readonly [names: RegExp, advice: string])[] = [
         '[ps]?(?:un)?subscribe|s?publish|pubsub',
       ].join('|')})$`,
     ),
-    'kv has strings and hashes, but no lists, sets, sorted sets, streams or pub/sub',
+    'this server has strings and hashes, but no lists, sets, sorted sets, streams or pub/sub',
   ],
   [
     /^(?:restore(?:-asking)?|dump|migrate|replicaof|slaveof|replconf|p?sync)$/,
-    'kv does not use the snapshot format of Redis: see "Moving in from Redis" in docs/redis.md',
+    'this server does not use the snapshot format of Redis: see "Moving in from Redis" in docs/redis.md',
   ],
-  [/^sentinel$/, "kv has no Sentinel: for failover, use your client's cluster mode"],
+  [/^sentinel$/, "there is no Sentinel: for failover, use your client's cluster mode"],
 ];
 
 /** Returns what to add to the refusal of a command that Redis has. `name` is in lower case. */
