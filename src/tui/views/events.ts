@@ -11,7 +11,7 @@ import { rule } from '../widgets/rule.js';
 import { drawTable, type Column } from '../widgets/table.js';
 import { wrap } from '../widgets/wrap.js';
 import { severityMark } from './node-state.js';
-import { selectedIndex, windowOf, type Drawn, type View } from './view.js';
+import { listOf, type Drawn, type View } from './view.js';
 
 const TEXT_ROWS = 3;
 
@@ -35,19 +35,14 @@ function tableRows(state: State): number {
 
 function draw(state: State, theme: Theme): Drawn {
   const { width } = bodyArea(state);
-  const place = state.places.events;
   const rows = eventRows(state);
   const ids = rows.map(eventId);
-  const window = windowOf(place, ids, tableRows(state));
-  const selected = selectedIndex(place, ids);
-  const shown = rows.slice(window.top, window.top + window.visible);
+  const list = listOf(state.places.events, rows, { ids, visible: tableRows(state) });
+  const { window, selected } = list;
   const table = drawTable<EventView>(
     {
+      ...list,
       columns: eventColumns(state),
-      rows: shown,
-      window,
-      selected,
-      sort: undefined,
       mark: ({ severity }) => severityMark(severity),
       tint: ({ severity }) => (severity === 'info' ? undefined : severity),
     },

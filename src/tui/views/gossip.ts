@@ -10,15 +10,7 @@ import { gossipColumns } from './gossip-columns.js';
 import { detectionLines, notablePeer, suspectPhiIn } from './gossip-detection.js';
 import { drawMatrix, matrixIds, matrixRows } from './matrix.js';
 import { stateMark } from './node-state.js';
-import {
-  ordered,
-  selectedIndex,
-  sortShown,
-  sortsOf,
-  windowOf,
-  type Drawn,
-  type View,
-} from './view.js';
+import { listOf, ordered, sortsOf, type Drawn, type View } from './view.js';
 
 /** The summary line, column titles, rule and steps. */
 const FIXED_ROWS = 4;
@@ -66,19 +58,12 @@ function draw(state: State, theme: Theme): Drawn {
   const columns = gossipColumns(columnContext(state, theme));
   const rows = ordered(gossipRows(state), columns, place);
   const ids = rows.map(({ name }) => name);
-  const window = windowOf(place, ids, tableRows(state));
-  const selected = selectedIndex(place, ids);
+  const list = listOf(place, rows, { ids, visible: tableRows(state) });
+  const { window } = list;
   const gossip = shownFacts(state).tick?.gossip;
   if (gossip === undefined) return { lines: [], window };
   const table = drawTable(
-    {
-      columns,
-      rows: rows.slice(window.top, window.top + window.visible),
-      window,
-      selected,
-      sort: sortShown(place),
-      mark: (node) => stateMark(node.state, node.self),
-    },
+    { ...list, columns, mark: (node) => stateMark(node.state, node.self) },
     area.width,
     theme,
   );

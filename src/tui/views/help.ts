@@ -7,7 +7,7 @@ import { matches } from '../rows.js';
 import type { State, ViewName } from '../state.js';
 import { VIEW_BINDINGS } from '../view-bindings.js';
 import { drawTable, type Column } from '../widgets/table.js';
-import { selectedIndex, windowOf, type Drawn, type View } from './view.js';
+import { listOf, type Drawn, type View } from './view.js';
 
 interface HelpRow {
   readonly id: string;
@@ -23,19 +23,12 @@ export const helpView: View = {
   sorts: () => [],
   draw(state, theme): Drawn {
     const { width } = bodyArea(state);
-    const place = state.places.help;
     const rows = rowsOf(state);
     const ids = rows.map(({ id }) => id);
-    const window = windowOf(place, ids, helpView.visible(state));
+    const list = listOf(state.places.help, rows, { ids, visible: helpView.visible(state) });
+    const { window } = list;
     const lines = drawTable<HelpRow>(
-      {
-        columns: COLUMNS,
-        rows: rows.slice(window.top, window.top + window.visible),
-        window,
-        selected: selectedIndex(place, ids),
-        sort: undefined,
-        mark: () => span(' '),
-      },
+      { ...list, columns: COLUMNS, mark: () => span(' ') },
       width,
       theme,
     );

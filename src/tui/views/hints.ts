@@ -19,15 +19,7 @@ import { rule } from '../widgets/rule.js';
 import { drawTable } from '../widgets/table.js';
 import { hintColumns, keptColumns } from './hint-columns.js';
 import { stateMark } from './node-state.js';
-import {
-  ordered,
-  selectedIndex,
-  sortShown,
-  sortsOf,
-  windowOf,
-  type Drawn,
-  type View,
-} from './view.js';
+import { listOf, ordered, sortsOf, type Drawn, type View } from './view.js';
 
 type Holder = TargetHints['holders'][number];
 
@@ -71,22 +63,18 @@ function tableRows(state: State): number {
 
 function draw(state: State, theme: Theme): Drawn {
   const area = bodyArea(state);
-  const place = state.places.hints;
   const rows = sorted(state);
   const ids = rows.map(({ target }) => target);
-  const window = windowOf(place, ids, tableRows(state));
+  const list = listOf(state.places.hints, rows, { ids, visible: tableRows(state) });
+  const { window, selected } = list;
   const status = shownFacts(state).tick?.status;
   if (status === undefined) return { lines: [], window };
   const head = [headLine(status, area.width), marksLine(status, area.width)];
   if (rows.length === 0) return { lines: [...head, ...emptyLines(state, status)], window };
-  const selected = selectedIndex(place, ids);
   const table = drawTable(
     {
+      ...list,
       columns: hintColumns(columnContext(state)),
-      rows: rows.slice(window.top, window.top + window.visible),
-      window,
-      selected,
-      sort: sortShown(place),
       mark: ({ targetState }) => stateMark(targetState),
     },
     area.width,

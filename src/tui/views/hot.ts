@@ -17,7 +17,7 @@ import { matches } from '../rows.js';
 import { shownFacts, type HotFacts, type State } from '../state.js';
 import { figureColumn, longTextColumn } from '../widgets/columns.js';
 import { drawTable, type Column } from '../widgets/table.js';
-import { ordered, selectedIndex, sortShown, sortsOf, windowOf, type View } from './view.js';
+import { listOf, ordered, sortsOf, type View } from './view.js';
 
 interface Row extends HotKeyView {
   readonly id: string;
@@ -30,19 +30,16 @@ export const hotView: View = {
   visible: (state) => Math.max(1, bodyArea(state).height - headLines(state).length - 1),
   sorts: (state) => sortsOf(columnsOf(state, [])),
   draw(state, theme) {
-    const place = state.places.hot;
     const rows = sorted(state);
     const ids = rows.map(({ id }) => id);
-    const window = windowOf(place, ids, hotView.visible(state));
+    const list = listOf(state.places.hot, rows, { ids, visible: hotView.visible(state) });
+    const { window } = list;
     const head = headLines(state);
     if (rows.length === 0) return { lines: [...head, [], emptyLine(state)], window };
     const table = drawTable(
       {
+        ...list,
         columns: columnsOf(state, rows),
-        rows: rows.slice(window.top, window.top + window.visible),
-        window,
-        selected: selectedIndex(place, ids),
-        sort: sortShown(place),
         mark: (row) => (isHot(row) ? span('!', 'warn') : span(' ')),
       },
       bodyArea(state).width,

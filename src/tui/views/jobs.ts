@@ -17,15 +17,7 @@ import { eventLines } from './event-line.js';
 import { jobColumns, jobMark } from './job-columns.js';
 import { planDetail, stagedDetail } from './plan-detail.js';
 import { repairDetail } from './repair-detail.js';
-import {
-  ordered,
-  selectedIndex,
-  sortShown,
-  sortsOf,
-  windowOf,
-  type Drawn,
-  type View,
-} from './view.js';
+import { listOf, ordered, sortsOf, type Drawn, type View } from './view.js';
 
 /** A line above the table, and its titles. */
 const HEAD_ROWS = 2;
@@ -66,24 +58,13 @@ function draw(state: State, theme: Theme): Drawn {
   const columns = jobColumns(columnContext(state, theme));
   const rows = ordered(jobRows(state), columns, place);
   const ids = rows.map(({ id }) => id);
-  const window = windowOf(place, ids, tableRows(state, area));
+  const list = listOf(place, rows, { ids, visible: tableRows(state, area) });
+  const { window, selected } = list;
   const status = shownFacts(state).tick?.status;
   if (status === undefined) return { lines: [], window };
   const head = headLine(state, status, area.width);
   if (rows.length === 0) return { lines: [head, ...emptyLines(state, area, theme)], window };
-  const selected = selectedIndex(place, ids);
-  const table = drawTable(
-    {
-      columns,
-      rows: rows.slice(window.top, window.top + window.visible),
-      window,
-      selected,
-      sort: sortShown(place),
-      mark: jobMark,
-    },
-    area.width,
-    theme,
-  );
+  const table = drawTable({ ...list, columns, mark: jobMark }, area.width, theme);
   const subject = rows[selected ?? 0];
   const room = area.height - 1 - table.length;
   const detail =

@@ -10,15 +10,7 @@ import { rule } from '../widgets/rule.js';
 import { drawTable, type Column } from '../widgets/table.js';
 import { wrapped } from '../widgets/wrap.js';
 import { replicaLines } from './lookup.js';
-import {
-  ordered,
-  selectedIndex,
-  sortShown,
-  sortsOf,
-  windowOf,
-  type Section,
-  type View,
-} from './view.js';
+import { listOf, ordered, selectedIndex, sortsOf, type Section, type View } from './view.js';
 
 /** Lists the keys of a namespace, above the replicas and the value of the selected one. */
 export const keysView: View = {
@@ -28,26 +20,18 @@ export const keysView: View = {
   draw(state, theme) {
     const { width, height } = bodyArea(state);
     const { browse } = state;
-    const place = state.places.keys;
     const rows = sorted(state);
     const ids = rows.map(({ id }) => id);
-    const window = windowOf(place, ids, keysView.visible(state));
+    const list = listOf(state.places.keys, rows, { ids, visible: keysView.visible(state) });
+    const { window, selected } = list;
     const head = [
       headLine(browse),
       ...(browse.error === undefined ? [] : errorLines(browse.error, width)),
     ];
-    const selected = selectedIndex(place, ids);
-    const shown = rows.slice(window.top, window.top + window.visible);
-    const table = {
-      columns: columnsOf(state, shown),
-      rows: shown,
-      window,
-      selected,
-      sort: sortShown(place),
-    };
-    const list = [...head, ...drawTable({ mark: () => span(' '), ...table }, width, theme)];
-    const below = { rows: height - list.length, width, theme };
-    return { lines: [...list, ...detailLines(state, ids[selected ?? 0], below)], window };
+    const table = { columns: columnsOf(state, list.rows), mark: () => span(' '), ...list };
+    const lines = [...head, ...drawTable(table, width, theme)];
+    const below = { rows: height - lines.length, width, theme };
+    return { lines: [...lines, ...detailLines(state, ids[selected ?? 0], below)], window };
   },
 };
 

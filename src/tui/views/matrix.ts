@@ -9,7 +9,7 @@ import type { Theme } from '../theme.js';
 import { widest } from '../widgets/columns.js';
 import { drawTable, type Column } from '../widgets/table.js';
 import { livenessMark, stateMark } from './node-state.js';
-import { selectedIndex, windowOf, type Drawn } from './view.js';
+import { listOf, type Drawn } from './view.js';
 
 /** A line above, the titles, a line below. */
 const FIXED_ROWS = 3;
@@ -32,10 +32,10 @@ export function matrixSubjects(state: State): readonly string[] {
 /** Draws the liveness matrix, with a row per observer and a column per observed node. */
 export function drawMatrix(state: State, theme: Theme): Drawn {
   const area = bodyArea(state);
-  const place = state.places.gossip;
   const rows = observerRows(state);
   const ids = rows.map(({ node }) => node);
-  const window = windowOf(place, ids, matrixRows(state));
+  const list = listOf(state.places.gossip, rows, { ids, visible: matrixRows(state) });
+  const { window } = list;
   const subjects = matrixSubjects(state);
   const cells = widest(subjects, (name) => name, { min: 2, max: NAME_CELLS });
   const names = widest(ids, (name) => name, { min: TITLE.length, max: 16 });
@@ -49,11 +49,8 @@ export function drawMatrix(state: State, theme: Theme): Drawn {
   const look = { theme, isBroken: cannotDial(links) };
   const table = drawTable<ObserverView>(
     {
+      ...list,
       columns: [observerColumn(names), ...shown.map((name) => column(name, cells, look))],
-      rows: rows.slice(window.top, window.top + window.visible),
-      window,
-      selected: selectedIndex(place, ids),
-      sort: undefined,
       mark: ({ node }) => {
         const seen = states.get(node);
         return seen === undefined ? span(' ') : stateMark(seen.state, seen.self);

@@ -21,15 +21,7 @@ import {
   type PeerView,
 } from './node-facts.js';
 import { nodeMark, stateMark } from './node-state.js';
-import {
-  ordered,
-  selectedIndex,
-  sortShown,
-  sortsOf,
-  windowOf,
-  type Drawn,
-  type View,
-} from './view.js';
+import { listOf, ordered, sortsOf, type Drawn, type View } from './view.js';
 
 /** Shows one node's report and its peers' liveness views of it. */
 export const nodeView: View = {
@@ -77,19 +69,16 @@ function trendRows(height: number): number {
 
 function draw(state: State, theme: Theme): Drawn {
   const area = bodyArea(state);
-  const place = state.places.node;
   const rows = sorted(state);
   const ids = rows.map(({ from }) => from);
-  const window = windowOf(place, ids, tableRows(state));
+  const list = listOf(state.places.node, rows, { ids, visible: tableRows(state) });
+  const { window } = list;
   const node = subjectOf(state);
   if (node === undefined) return { lines: [], window };
   const table = drawTable<PeerView>(
     {
+      ...list,
       columns: peerViewColumns(rows, elapsedMs(state)),
-      rows: rows.slice(window.top, window.top + window.visible),
-      window,
-      selected: selectedIndex(place, ids),
-      sort: sortShown(place),
       mark: ({ liveness }) => (liveness === undefined ? span(' ') : stateMark(liveness)),
     },
     area.width,

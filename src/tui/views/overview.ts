@@ -23,16 +23,7 @@ import { trendLines, TREND_ROWS } from './overview-trends.js';
 import { planLine } from './plan-line.js';
 import { entryLines } from './routers.js';
 import { verdictLines, verdictRows } from './verdict.js';
-import {
-  ordered,
-  selectedIndex,
-  sortShown,
-  sortsOf,
-  windowOf,
-  type Drawn,
-  type Section,
-  type View,
-} from './view.js';
+import { listOf, ordered, sortsOf, type Drawn, type Section, type View } from './view.js';
 
 const EVENTS = 3;
 
@@ -110,22 +101,12 @@ function draw(state: State, theme: Theme): Drawn {
   const columns = nodeColumns(columnContext(state, theme));
   const rows = ordered(overviewRows(state), columns, place);
   const ids = rows.map(({ name }) => name);
-  const window = windowOf(place, ids, size.table);
+  const list = listOf(place, rows, { ids, visible: size.table });
+  const { window } = list;
   const status = facts.tick?.status;
   if (status === undefined) return { lines: [], window };
   const change = planLine(status, area.width, theme);
-  const table = drawTable(
-    {
-      columns,
-      rows: rows.slice(window.top, window.top + window.visible),
-      window,
-      selected: selectedIndex(place, ids),
-      sort: sortShown(place),
-      mark: nodeMark,
-    },
-    area.width,
-    theme,
-  );
+  const table = drawTable({ ...list, columns, mark: nodeMark }, area.width, theme);
   const lines = [
     ...verdictLines(status, area.width, theme),
     ...entryLines(status, area.width),

@@ -12,15 +12,7 @@ import { lookupLines, lookupRows } from './lookup.js';
 import { stateMark } from './node-state.js';
 import { planLine } from './plan-line.js';
 import { ringColumns } from './ring-columns.js';
-import {
-  ordered,
-  selectedIndex,
-  sortShown,
-  sortsOf,
-  windowOf,
-  type Drawn,
-  type View,
-} from './view.js';
+import { listOf, ordered, sortsOf, type Drawn, type View } from './view.js';
 
 /** Two lines, the scale, the bar, a line below it, and the titles of the table. */
 const HEAD_ROWS = 6;
@@ -75,7 +67,8 @@ function draw(state: State, theme: Theme): Drawn {
   const columns = ringColumns(context);
   const rows = ordered(ringRows(state), columns, place);
   const ids = rows.map(({ name }) => name);
-  const window = windowOf(place, ids, tableRows(state, area));
+  const list = listOf(place, rows, { ids, visible: tableRows(state, area) });
+  const { window } = list;
   const { tick } = shownFacts(state);
   if (tick === undefined) return { lines: [], window };
   const { ring, status } = tick;
@@ -83,11 +76,8 @@ function draw(state: State, theme: Theme): Drawn {
   const change = planLine(status, area.width, theme);
   const table = drawTable(
     {
+      ...list,
       columns,
-      rows: rows.slice(window.top, window.top + window.visible),
-      window,
-      selected: selectedIndex(place, ids),
-      sort: sortShown(place),
       mark: ({ name, state: word }) => stateMark(word, name === ring.viewedFrom, planned.get(name)),
       tint: (node) => (context.rank(node.name) === undefined ? undefined : 'accent'),
     },

@@ -26,7 +26,7 @@ import { matches } from '../rows.js';
 import { shownFacts, type State } from '../state.js';
 import { figureColumn, longTextColumn } from '../widgets/columns.js';
 import { drawTable, type Column } from '../widgets/table.js';
-import { ordered, selectedIndex, sortShown, sortsOf, windowOf, type View } from './view.js';
+import { listOf, ordered, sortsOf, type View } from './view.js';
 
 /** The summary and the titles. */
 const HEAD_ROWS = 2;
@@ -38,10 +38,10 @@ export const routersView: View = {
   sorts: (state) => sortsOf(columnsOf(sorted(state))),
   draw(state, theme) {
     const { width } = bodyArea(state);
-    const place = state.places.routers;
     const rows = sorted(state);
     const ids = rows.map(({ report }) => report.routerId);
-    const window = windowOf(place, ids, routersView.visible(state));
+    const list = listOf(state.places.routers, rows, { ids, visible: routersView.visible(state) });
+    const { window } = list;
     const status = shownFacts(state).tick?.status;
     if (status?.routers === undefined)
       return { lines: [[span(' no router has reported in the last minute', 'dim')]], window };
@@ -50,11 +50,8 @@ export const routersView: View = {
       return { lines: [...head, [], [span(' no routers match the filter', 'dim')]], window };
     const table = drawTable(
       {
+        ...list,
         columns: columnsOf(rows),
-        rows: rows.slice(window.top, window.top + window.visible),
-        window,
-        selected: selectedIndex(place, ids),
-        sort: sortShown(place),
         mark: (row) => span({ up: ' ', draining: '-', silent: '?' }[row.state], 'warn'),
       },
       width,

@@ -2,7 +2,7 @@ import type { Line } from '../line.js';
 import type { Place, State } from '../state.js';
 import type { Theme } from '../theme.js';
 import { scrollTo, type Window } from '../widgets/scroll.js';
-import { sortRows, type Column } from '../widgets/table.js';
+import { sortRows, type Column, type Table } from '../widgets/table.js';
 
 /** One screen of the dashboard. */
 export interface View {
@@ -64,7 +64,14 @@ export function sortsOf<Row>(columns: readonly Column<Row>[]): readonly Sort[] {
     .map(({ id, alias, align }) => ({ id, alias, descending: align === 'right' }));
 }
 
-/** The sort indicator for a table. */
-export function sortShown(place: Place): { id: string; reverse: boolean } | undefined {
-  return place.sort === undefined ? undefined : { id: place.sort, reverse: place.reverse };
+/** Returns the part of a table that the user's place decides: what is visible, selected and sorted. */
+export function listOf<Row>(
+  place: Place,
+  all: readonly Row[],
+  { ids, visible }: { readonly ids: readonly string[]; readonly visible: number },
+): Pick<Table<Row>, 'rows' | 'window' | 'selected' | 'sort'> {
+  const window = windowOf(place, ids, visible);
+  const rows = all.slice(window.top, window.top + visible);
+  const sort = place.sort === undefined ? undefined : { id: place.sort, reverse: place.reverse };
+  return { rows, window, selected: selectedIndex(place, ids), sort };
 }
