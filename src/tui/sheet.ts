@@ -37,8 +37,9 @@ export function drawSheet(state: State, { title, lines, top, step }: Sheet): Dra
   });
   const window = scrollTo({ top, visible: height - 2, total: rows.length }, undefined);
   const shown = rows.slice(window.top, window.top + window.visible);
-  const more = rows.length - window.top - shown.length;
-  const end = more > 0 ? [span(` ${more} more below: scroll with the arrow keys`, 'warn')] : [];
+  const more = rows.slice(window.top + shown.length);
+  const warns = more.flat().some(({ role }) => role === 'warn') ? ', with warnings' : '';
+  const end = more.length > 0 ? [span(` ${more.length} more lines${warns}: PgDn`, 'warn')] : [];
   return { lines: [[span(` ${clean(title)}`, 'bold')], ...shown, end], window };
 }
 

@@ -13,6 +13,7 @@ export class FakeCalls {
   /** The namespace `default`, with keys in Latin-1. A page examines 100 of them. */
   readonly stored = new Map<string, string | Uint8Array>([['user:1', 'Ada']]);
   pages = 0;
+  plan = 'the plan\n';
   /** The commands that ran to their end. */
   readonly commands: string[] = [];
   refusal: Error | undefined;
@@ -48,7 +49,7 @@ export class FakeCalls {
 
   async command({ id, args, print, confirm }: CommandCall): Promise<boolean> {
     const asks = id === 'node:join' || id === 'node:decommission';
-    if (asks || args.includes('--dry-run')) print('the plan\n');
+    if (asks || args.includes('--dry-run')) print(this.plan);
     if (asks) await confirm();
     this.commands.push([id, ...args].join(' '));
     return true;

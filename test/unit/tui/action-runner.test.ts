@@ -52,6 +52,15 @@ describe('an action on a node', () => {
     await see(/kv node join n6 n7 --detach[^]*the plan/);
   });
 
+  it('says that a warning is below the screen, and scrolls to it', async () => {
+    const { see, tty, source } = await typed('a');
+    source.plan = `${'row\n'.repeat(20)}checks   WARN  one rack`;
+    tty.type('D');
+    await see('with warnings');
+    tty.type('\x1b[6~');
+    await see('WARN  one rack');
+  });
+
   it('names a missing role instead of asking', async () => {
     const { see, tty, source } = await typed('a');
     source.refusal = new Error('missing role: operator');
