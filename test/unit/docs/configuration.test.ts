@@ -39,7 +39,7 @@ function flagsWithVariable(): readonly Flag[] {
 describe('docs/configuration.md', () => {
   it('lists every node setting', () => {
     const table = /^\| Purpose .*?\n\n/ms.exec(page)?.[0] ?? '';
-    const listed = table.match(/(?<=`)[a-z-]+(?=`)/g);
+    const listed = table.match(/(?<=`)[a-z\d-]+(?=`)/g);
     expect(listed?.sort()).toEqual(NODE_SETTINGS.map(({ name }) => name).sort());
   });
 

@@ -47,7 +47,9 @@ export async function uploadSegment(
   const readBack = async (content: Content): Promise<void> => {
     const read = forwardReads(content);
     for (let at = 0; at < bytes; at += CHUNK_BYTES)
-      await paced(0, async () => void (await read(Math.min(at + CHUNK_BYTES, bytes) - 1, 1)));
+      await paced(0, async () => {
+        await read(Math.min(at + CHUNK_BYTES, bytes) - 1, 1);
+      });
   };
   await store.read(name, readBack, { isUncached: true }).catch(async (error: unknown) => {
     await store.remove([name]);
