@@ -139,10 +139,11 @@ describe('a backup in a bucket', () => {
   });
 
   it('is listed without a request for its segments, and restored with two for each', async () => {
-    await addNamespace(cluster, 'sets', { mode: 'siblings' });
+    await addNamespace(cluster, 'sets', { mode: 'siblings', compression: 'snappy' });
+    await addNamespace(cluster, 'docs', { compression: 'snappy' });
     const { client } = cluster.client('c1');
     const content: Content = { ...CONTENT };
-    for (const namespace of ['default', 'sets']) {
+    for (const namespace of ['default', 'sets', 'docs']) {
       const keys = Array.from({ length: 60 }, (_, at) => `${namespace}${at}`);
       for (const key of keys) content[key] = key;
       const pairs = keys.map((key, at) => [key, key.padEnd(at * 40)] as const);

@@ -231,6 +231,7 @@ describe('the workers of a restore', () => {
     await workers.kill(2, 2, ['writing', 1]);
     await target.execute('n1', { kind: 'delete', key: 'k7', namespace: 'lww' });
     await target.scheduler.advance(4_000);
+    expect([...workers.files.keys()].filter((name) => name.startsWith('check'))).toEqual([]);
     const reports = await target.run(Promise.all([first, workers.start(2, 2)]));
     expect(sumOf(reports, 'verified')).toBe(119);
     await workers.expectRestored('k7');
