@@ -66,7 +66,8 @@ interface Reclaim {
   readonly done: Deferred<void>;
 }
 
-const NO_ROOM = 'too little free space to compress or decompress the remaining values: make room';
+const NO_ROOM =
+  'too little free space to compress or decompress the remaining values: make room, or move backups off the data disk';
 const WRITES_AT_ONCE = 4;
 /** A segment with a larger live share is not worth rewriting. */
 const MAX_LIVE_SHARE = 0.95;
@@ -306,11 +307,15 @@ export class Collector {
 
   /** Collects a segment, however live it is, if that changes the form of a value. */
   async #convert(request: Reclaim, fits: (segment: Segment) => boolean): Promise<void> {
-    const victim = this.#parts.table.get(request.below);
+    const { table, holds } = this.#parts;
+    const victim = table.get(request.below);
     if (victim !== undefined && !this.#isStuck(victim)) {
       const probe = this.#evacuationOf(victim);
       await this.#write(probe.findUnconverted(), 0).finally(() => probe.end());
-      if (probe.hasUnconverted && (!fits(victim) || (await this.#collect(victim)).hasUnconverted))
+      // While a backup keeps the old file, even compression takes space.
+      const mayGrow = victim.liveBytes <= this.#space.growthBytes;
+      const hasRoom = fits(victim) && (mayGrow || (await holds.pinnedBelow([victim])) === 0);
+      if (probe.hasUnconverted && (!hasRoom || (await this.#collect(victim)).hasUnconverted))
         request.done.reject(new KvError('KV_DISK_FULL', NO_ROOM));
     }
     this.#reclaims.delete(request);

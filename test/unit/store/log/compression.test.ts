@@ -137,6 +137,24 @@ it('values stay compressed while the disk has no room for them', async () => {
   expect(savedInIndex()).toBe(0);
 });
 
+it('a conversion does not fill the disk with copies of what a backup keeps', async () => {
+  isOn = false;
+  for (let i = 0; i < 200; i++) {
+    const key = keyOf(`data${i}`);
+    const value = seal(key, new SeededRandom(i).bytes(2000).fill(0, 1000));
+    await storage.write([{ type: 'put', key, value }]);
+  }
+  const backup = await storage.seal();
+  disk.setFreeBytes(180_000);
+  isOn = true;
+  await expect(convert()).rejects.toMatchObject({ code: 'KV_DISK_FULL' });
+  expect(await disk.freeBytes()).toBeGreaterThan(100_000);
+  await backup.release();
+  disk.setFreeBytes(50_000);
+  await convert();
+  expect(savedBy('data199')).toBeGreaterThan(0);
+});
+
 it('a read and the scrub find damage to any byte, and a salvage drops the value', async () => {
   await fill();
   for (let at = 0; at < placeOf(disk, 'data1').length; at++) {
