@@ -4,7 +4,10 @@ import type { Logger } from '../../env/log.js';
 import type { ScanResult } from '../../core/scan/scan-messages.js';
 
 const COUNTED_KEYS = 10_000;
-const REFRESH_MS = 60_000;
+/** The rest after a count. It grows with the keys, because all listeners read the same first ones. */
+const REST_MS = { min: 60_000, max: 3_600_000, perKey: 0.06, perMs: 100 };
+/** A count for INFO then settles for an estimate: tombstones can make a scan last for hours. */
+const REFRESH_MS = 10_000;
 
 export interface KeyCount {
   readonly keys: number;
@@ -42,10 +45,14 @@ export class KeyCounts {
   }
 
   /** @throws KvError */
-  async count(namespace: string, pages: Pages): Promise<KeyCount> {
+  async count(namespace: string, pages: Pages, maxMs = Infinity): Promise<KeyCount> {
     const entry = this.#entryOf(namespace);
-    entry.dueMs = this.#clock.monotonicMs() + REFRESH_MS;
-    const count = await countKeys(pages, this.#clock.wallMs());
+    const startMs = this.#clock.monotonicMs();
+    const tookMs = (): number => this.#clock.monotonicMs() - startMs;
+    const { min, max, perKey, perMs } = REST_MS;
+    entry.dueMs = startMs + min;
+    const count = await countKeys(pages, this.#clock.wallMs(), () => tookMs() >= maxMs);
+    entry.dueMs = startMs + Math.min(max, Math.max(min, count.keys * perKey, tookMs() * perMs));
     entry.count = count;
     return count;
   }
@@ -54,7 +61,7 @@ export class KeyCounts {
   async refresh(namespace: string, pages: Pages): Promise<void> {
     const entry = this.#entryOf(namespace);
     if (this.#clock.monotonicMs() >= entry.dueMs)
-      entry.refresh = this.count(namespace, pages).then(
+      entry.refresh = this.count(namespace, pages, REFRESH_MS).then(
         () => undefined,
         (error: unknown) => this.#log.warn('could not count keys for INFO', { namespace, error }),
       );
@@ -69,7 +76,7 @@ export class KeyCounts {
 }
 
 /** Estimates a large database from the share of the ring that its first keys fill. */
-async function countKeys(pages: Pages, nowMs: number): Promise<KeyCount> {
+async function countKeys(pages: Pages, nowMs: number, isLate: () => boolean): Promise<KeyCount> {
   let [seen, keys, expiring, ttlMs] = [0, 0, 0, 0];
   let last = { token: -1, keys: 0 };
   for await (const { entries, progress } of pages) {
@@ -82,7 +89,7 @@ async function countKeys(pages: Pages, nowMs: number): Promise<KeyCount> {
       expiring++;
       ttlMs += Math.max(0, expiresAtMs - nowMs);
     }
-    if (seen <= COUNTED_KEYS) continue;
+    if (seen <= COUNTED_KEYS && !isLate()) continue;
     // A large hash tag tends to be where the count stops, and says nothing about the rest.
     keys = last.keys + (progress > 0 ? Math.round((seen - last.keys) / progress) : 0);
     break;
