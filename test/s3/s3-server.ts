@@ -1,4 +1,7 @@
+import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import { vi } from 'vitest';
@@ -8,7 +11,6 @@ import { putSample } from '../support/objects/contents.js';
 import { S3_ENV } from '../support/objects/fake-s3.js';
 import type { Stage } from '../support/processes/stage.js';
 import { ROOT, type StagedProcess } from '../support/processes/staged-process.js';
-import { unusedAddress } from '../support/processes/unused-address.js';
 
 /** Finds the programs of `scripts/install-s3-tools.sh`. */
 export const TOOLS_ENV = {
@@ -16,6 +18,7 @@ export const TOOLS_ENV = {
   ...S3_ENV,
 };
 export const SERVERS = ['SeaweedFS', 'rclone'] as const;
+export type ServerKind = (typeof SERVERS)[number];
 const WEED_PORTS = ['s3', 'master', 'volume', 'filer'].flatMap((part) => [
   `-${part}.port`,
   `-${part}.port.grpc`,
@@ -30,10 +33,10 @@ export interface S3Server {
 }
 
 /** Starts a real server on loopback, with the bucket `backups`. */
-export async function startServer(stage: Stage, kind: (typeof SERVERS)[number]): Promise<S3Server> {
+export async function startServer(stage: Stage, kind: ServerKind): Promise<S3Server> {
   const dir = join(stage.dir, kind);
   mkdirSync(join(dir, 'backups'), { recursive: true });
-  const addresses = await Promise.all(WEED_PORTS.map(unusedAddress));
+  const addresses = await freeAddresses(WEED_PORTS.length);
   const endpoint = `http://${addresses[0]!}`;
   const command =
     kind === 'rclone'
@@ -62,6 +65,21 @@ export async function startServer(stage: Stage, kind: (typeof SERVERS)[number]):
   };
   await server.start();
   return server;
+}
+
+/**
+ * A server binds its ports late, and again after a kill. So they lie below those that the system
+ * hands out, in a range for each of vitest's workers.
+ */
+async function freeAddresses(count: number): Promise<string[]> {
+  const found: string[] = [];
+  let port = 20_000 + 1000 * Number(process.env['VITEST_POOL_ID']) + randomInt(900);
+  while (found.length < count) {
+    const probe = createServer().listen(++port, '127.0.0.1');
+    if (await once(probe, 'listening').catch(() => false)) found.push(`127.0.0.1:${port}`);
+    await once(probe.close(), 'close');
+  }
+  return found;
 }
 
 async function createBucket(endpoint: string): Promise<void> {

@@ -41,7 +41,7 @@ export async function openS3Store({
   const start = (job: S3Job): S3Call => new S3Call(variables, target, job);
   return {
     locate,
-    list: async function* (folder) {
+    async *list(folder) {
       yield* start({ kind: 'list', key: keyOf(folder) }).rest<ObjectEntry[]>();
     },
     async read(name, use, { maxBytes = Infinity } = {}) {

@@ -77,7 +77,10 @@ it('encrypts with the first key, decrypts with any, and names a missing one', as
 });
 
 it('opens an object of release 0.4.0, whose key keeps its id', async () => {
-  stored = Buffer.from('YWdlLWVuY3J5cHRpb24ub3JnL3YxCi0+IFgyNTUxOSBVblh6QS9IYWRCNkh6QTZwVERqL0RFNWpDSW81VUxId1pFcWQ1am9iM1I4ClVKRlZtYjFGc2pQZmx4bEtMd3VBUmZ4TkhLSXk1cU92bVJROGxHR2xtMzgKLT4ga3YgMGY2ZDI1NTMgclp5NWdPcThRUUpiamJ0N2x2dmZNckhPdis2bWlCZFFQb1ZjNTNJejhFdwoKLS0tIG12cUJRb0xzaXp4a2pYM2J5aEhlMG1XNkVMRjBXdVgvcitGUmVkM20vem8KXUALGlRob3a0U4mAln3lHiRmsRM/51xaOGdkH7u2epLAlZG/Tw==', 'base64');
+  stored = Buffer.from(
+    'YWdlLWVuY3J5cHRpb24ub3JnL3YxCi0+IFgyNTUxOSBVblh6QS9IYWRCNkh6QTZwVERqL0RFNWpDSW81VUxId1pFcWQ1am9iM1I4ClVKRlZtYjFGc2pQZmx4bEtMd3VBUmZ4TkhLSXk1cU92bVJROGxHR2xtMzgKLT4ga3YgMGY2ZDI1NTMgclp5NWdPcThRUUpiamJ0N2x2dmZNckhPdis2bWlCZFFQb1ZjNTNJejhFdwoKLS0tIG12cUJRb0xzaXp4a2pYM2J5aEhlMG1XNkVMRjBXdVgvcitGUmVkM20vem8KXUALGlRob3a0U4mAln3lHiRmsRM/51xaOGdkH7u2epLAlZG/Tw==',
+    'base64',
+  );
   expect(String(await encryptedStore(inner, [NEW]).read('a.seg', collect))).toBe('hello');
   expect(stored.toString()).toContain(`-> kv ${NEW.id} `);
 });
