@@ -7,6 +7,7 @@ import type { SecurityOptions } from '../credentials.js';
 import { checkedTls } from './security-options.js';
 
 const RELOAD_MS = 10_000;
+const UNANSWERED_MAX = 3;
 /** Connections move one by one, because hundreds of handshakes at once would stall the program. */
 const REDIAL_GAP_MS = 25;
 
@@ -20,6 +21,7 @@ export class TlsRenewal {
   /** Loads are numbered, so that a slow one neither blocks nor undoes a later one. */
   #started = 0;
   #finished = 0;
+  #unanswered = 0;
   #problem = '';
 
   constructor(
@@ -48,6 +50,7 @@ export class TlsRenewal {
   async reload(): Promise<void> {
     if (!this.#load) return;
     const turn = ++this.#started;
+    if (this.#unanswered++ === UNANSWERED_MAX) this.#report(new Error('loadTls does not return'));
     try {
       const tls = checkedTls(await this.#load());
       if (turn < this.#finished) return;
@@ -55,11 +58,16 @@ export class TlsRenewal {
       if (JSON.stringify(tls) !== JSON.stringify(this.tls)) this.#use(tls);
       this.#problem = '';
     } catch (cause) {
-      const message = `the client keeps its previous certificates: ${errorMessage(cause)}`;
-      if (message !== this.#problem)
-        this.#warn(new KvError('KV_CONFIG_INVALID', message, { cause }));
-      this.#problem = message;
+      this.#report(cause);
+    } finally {
+      this.#unanswered = 0;
     }
+  }
+
+  #report(cause: unknown): void {
+    const message = `the client keeps its previous certificates: ${errorMessage(cause)}`;
+    if (message !== this.#problem) this.#warn(new KvError('KV_CONFIG_INVALID', message, { cause }));
+    this.#problem = message;
   }
 
   #use(tls: DialTls): void {
@@ -68,7 +76,7 @@ export class TlsRenewal {
       const validity = { validFromMs: Date.parse(validFrom), expiresAtMs: Date.parse(validTo) };
       const fault = timeFault([validity], Date.now());
       if (fault !== undefined) throw new Error(`the new one ${CERTIFICATE_FAULTS[fault]}`);
-    }
+    } else if (this.tls?.cert !== undefined) throw new Error('loadTls returned no cert and key');
     this.tls = tls;
     for (const [at, redial] of [...this.#redials].entries())
       setTimeout(() => {

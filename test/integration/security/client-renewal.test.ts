@@ -86,6 +86,23 @@ it('a client keeps its certificate if the new one is unusable, and says so once'
   expect(daysLeft(port)).toEqual([1]);
 });
 
+it('a client does not become anonymous if it reads empty files', async () => {
+  const { port, connection, warnings, renew } = await connected();
+  await renew(Promise.resolve({ ca: port.authority.ca, cert: '', key: '' }));
+
+  expect(await readThrough(connection)).toMatchObject({ found: true });
+  expect(warnings).toEqual([expect.stringContaining('no cert and key')]);
+});
+
+it('a client says once that loadTls hangs', async () => {
+  const { port, warnings, renew } = await connected();
+  for (let turn = 0; turn < 6; turn++) void renew(new Promise(() => undefined));
+  await renew(lasting(port, 2));
+  await renew(lasting(port, 2));
+
+  expect(warnings).toEqual([expect.stringContaining('loadTls does not return')]);
+});
+
 it('a command follows its files, also in a worker that received the login as JSON', async () => {
   const port = await openSecuredPort();
   const dir = writeTlsDir(temporaryDir(), await lasting(port, 1), 'tls');
