@@ -8,7 +8,7 @@ import type { PeerAddress, PeerLink } from './transport.js';
 /** A verified certificate of a node of this cluster. */
 export interface NodeCertificate {
   readonly name: string;
-  /** The start of its validity. */
+  /** When its validity would start if kv had issued it. */
   readonly issuedMs: number;
 }
 

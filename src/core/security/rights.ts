@@ -53,7 +53,7 @@ export interface Subject {
   readonly cluster: string;
   readonly kind: HolderKind;
   readonly name: string;
-  /** The start of its validity. */
+  /** When its validity would start if kv had issued it. */
   readonly issuedMs: number;
 }
 
@@ -61,7 +61,7 @@ export interface Subject {
 export interface VerifiedLogin {
   /** The epoch at which that node accepted the login. */
   readonly epoch: number;
-  /** For a certificate, the start of its validity. */
+  /** For a certificate, as in `Subject`. */
   readonly issuedMs?: number | undefined;
   /** For a password, its salt. */
   readonly salt?: string | undefined;

@@ -1,4 +1,5 @@
 import type { PeerCertificate } from 'node:tls';
+import { BACKDATE_MS } from '../../core/security/certificate-times.js';
 import { isHolderKind, type HolderKind } from '../../core/security/security-state.js';
 
 /** Who holds a certificate, from its subject `O=cluster, OU=kind, CN=name`. */
@@ -6,7 +7,9 @@ export interface Holder {
   readonly cluster: string;
   readonly kind: HolderKind;
   readonly name: string;
+  /** For revocations: when its validity would start if kv had issued it. */
   readonly issuedMs: number;
+  readonly validFromMs: number;
   readonly expiresMs: number;
 }
 
@@ -26,11 +29,14 @@ export interface CertificateError {
 /** Returns undefined unless the subject has exactly one cluster, kind and name. */
 export function holderOf(certificate: PeerCertificate): Holder | undefined {
   // A repeated field is an array, and an empty subject is absent.
-  const { O: cluster, OU: kind, CN: name }: Record<string, unknown> = { ...certificate.subject };
+  const { O: cluster, OU: kind, CN: name, L }: Record<string, unknown> = { ...certificate.subject };
   if (typeof cluster !== 'string' || typeof name !== 'string') return undefined;
   if (!isHolderKind(kind)) return undefined;
-  const issuedMs = Date.parse(certificate.valid_from);
-  return { cluster, kind, name, issuedMs, expiresMs: Date.parse(certificate.valid_to) };
+  const validFromMs = Date.parse(certificate.valid_from);
+  // X.509 has no time of issue. A guess could revoke certificates that earlier releases accept.
+  const issuedMs = validFromMs - ([L].flat().includes('not-backdated') ? BACKDATE_MS : 0);
+  const expiresMs = Date.parse(certificate.valid_to);
+  return { cluster, kind, name, issuedMs, validFromMs, expiresMs };
 }
 
 /** Explains a verification failure. Quotes no text of the certificate, which anyone can write. */

@@ -162,7 +162,7 @@ function checkHolder(
   if (NODE_USAGES.some((usage) => fields.ext_key_usage?.includes(usage) === false))
     throw wrong('the certificate must allow both server and client authentication');
   if (holder.expiresMs <= nowMs) throw wrong(certificateError('CERT_HAS_EXPIRED', fields).message);
-  if (holder.issuedMs > nowMs)
+  if (holder.validFromMs > nowMs)
     throw invalid(
       kind,
       `${path}: ${certificateError('CERT_NOT_YET_VALID', fields).message}. Set the clock`,

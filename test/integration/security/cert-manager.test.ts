@@ -6,6 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { loadTls } from '../../../src/cli/security/load-login.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import { KvError } from '../../../src/core/errors.js';
+import { isRevoked } from '../../../src/core/security/certificate-times.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { TlsDirectory, type TlsDirectoryParts } from '../../../src/server/tls/tls-directory.js';
 import { assert } from '../../../src/stdx/assert.js';
@@ -130,6 +131,21 @@ describe("cert-manager's Secret", () => {
     mount(await secret(N1, rekeyed, rekeyed), dir);
     directory.reload();
     expect([directory.generation(), directory.hasLapsed(own)]).toEqual([3, true]);
+  });
+
+  it.each([
+    { subject: `L=not-backdated, ${N1}`, missedMs: 0 },
+    { subject: `L=Leeds, L=not-backdated, ${N1}`, missedMs: 0 },
+    { subject: `L=Leeds, ${N1}`, missedMs: 300_000 },
+  ])('for $subject can be revoked after $missedMs ms', async ({ subject, missedMs }) => {
+    const files = await secret(subject, root);
+    const fromMs = new x509.X509Certificate(files.cert).notBefore.getTime();
+    const dir = mount(files);
+    const issuedMs = open(dir).current()?.own.issuedMs ?? NaN;
+    expect([-1, 0].map((ms) => isRevoked(issuedMs, fromMs + missedMs + ms))).toEqual([false, true]);
+
+    const clock = Object.assign(new SystemClock(), { wallMs: () => fromMs - 1 });
+    expect(() => open(dir, { clock })).toThrow('the certificate is valid from');
   });
 
   it('is read again if it was swapped between two reads', async () => {

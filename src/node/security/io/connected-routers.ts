@@ -39,7 +39,7 @@ export function routersOn(
     const recheck = RECHECKS.get(connection);
     if (certificate === undefined || recheck === undefined || nowMs - recheck.atMs > FORGET_MS)
       continue;
-    const { name, authority, issuedMs: validFromMs, expiresMs: expiresAtMs } = certificate;
+    const { name, authority, validFromMs, expiresMs: expiresAtMs } = certificate;
     routers.push({ name, authority, validFromMs, expiresAtMs, workers: 1 });
     anonymousClients.push(...recheck.anonymousClients);
   }

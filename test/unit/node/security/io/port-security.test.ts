@@ -109,6 +109,7 @@ describe("a node's ports", () => {
       name: 'n2',
       authority: '',
       issuedMs: 0,
+      validFromMs: 0,
       expiresMs: Date.now(),
     } as const;
     tls.start(ports([], [{ ...PLAIN, tls: true, certificate, end: () => (ends += 1) }]));
