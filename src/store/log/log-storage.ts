@@ -290,7 +290,10 @@ export class LogStorage implements Storage, LogUpkeep {
 
   async convert(signal: AbortSignal, onShare: (share: number) => void): Promise<void> {
     const { log, table, compression } = this.#parts;
-    if (!compression.isUsed()) return onShare(1);
+    if (!compression.isUsed()) {
+      onShare(1);
+      return;
+    }
     await log.sealEarly();
     await this.#enqueue({ moves: [], operations: [] });
     const sealed = table.all().slice(0, -1);
