@@ -8,6 +8,9 @@ for package in bubblewrap iproute2 prometheus python3-venv systemd util-linux; d
   status=$(dpkg-query --show --showformat '${db:Status-Status}' "$package" 2>/dev/null || true)
   [ "$status" = installed ] || missing+=("$package")
 done
+# For the examples. Go itself comes below, because Debian's is too old.
+command -v mvn >/dev/null || missing+=(maven)
+command -v javac >/dev/null || missing+=(default-jdk-headless)
 
 if [ ${#missing[@]} -gt 0 ]; then
   # Debian starts a service when it installs it, unless it is masked. The tests run their own.
@@ -29,4 +32,8 @@ if [ ! -x .cache/kubernetes/bin/helm ]; then
   fi
   micromamba create --quiet --yes --prefix "$PWD/.cache/kubernetes" --channel conda-forge \
     kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4.2 etcd=3.4
+fi
+
+if ! command -v go >/dev/null && [ ! -x .cache/go/bin/go ]; then
+  micromamba create --quiet --yes --prefix "$PWD/.cache/go" --channel conda-forge go-nocgo
 fi

@@ -89,7 +89,11 @@ it.each(['go', 'java'])('the %s example prints the same', { timeout: 400_000 }, 
   const [enter, ...build] = defined(block?.[0]).trim().split('\n');
   const run = `${enter}\n${build.pop()}`;
   // Only the build needs the package registries, and this user's settings for them.
-  const command = ['bash', '-euc', [enter, ...build].join('\n')];
+  const command = [
+    'bash',
+    '-euc',
+    [`PATH=$PATH:${ROOT}/.cache/go/bin`, enter, ...build].join('\n'),
+  ];
   await outputOf(stage.run(command, { env: userEnv(), cwd: stage.dir }));
   expect(await outputOf(shell(run))).toBe(OUTPUT);
   const refused = await endOf(shell(run.replace('app.key', 'absent.key')));
