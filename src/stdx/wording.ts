@@ -23,3 +23,8 @@ export function namesText(
   const listed = names.slice(0, max).join(separator);
   return names.length > max ? `${listed} and ${names.length - max} more` : listed;
 }
+
+/** Hides the user and password of a URL. */
+export function withoutCredentials(text: string): string {
+  return text.replace(/:\/+[^/]*:.*@/, '://***@');
+}

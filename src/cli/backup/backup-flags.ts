@@ -4,6 +4,7 @@ import {
   BACKUP_LIMITS,
   checkBackupSpec,
   isBucket,
+  refuseCredentials,
   usesBucket,
   type BackupSpec,
 } from '../../core/backup/backup-spec.js';
@@ -103,11 +104,7 @@ function nodePath(path: string): string {
 
 /** Refuses `gs://bucket` and `host:/path`, which would otherwise become local folders. */
 function localPath(path: string): string {
-  if (/^s3:\/\/[^/]*[:@]/.test(path))
-    throw new KvError(
-      'KV_USAGE',
-      'use s3://BUCKET/PREFIX: the server goes in --s3-endpoint, and credentials in AWS_* variables',
-    );
+  refuseCredentials(path);
   if (isBucket(path)) return path.replace(/(?<=[^/:])\/+$/, '');
   const hasDrive = process.platform === 'win32' && /^[a-z]:/i.test(path);
   if (hasDrive || !/^[^/]+:\//.test(path)) return resolve(path);

@@ -56,7 +56,17 @@ export function checkBackupSpec(spec: BackupSpec): void {
     );
 }
 
+/** @throws KvError KV_USAGE, which does not repeat the URL */
+export function refuseCredentials(path: string): void {
+  if (!/^\w{2,}:\/+[^/]*[:@]/.test(path)) return;
+  throw new KvError(
+    'KV_USAGE',
+    'use s3://BUCKET/PREFIX: the server goes in --s3-endpoint, and credentials in AWS_* variables',
+  );
+}
+
 function checkPath(path: string): void {
+  refuseCredentials(path);
   const { pathLength } = BACKUP_LIMITS;
   if (path.length > pathLength)
     throw new KvError('KV_USAGE', `a backup path has at most ${pathLength} characters`);

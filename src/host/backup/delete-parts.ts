@@ -4,10 +4,10 @@ import { trySyncDirectory } from '../directories.js';
 import { fileFailure, unlessMissing } from '../file-errors.js';
 import type { BackupFolder } from './backup-target.js';
 import { COPY_SUFFIX, manifestPath, segmentFileOf, segmentsFolder } from './layout.js';
-import { moveManifest, readManifests, readSegmentList } from './manifest-files.js';
+import { listManifests, moveManifest, readManifests, readSegmentList } from './manifest-files.js';
 import { eachFileName, listPool, type Pool } from './segment-pool.js';
 
-const REMOVED_AT_ONCE = 1000;
+const REMOVED_AT_ONCE = 100;
 
 export interface Deleted {
   /** Leaves out files that have another hard link, such as one in a data directory. */
@@ -76,21 +76,25 @@ export async function unlistedFiles(
   return new Map([...names].filter(([name]) => segmentFileOf(name) !== undefined));
 }
 
-async function sweep(folder: BackupFolder): Promise<Deleted> {
-  const names = await unlistedFiles(folder);
-  if (names instanceof KvError) return { freedBytes: 0, blockedBy: names };
-  let freedBytes = 0;
-  const unused: string[] = [];
-  for (const [file, bytes] of names) {
-    const name = `${segmentsFolder(folder.name)}/${file}`;
-    const found = folder.isDirectory
-      ? await unlessMissing(lstat(folder.store.locate(name)))
-      : undefined;
-    if (found?.isFile() === false) continue;
-    freedBytes += bytes ?? (found?.nlink === 1 ? found.size : 0);
-    // A waiting backup takes a deletion that removes nothing to have crashed.
-    if (unused.push(name) === REMOVED_AT_ONCE) await folder.store.remove(unused.splice(0));
+async function sweep(folder: BackupFolder, freedBefore = 0): Promise<Deleted> {
+  const known = new Set((await listManifests(folder)).map(({ id }) => id));
+  const pool = await unlistedFiles(folder);
+  let freedBytes = freedBefore;
+  if (pool instanceof KvError) return { freedBytes, blockedBy: pool };
+  for (const left = [...pool]; left.length > 0;) {
+    // A backup takes a deletion that stalls to have crashed, and reuses its segments.
+    if ((await listManifests(folder)).some(({ id }) => !known.has(id)))
+      return await sweep(folder, freedBytes);
+    const unused: string[] = [];
+    for (const [file, bytes] of left.splice(-REMOVED_AT_ONCE)) {
+      const name = `${segmentsFolder(folder.name)}/${file}`;
+      const path = folder.store.locate(name);
+      const found = folder.isDirectory ? await unlessMissing(lstat(path)) : undefined;
+      if (found?.isFile() === false) continue;
+      freedBytes += bytes ?? (found?.nlink === 1 ? found.size : 0);
+      unused.push(name);
+    }
+    await folder.store.remove(unused);
   }
-  await folder.store.remove(unused);
   return { freedBytes, blockedBy: undefined };
 }

@@ -127,10 +127,12 @@ export class BackupService {
   }
 
   async #schedule(
-    schedule: BackupSchedule | undefined,
+    given: BackupSchedule | undefined,
     remainingMs: number,
     by: Requester | undefined,
   ): Promise<void> {
+    // The nodes' endpoint may change while the schedule stays.
+    const schedule = given && { ...given, order: { ...given.order, s3Endpoint: undefined } };
     await this.#env.metadata.change(
       ({ metadata }) => {
         // Repeating a command must not start a backup, nor hide that one is overdue.

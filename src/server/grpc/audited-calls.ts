@@ -6,6 +6,7 @@ import { RestoreService } from '../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../generated/kv/v1/security.js';
 import { UsersService } from '../../generated/kv/v1/users.js';
 import { ACTION_SUFFIXES, isOff } from '../../rpc/wire/namespace-message.js';
+import { withoutCredentials } from '../../stdx/wording.js';
 import type { ObservedCall } from './call-observer.js';
 import { methodName } from './forwarded-call.js';
 
@@ -86,8 +87,8 @@ function backupAction({
   return auditedAction(
     action,
     id,
-    order?.dir,
-    option('to', order?.to),
+    order && withoutCredentials(order.dir),
+    option('to', order?.to && withoutCredentials(order.to)),
     option('namespaces', order?.namespaces.join()),
     option('every-ms', schedule?.everyMs),
     option('keep', schedule?.keep),

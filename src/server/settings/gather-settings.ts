@@ -4,6 +4,7 @@ import { ConfigFile, type FileEntry } from '../../host/config-file.js';
 import { isOfService } from '../../host/kubernetes.js';
 import { nearest } from '../../stdx/nearest.js';
 import { readVariable, type Variables } from '../../stdx/variables.js';
+import { withoutCredentials } from '../../stdx/wording.js';
 import {
   NODE_PREFIX,
   NODE_SETTINGS,
@@ -123,9 +124,8 @@ export function gather<Name extends string>(
 /** Sorts errors in variables and flags after errors in the file. */
 const PLACELESS = Number.MAX_SAFE_INTEGER;
 
-/** Hides the credentials in a URL. */
 function shown(text: string): string {
-  return text === '' ? 'an empty string' : JSON.stringify(text.replace(/\/\/.*@/, '//***@'));
+  return text === '' ? 'an empty string' : JSON.stringify(withoutCredentials(text));
 }
 
 function fromFlags(flags: Readonly<Record<string, string | undefined>>): Found {

@@ -177,6 +177,19 @@ describe('a backup in a bucket', () => {
     expect(await verdicts()).toEqual([]);
   });
 
+  it('keeps the segments of a backup that began while a deletion stalled', async () => {
+    const [first, second] = [await backUp(), await backUp()];
+    const { folder } = (await readBackups(dir, access))[0]!.parts[0]!;
+    const [name, manifest] = stored().filter(([key]) => key.includes(second.id))[0]!;
+    s3.objects.delete(name);
+    s3.fault = ({ operation, key }) => {
+      if (operation === 'GetObject' && key.endsWith('.deleting')) s3.objects.set(name, manifest);
+      return undefined;
+    };
+    await deleteParts(folder, [first.id]);
+    expect(await verdicts()).toEqual([second.id]);
+  });
+
   it('is not called damaged while the bucket refuses, and a restore keeps its progress', async () => {
     await backUp();
     s3.fault = ({ key }) => (key.endsWith('.seg') ? DENIED : undefined);
@@ -247,7 +260,8 @@ describe.each(['bucket', 'directory'])('an encrypted backup in a %s', (kind) => 
     await expect(nodeFiles().prepare(plain)).rejects.toThrow('this node encrypts');
     useKeys();
     await expect(nodeFiles().prepare(place)).rejects.toThrow('needs key');
-    await expect(backUp()).rejects.toThrow('takes no plain ones');
+    const stranger = { ...plain, dir, nodeId: '00000000000000b2' };
+    await expect(nodeFiles().prepare(stranger)).rejects.toThrow('takes no plain ones');
   });
 });
 

@@ -181,11 +181,13 @@ describe('a backup of three nodes', () => {
     await expect(backUp(cluster, 'n1')).rejects.toThrow('n3 runs');
   });
 
-  it('needs metadata format 8 only for a schedule with a bucket, and stores no key', async () => {
+  it('needs metadata format 8 only for a schedule with a bucket, and stores no key or endpoint', async () => {
     mount.keyId = '0123abcd';
     for (const dir of ['/backups', 's3://bucket']) {
       const schedule = { order: { ...SPEC, dir }, everyMs: 60_000, offsetMs: 0, keep: 1 };
-      await cluster.call('n1', { action: 'schedule', schedule });
+      const s3Endpoint = dir === '/backups' ? undefined : 'http://127.0.0.1:9000';
+      const order = { ...schedule.order, s3Endpoint };
+      await cluster.call('n1', { action: 'schedule', schedule: { ...schedule, order } });
       expect((await cluster.outcome()).order.keyId).toBe(mount.keyId);
       const { minFormat, backup } = cluster.view('n1').metadata;
       expect([minFormat === 8, backup?.schedule]).toEqual([dir !== '/backups', schedule]);

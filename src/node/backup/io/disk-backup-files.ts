@@ -61,7 +61,7 @@ const NOT_LINKABLE = ['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'ENOSYS', 'EEXIST']
 /** The node may empty these folders of its data directory. */
 const STORE_FOLDER = /^(LOCK|meta|(log|shard)-\d+)$/;
 /** A deletion that has removed nothing for this long is taken to have crashed. */
-const DELETION_MS = 60_000;
+const DELETION_MS = { directory: 60_000, bucket: 300_000 };
 const DELETION_POLL_MS = 500;
 const SEGMENTS_PER_TURN = 1024;
 
@@ -240,7 +240,7 @@ export class DiskBackupFiles implements BackupFiles {
       new KvError('KV_CONFIG_INVALID', `${why}: start every node with --backup-key-file`);
     if (this.#parts.backupKeyFile !== undefined)
       throw refusal('this node encrypts its backups, but the node that began this one does not');
-    for (const folder of await target.folders([place]))
+    for (const folder of await target.folders())
       if (folder.keyId !== undefined && (await listManifests(folder)).length > 0)
         throw refusal(`${place.dir} holds encrypted backups, so it takes no plain ones`);
   }
@@ -269,7 +269,10 @@ export class DiskBackupFiles implements BackupFiles {
     let files = await others();
     let pool = { size: NaN, seenMs: -Infinity };
     for (; files.some(({ stage }) => stage === 'deleting'); files = await others()) {
-      if (clock.monotonicMs() - pool.seenMs > DELETION_MS) {
+      if (
+        clock.monotonicMs() - pool.seenMs >
+        DELETION_MS[folder.isDirectory ? 'directory' : 'bucket']
+      ) {
         const { size } = await listPool(folder);
         if (size === pool.size) break;
         pool = { size, seenMs: clock.monotonicMs() };

@@ -13,12 +13,14 @@ it('sends the endpoint only with a bucket', () => {
   });
 });
 
-it.each(['s3:/bucket', 'gs://bucket', 's3://host:9000/bucket', 's3://id:secret@bucket'])(
-  'refuses %s, and repeats no secret',
-  (dir) => {
-    expect(() => specOf(dir, {})).toThrow(/^(?!.*secret).*s3:\/\/BUCKET\/PREFIX/);
-  },
-);
+it.each([
+  's3:/bucket',
+  's3a://id:a/secret@bucket',
+  's3://host:9000/bucket',
+  's3://id:secret@bucket',
+])('refuses %s, and repeats no secret', (dir) => {
+  expect(() => specOf(dir, {})).toThrow(/^(?!.*secret).*s3:\/\/BUCKET\/PREFIX/);
+});
 
 it("a node takes the commands' variable unless it has its own, and repeats no secret", () => {
   const endpointOf = (env: Record<string, string>) =>
