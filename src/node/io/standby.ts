@@ -50,7 +50,8 @@ export async function standBy(config: NodeConfig, log: Logger, oldId?: string): 
     closers.push(await relay(listen, targets));
     const redisTargets = targets.map(({ host }) => ({ host, port: redis.listen?.port ?? 0 }));
     if (redis.listen !== undefined) closers.push(await relay(redis.listen, redisTargets));
-    for (; ; await pause(env.clock, POLL_MS)) {
+    for (;;) {
+      await pause(env.clock, POLL_MS);
       tls.directory.reload();
       if (isSpare && tls.directory.generation() === refusedGeneration) continue;
       const responses = await querySeeds(others, seedEnv(env, tls));

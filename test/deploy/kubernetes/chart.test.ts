@@ -127,7 +127,7 @@ it(
       kv cert node $pod --out /tmp/$pod; cd /tmp/$pod
       kubectl create secret generic $pod-tls --from-file ca.crt,tls.crt=node.crt,tls.key=node.key
     done
-    echo x >key
+    kv backup keygen key
     kubectl create secret generic backup --from-file key
     kubectl create secret generic s3 --from-literal AWS_ACCESS_KEY_ID=test --from-literal AWS_SECRET_ACCESS_KEY=test
     kubectl apply -f ~/db.json`);

@@ -55,7 +55,8 @@ export class Kubelet {
 
   async #watch(): Promise<void> {
     const { plane } = this.#host;
-    for (; !this.#isStopped; await nextPoll(2 * POLL.interval)) {
+    while (!this.#isStopped) {
+      await nextPoll(2 * POLL.interval);
       const secrets = await plane.call<{ items: unknown }>('GET', 'secrets?labelSelector=app');
       this.#secrets = JSON.stringify(secrets.items);
       for (const pod of (await plane.call<{ items: Pod[] }>('GET', 'pods')).items) {
@@ -78,7 +79,7 @@ export class Kubelet {
     let mounted = this.#secrets;
     await sandbox.mount();
     for (const init of spec.initContainers ?? []) await outputOf(sandbox.run(init));
-    for (; !running.isDeleted; await nextPoll(POLL.interval)) {
+    while (!running.isDeleted) {
       if (this.#isStopped || this.#lostMachines.has(spec.nodeName)) return;
       if (starts.at(-1)?.running !== true) starts.push(this.#start(sandbox));
       if (mounted !== this.#secrets) {
@@ -86,6 +87,7 @@ export class Kubelet {
         await sandbox.mount();
       }
       await this.#report(running, await sandbox.passes('readinessProbe'));
+      await nextPoll(POLL.interval);
     }
     await this.#report(running, false);
     const hook = container.lifecycle?.preStop.exec.command;
