@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import type { Content } from './object-store.js';
 
 /** Large enough to spread the cost of a message or a write, and small enough for a short turn. */
-export const BATCH_BYTES = 512 * 1024;
+const BATCH_BYTES = 512 * 1024;
 
 /**
  * Yields the content in chunks of `size`, each valid until the next is asked for. The last may be

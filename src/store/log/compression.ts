@@ -7,7 +7,6 @@ import { seal, sealU48, unseal, unsealU48 } from '../system-keys.js';
 import type { CarriedKeys } from './carried-keys.js';
 import type { FrameOperation, StoredValue } from './frame.js';
 import { headOf, INLINE_BYTES, plainLength, type Place } from './index-entry.js';
-import type { Locator } from './locator.js';
 import { SAVED_KEY } from './own-keys.js';
 import { isDataKey, isRecordKey, isWholeValue } from './record-keys.js';
 
@@ -92,7 +91,10 @@ export class Compression {
   }
 
   /** Adds the new count to a frame. The first such frame must wait for the directory's format. */
-  count(frame: Locator): Promise<void> | undefined {
+  count(frame: {
+    readonly operations: FrameOperation[];
+    addedSavings(): number;
+  }): Promise<void> | undefined {
     if (!this.isUsed()) return undefined;
     const before = this.#savedBytes;
     const after = (this.#savedBytes = Math.max(0, (before ?? 0) + frame.addedSavings()));
