@@ -139,7 +139,8 @@ export class StatusCluster {
       fetch: async () => reportsIn(await reports.fetch([...this.#positions.keys()])),
       recover: () => Promise.resolve(),
     });
-    this.admin = new AdminService({ ...parts, topology });
+    const upkeep = { dataFormat: () => 2 } as AdminService['upkeep'];
+    this.admin = new AdminService({ ...parts, topology, upkeep });
     const tls = workingTls((address) => members[address.port]!.nodeId);
     this.security = new SecurityAdmin({ ...parts, tls, stopping: new AbortController().signal });
   }
