@@ -32,7 +32,6 @@ const SECTIONS_NOT_RUN: Readonly<Record<string, string>> = {
   'docs/tls.md#peer-identity': 'needs other machines',
   'docs/backup.md#s3': 'needs an S3 server',
   'docs/backup.md#encryption': 'needs nodes with the key',
-  'docs/backup.md#live-disks': 'needs a spare disk',
   'docs/users.md#recover-access': 'asks for a password',
 };
 

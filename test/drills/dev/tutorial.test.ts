@@ -13,7 +13,7 @@ const VARYING: Readonly<Record<string, RegExp>> = {
   ADDRESS: /127\.0\.0\.1:\d+/g,
   DURATION: /\b(?:[\d.]+(?:ms|s|m|h))+\b/g,
   SIZE: /[\d.]+ (?:[KMGT]i)?B\b/g,
-  NODES: /(?<=by|primary|replica)(?: n\d)+/g,
+  NODES: /(?<=by|primary|replica)(?: n\d)+|^ n\d(?= up)/gm,
 };
 
 /** These change nothing, and the reader waits a moment for the state that they show. */
