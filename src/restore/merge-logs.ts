@@ -213,7 +213,7 @@ class LogMerge {
       tally.sizeBytes += key.length + kept.length;
       file.add({ key, value: encodeKeyEvent(kept) });
       if (writes === undefined) return;
-      const order = writeOrderOf(this.#options, piece, kept).u16(ended.section).raw(key).copy();
+      const order = writeOrderOf(this.#options, piece, kept).raw(key).copy();
       writes.add({ key: order, value: encodeKeyEvent(kept) });
       if (writes.isFull) await writes.spill();
     };
@@ -325,28 +325,27 @@ async function* keysOf(
 ): AsyncGenerator<SnapshotKey, void, undefined> {
   const run = await openSection(folder, keysFile(piece), { section, sections: namespaces.length });
   if (run === undefined) return;
-  for await (const page of pagesOf([run]))
-    for (const item of page) yield keyOf(backup, section, item);
+  for await (const page of pagesOf([run])) for (const item of page) yield keyOf(backup, item);
 }
 
 async function* writesOf(options: MergeOptions, task: number): AsyncGenerator<SnapshotKey, void> {
   for await (const page of (await gather(options, writesFile, task)).sorted())
     for (const { key, value } of page) {
       const fields = new FieldReader(key.subarray(WRITE_ORDER_BYTES));
-      const one = keyOf(options.backup, fields.u16(), { key: fields.raw(), value });
+      const one = keyOf(options.backup, { key: fields.raw(), value });
       const values = await one.values();
       yield Object.assign(one, { values: async () => values });
     }
 }
 
-function keyOf(backup: BackupLogs, section: number, { key: dataKey, value }: Item): SnapshotKey {
-  const { token, key } = decodeDataKey(dataKey);
+function keyOf(backup: BackupLogs, { key: dataKey, value }: Item): SnapshotKey {
+  const { namespace: namespaceId, token, key } = decodeDataKey(dataKey);
   const event = decodeKeyEvent(value);
   const values = async (): Promise<readonly SnapshotValue[]> => {
     const record = await load(backup, dataKey, event);
     return isSetRecord(record) ? setOf(record).values : [record];
   };
-  return { section, token, key, sizeBytes: dataKey.length + event.length, values };
+  return { namespaceId, token, key, sizeBytes: dataKey.length + event.length, values };
 }
 
 async function load(

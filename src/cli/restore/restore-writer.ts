@@ -26,8 +26,8 @@ const RETRY_MS = { alone: 30_000, workers: 600_000 };
 const LOAD_MS = 20_000;
 
 interface BatchTarget extends Omit<LoadBatch, 'records' | 'namespaceId'> {
-  /** By the keys' section. */
-  readonly namespaceIds: readonly number[];
+  /** The target of each namespace of the backup. Keys of other namespaces are left out. */
+  readonly namespaceIds: ReadonlyMap<number, number>;
 }
 
 interface WriteTarget extends BatchTarget {
@@ -83,9 +83,10 @@ export class RestoreWriter {
     { namespaceIds, ...header }: BatchTarget,
     keys: readonly SnapshotKey[],
   ): Promise<void> {
-    for (const at of new Set(keys.map(({ section }) => section))) {
-      const own = keys.filter(({ section }) => section === at);
-      await this.#load({ namespaceId: namespaceIds[at]!, ...header }, own);
+    for (const source of new Set(keys.map(({ namespaceId }) => namespaceId))) {
+      const own = keys.filter(({ namespaceId }) => namespaceId === source);
+      const namespaceId = namespaceIds.get(source);
+      if (namespaceId !== undefined) await this.#load({ namespaceId, ...header }, own);
     }
   }
 

@@ -82,7 +82,9 @@ async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
     if (count > 0) onProgress('writing', done, done / Math.min(1, doneBytes / totalBytes));
   };
   const sources = snapshot.streamed ? [snapshot.streamed] : snapshot.namespaces;
-  const namespaceIds = targets.map(({ id }) => id);
+  const namespaceIds = new Map(
+    snapshot.namespaces.map(({ namespace }, at) => [namespace.id, targets[at]!.id]),
+  );
   for (const [at, { read }] of sources.entries()) {
     // The last keys of the earlier run may lack replicas or siblings.
     const skip = Math.max(0, (found[at]?.reached ?? 0) - writer.windowKeys);

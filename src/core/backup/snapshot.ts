@@ -8,8 +8,8 @@ export interface SnapshotValue {
 
 /** A key that has a value in a backup. */
 export interface SnapshotKey {
-  /** The index of its namespace in the snapshot. */
-  readonly section: number;
+  /** In the backup. */
+  readonly namespaceId: number;
   readonly token: number;
   readonly key: Uint8Array;
   /** The size of its record. */

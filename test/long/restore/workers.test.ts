@@ -72,7 +72,7 @@ class Workers {
   start(
     worker: number,
     workers: number,
-    request: Partial<RestoreRequest> & { id?: string } = {},
+    request: Partial<RestoreRequest> & { id?: string; dropped?: string } = {},
   ): Promise<RestoreReport> {
     const backup = this.#backup;
     const { namespaces } = backup.metadata;
@@ -87,10 +87,14 @@ class Workers {
       warnings: [],
       prepare: async () => 'memory',
       complete: () => this.files.clear(),
-      read: ({ wait, ...rest }) => {
+      read: async ({ wait, ...rest }) => {
         const runner = new TaskRunner(folder, share, wait);
         const pieces = workers * PIECES_EACH;
-        return mergeLogs({ backup, namespaces, pieces, folder, runner, ...rest });
+        const merged = await mergeLogs({ backup, namespaces, pieces, folder, runner, ...rest });
+        const left = merged.namespaces.filter(
+          ({ namespace }) => namespace.name !== request.dropped,
+        );
+        return { ...merged, namespaces: left };
       },
     };
     return startRestore(this.target, { source, ...request }, `restorer${++this.#runs}`);
@@ -236,6 +240,16 @@ describe('the workers of a restore', () => {
     expect(sumOf(reports, 'verified')).toBe(119);
     await workers.expectRestored('k7');
   });
+
+  it.each([false, true])(
+    'keep keys in their namespace if an earlier one is left out (streamed: %s)',
+    async (isStreamed) => {
+      const backup = { ...(await (made ??= backUp())), isStreamed };
+      const workers = new Workers(backup, await loggedCluster(3, { seed: 2 }));
+      const report = await workers.target.run(workers.start(1, 1, { dropped: NAMESPACE_MODES[0] }));
+      expect(sumOf([report], 'verified')).toBe(2 * KEYS.length);
+    },
+  );
 
   it('notice a damaged temporary file', async () => {
     const workers = await Workers.of();
