@@ -94,7 +94,9 @@ it.each(['go', 'java'])('the %s example prints the same', { timeout: 400_000 }, 
     '-euc',
     [`PATH=$PATH:${ROOT}/.cache/go/bin`, enter, ...build].join('\n'),
   ];
-  await outputOf(stage.run(command, { env: userEnv(), cwd: stage.dir }));
+  await outputOf(
+    stage.run(command, { env: { ...userEnv(), XDG_CONFIG_HOME: stage.dir }, cwd: stage.dir }),
+  );
   expect(await outputOf(shell(run))).toBe(OUTPUT);
   const refused = await endOf(shell(run.replace('app.key', 'absent.key')));
   expect(refused).toMatchObject({ code: 1, stdout: '' });
