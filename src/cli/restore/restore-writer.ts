@@ -70,7 +70,7 @@ export class RestoreWriter {
     const left = skipping(keys, skip, ({ sizeBytes }) => onKeys(0, sizeBytes));
     try {
       for await (const batch of this.#batches(left, (key) => key.sizeBytes)) {
-        inFlight.push(this.#send(header, batch).then(() => batch, asError));
+        inFlight.push(this.#send(header, batch).catch(asError));
         if (inFlight.length === this.#limits.atOnce) await finishOldest();
       }
       while (inFlight.length > 0) await finishOldest();
@@ -79,15 +79,17 @@ export class RestoreWriter {
     }
   }
 
+  /** Returns the keys that have a target. */
   async #send(
     { namespaceIds, ...header }: BatchTarget,
     keys: readonly SnapshotKey[],
-  ): Promise<void> {
+  ): Promise<readonly SnapshotKey[]> {
     for (const source of new Set(keys.map(({ namespaceId }) => namespaceId))) {
       const own = keys.filter(({ namespaceId }) => namespaceId === source);
       const namespaceId = namespaceIds.get(source);
       if (namespaceId !== undefined) await this.#load({ namespaceId, ...header }, own);
     }
+    return keys.filter(({ namespaceId }) => namespaceIds.has(namespaceId));
   }
 
   async #load(header: Omit<LoadBatch, 'records'>, keys: readonly SnapshotKey[]): Promise<void> {

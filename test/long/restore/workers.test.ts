@@ -248,6 +248,7 @@ describe('the workers of a restore', () => {
       const workers = new Workers(backup, await loggedCluster(3, { seed: 2 }));
       const report = await workers.target.run(workers.start(1, 1, { dropped: NAMESPACE_MODES[0] }));
       expect(sumOf([report], 'verified')).toBe(2 * KEYS.length);
+      expect(report.written).toBe(2 * KEYS.length);
     },
   );
 
