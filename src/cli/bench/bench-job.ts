@@ -7,7 +7,7 @@ import { asKvError } from '../../core/errors.js';
 import { pause } from '../../env/pause.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { connect } from '../connect.js';
-import type { JobFailure } from '../restore/restore-job.js';
+import type { JobFailure } from '../restore/job-failure.js';
 import { closedLoop, MAX_IN_FLIGHT, openLoop } from './loops.js';
 import { Tally, type TallyData } from './tally.js';
 import { Workload, type WorkloadSpec } from './workload.js';

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { KvError } from '../../core/errors.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
-import type { JobFailure } from '../restore/restore-job.js';
+import type { JobFailure } from '../restore/job-failure.js';
 import type { JobReport, JobSetup, Load } from './bench-job.js';
 import { Tally } from './tally.js';
 

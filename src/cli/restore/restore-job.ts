@@ -3,9 +3,9 @@
 import { on } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 import { systemEnv } from '../../client/grpc/system-env.js';
-import { asKvError, type KvError } from '../../core/errors.js';
 import { withBackup, type BackupRequest } from '../../restore/io/open-backup.js';
 import { connect } from '../connect.js';
+import { failureOf } from './job-failure.js';
 import { RestoreWriter } from './restore-writer.js';
 import { writeShare, type WritePlan } from './write-share.js';
 
@@ -16,8 +16,6 @@ export interface JobSetup {
   readonly target: readonly string[];
   readonly nowMs: number;
 }
-
-export type JobFailure = Pick<KvError, 'code' | 'message' | 'hints'>;
 
 const messages = on(process, 'message');
 process.on('disconnect', () => process.exit());
@@ -43,7 +41,4 @@ async function run({ request, connections, target, nowMs }: JobSetup): Promise<v
   });
 }
 
-await run(await receive<JobSetup>()).catch((error: unknown) => {
-  const { code, message, hints } = asKvError(error);
-  process.send?.({ code, message, hints } satisfies JobFailure);
-});
+await run(await receive<JobSetup>()).catch((error: unknown) => process.send?.(failureOf(error)));

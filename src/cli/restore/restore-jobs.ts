@@ -2,7 +2,8 @@ import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { KvError } from '../../core/errors.js';
-import type { JobFailure, JobSetup } from './restore-job.js';
+import { errorOf, type JobFailure } from './job-failure.js';
+import type { JobSetup } from './restore-job.js';
 import type { OtherJobs } from './restore-run.js';
 import type { WritePlan } from './write-share.js';
 
@@ -51,9 +52,7 @@ export class RestoreJobs implements OtherJobs {
       this.#failed.abort(new KvError('KV_IO_FAILED', message, { outcome: 'unknown' }));
     };
     this.#running.add(child);
-    child.on('message', ({ code, message, hints }: JobFailure) =>
-      this.#failed.abort(new KvError(code, message, { hints })),
-    );
+    child.on('message', (failure: JobFailure) => this.#failed.abort(errorOf(failure)));
     child.on('error', (error) => fail(`failed (${error.message})`));
     child.on('exit', (code, signal) => fail(`ended with ${signal ?? `exit code ${code}`}`));
   }

@@ -14,6 +14,7 @@ import { logsAt } from '../backup-moment.js';
 import { BackupOwners } from '../backup-owners.js';
 import { mergeLogs } from '../merge-logs.js';
 import { TaskRunner } from '../task-runner.js';
+import { BackupOutage } from './backup-outage.js';
 import {
   chooseBackup,
   chooseNamespaces,
@@ -67,7 +68,7 @@ export async function withBackup<T>(
     return result;
   } catch (error) {
     const isFinal = error instanceof KvError && !error.row.retryable && error.outcome !== 'unknown';
-    if (isFinal && !files.hadOutage && share.job === 0 && share.workers === 1)
+    if (isFinal && !(error instanceof BackupOutage) && share.job === 0 && share.workers === 1)
       await folder.delete();
     throw error;
   } finally {

@@ -9,14 +9,13 @@ import { fileFailure, systemCode } from '../../host/file-errors.js';
 import { openObject, type ObjectReader } from '../../host/objects/object-reader.js';
 import { OpenFiles } from '../../host/open-files.js';
 import { damagedPart, type BackupLog, type SegmentName } from '../backup-log.js';
+import { BackupOutage } from './backup-outage.js';
 
 const readAt = promisify(read);
 const OPEN_SEGMENTS = 256;
 
 /** The segment files of a backup, which a restore only reads. */
 export class RestoreFiles {
-  /** Whether a stream failed although it may be intact, so that another run can go on from here. */
-  hadOutage = false;
   readonly #segments = new OpenFiles('', OPEN_SEGMENTS);
   /** The one segment that is being streamed, and the position of its latest read. */
   #stream: { readonly path: string; readonly reader: ObjectReader; position: number } | undefined;
@@ -72,11 +71,11 @@ export class RestoreFiles {
     };
     return {
       ...log,
+      segments: () => log.segments().catch(markOutage),
       read: (...range) =>
-        readNext(...range).catch((error: unknown) => {
-          this.hadOutage = !isDamage(error);
-          return blaming(log.name)(error);
-        }),
+        readNext(...range)
+          .catch(blaming(log.name))
+          .catch(markOutage),
       checkSizes: () => Promise.resolve(),
     };
   }
@@ -99,6 +98,11 @@ async function openSegment(
 
 function isDamage(error: unknown): error is KvError {
   return error instanceof KvError && error.code === 'KV_BACKUP_DAMAGED';
+}
+
+function markOutage(cause: unknown): never {
+  if (!(cause instanceof KvError) || cause.code === 'KV_BACKUP_DAMAGED') throw cause;
+  throw new BackupOutage(cause.code, cause.message, { hints: cause.hints, cause });
 }
 
 function blaming(node: string): (error: unknown) => never {

@@ -3,6 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, assert, beforeEach, describe, expect, it, vi } from 'vitest';
 import { verifyBackups } from '../../../src/cli/backup/verify-backups.js';
+import { errorOf, failureOf } from '../../../src/cli/restore/job-failure.js';
+import { NAMESPACE_MODES } from '../../../src/core/metadata/cluster-metadata.js';
 import type { Transfer } from '../../../src/env/backup-files.js';
 import type { BackupAccess } from '../../../src/host/backup/backup-target.js';
 import { deleteParts } from '../../../src/host/backup/delete-parts.js';
@@ -25,6 +27,7 @@ import {
   READ,
   type Content,
 } from '../../support/restore/backup-dir.js';
+import { restore } from '../../support/restore/run-restore.js';
 
 const BUCKET = 's3://backups/a b/kv';
 const DENIED = { status: 403, code: 'AccessDenied' };
@@ -196,6 +199,42 @@ describe('a backup in a bucket', () => {
     for (const read of [verdicts, restored])
       await expect(read()).rejects.toMatchObject({ code: 'KV_CONFIG_INVALID' });
     expect(readdirSync(origin.dir).join()).toContain('kv-restore-');
+  });
+
+  it('keeps the progress of a restore if a manifest or another job meets an outage', async () => {
+    await backUp();
+    const outage = withBackup(origin.request({ dir, ...access }), async (source) => {
+      await source.prepare([]);
+      s3.fault = () => DENIED;
+      // Only this much of an error reaches the first job.
+      const failure = await source.read(READ).then(() => assert.fail(), failureOf);
+      throw errorOf(structuredClone(failure));
+    });
+    await expect(outage).rejects.toThrow('.manifest');
+    expect(readdirSync(origin.dir).join()).toContain('kv-restore-');
+  });
+
+  it('restores compressed namespaces of every mode, with their setting', async () => {
+    const pairs = [9, 300, 600, 90_000].map((size) => [`k${size}`, 'v'.padEnd(size)] as const);
+    const { client } = cluster.client('c1');
+    for (const namespace of NAMESPACE_MODES) {
+      await addNamespace(cluster, namespace, { mode: namespace, compression: 'snappy' });
+      await cluster.run(client.putMany(pairs, { namespace }));
+    }
+    await backUp();
+    // Only the serial proposal is stored in full.
+    expect(Buffer.concat([...s3.objects.values()]).length).toBeLessThan(2 * 90_000);
+    const target = await loggedCluster(3, { seed: 2 });
+    await restore(target, { source: await origin.open({ dir, pieceBytes: 20_000, ...access }) });
+    const reader = target.client('reader').client;
+    for (const namespace of NAMESPACE_MODES) {
+      const { namespaces } = target.view('n1').metadata;
+      expect(namespaces.find(({ name }) => name === namespace)?.compression).toBe('snappy');
+      for (const [key, value] of pairs) {
+        const { values } = await target.run(reader.get(key, { namespace }));
+        expect(values.map((one) => one.text())).toEqual([value]);
+      }
+    }
   });
 
   it("goes to no endpoint but the node's own", async () => {

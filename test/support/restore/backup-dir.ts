@@ -215,10 +215,13 @@ export class BackupDir {
       await source.prepare([]);
       const merged = await source.read({ ...READ, nowMs: nowOf(this.#cluster) });
       const pieces = await merged.eachPiece('pieces', async (piece) => piece);
-      const namespaces = await Promise.all(merged.namespaces.map((one) => inMemory(one, pieces)));
+      const namespaces: NamespaceSnapshot[] = [];
+      for (const one of merged.namespaces) namespaces.push(await inMemory(one, pieces));
+      const streamed = merged.streamed && (await inMemory(merged.streamed, pieces));
       const snapshot: Snapshot = {
         ...merged,
         namespaces,
+        streamed: streamed && { ...streamed, meet: async () => undefined },
         eachPiece: async (_stage, run) => [await run(RING)],
         forget: async () => undefined,
       };
@@ -259,10 +262,10 @@ export class BackupDir {
   }
 }
 
-async function inMemory(
-  snapshot: NamespaceSnapshot,
+async function inMemory<T extends Pick<NamespaceSnapshot, 'read'>>(
+  snapshot: T,
   pieces: readonly Piece[],
-): Promise<NamespaceSnapshot> {
+): Promise<T> {
   const keys: SnapshotKey[] = [];
   for (const piece of pieces)
     for await (const key of snapshot.read(piece)) {
