@@ -35,7 +35,7 @@ const PROJECTS: readonly (readonly [name: string, options: Options, folders: str
   ['full-timed', EXCLUSIVE, 'drills/timed'],
   ['deploy', WAITING, 'deploy'],
   ['redis', { ...WAITING, maxWorkers: 1, sequence: { groupOrder: 3 } }, 'redis'],
-  ['s3', { ...WAITING, testTimeout: 300_000 }, 's3'],
+  ['s3', { ...WAITING, testTimeout: 300_000, hookTimeout: 300_000 }, 's3'],
   ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, 'slow'],
 ];
 

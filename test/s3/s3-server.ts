@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
@@ -54,6 +54,11 @@ export async function startServer(stage: Stage, kind: ServerKind): Promise<S3Ser
     kill: () => running.kill(),
     async start() {
       running = stage.run(command.split(' '), { env: TOOLS_ENV, cwd: dir });
+      // A killed SeaweedFS leaves these, whatever TMPDIR says.
+      void running.ended.then(() => {
+        for (const [, part, port] of command.matchAll(/(\w+)\.port\.grpc=(\d+)/g))
+          rmSync(`/tmp/seaweedfs-${String(part)}-grpc-${String(port)}.sock`, { force: true });
+      });
       const serves = async (): Promise<void> => {
         if (!running.running) return;
         if (kind === 'SeaweedFS') await createBucket(endpoint);
