@@ -61,7 +61,10 @@ export class KvHelp extends Help {
         this.config.findCommand(name)?.summary,
     ];
     const groups = Object.entries(GROUPS).map(([task, all]) => list(task, all.split(' ').map(row)));
-    const usage = this.section('USAGE', 'kv COMMAND [SUBCOMMAND] [ARGUMENTS] [FLAGS]');
+    const usage = this.section(
+      'USAGE',
+      `${this.config.bin} COMMAND [SUBCOMMAND] [ARGUMENTS] [FLAGS]`,
+    );
     // The examples come last, where they stay on a small screen.
     this.log([pjson['description'], usage, ...groups, list('START HERE', EXAMPLES)].join('\n\n'));
   }
