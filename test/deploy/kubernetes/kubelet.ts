@@ -93,7 +93,10 @@ export class Kubelet {
     const hook = container.lifecycle?.preStop.exec.command;
     if (hook !== undefined) await outputOf(sandbox.run(container, hook));
     starts.forEach((one) => killInside(one, 'SIGTERM'));
+    const kill = (): void => starts.forEach((one) => killInside(one));
+    const grace = setTimeout(kill, spec.terminationGracePeriodSeconds * 1_000);
     await starts.at(-1)?.ended;
+    clearTimeout(grace);
     await this.#host.plane.call('DELETE', `pods/${metadata.name}`, { gracePeriodSeconds: 0 });
   }
 

@@ -26,6 +26,7 @@ export interface Pod {
     readonly nodeName?: string;
     readonly subdomain?: string;
     readonly serviceAccountName: string;
+    readonly terminationGracePeriodSeconds: number;
     readonly securityContext: Readonly<Record<'runAsUser' | 'runAsGroup' | 'fsGroup', number>>;
     readonly initContainers?: readonly Container[];
     readonly containers: readonly [Container];
