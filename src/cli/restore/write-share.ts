@@ -75,11 +75,12 @@ async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
   let [done, doneBytes, written] = [piece.keysBefore, piece.bytesBefore, 0];
   const onKeys = (count: number, sizeBytes: number): void => {
     written += count;
-    // A streamed piece has only about as many keys as its range.
+    // A streamed piece has only about as many keys as its range, which may be empty.
     done = Math.min(done + count, ownKeys(snapshot));
     doneBytes += sizeBytes;
     // Keys differ in size, so the total is projected from their bytes.
-    if (count > 0) onProgress('writing', done, done / Math.min(1, doneBytes / totalBytes));
+    if (count > 0 && done > 0)
+      onProgress('writing', done, done / Math.min(1, doneBytes / totalBytes));
   };
   const sources = snapshot.streamed ? [snapshot.streamed] : snapshot.namespaces;
   const namespaceIds = new Map(
