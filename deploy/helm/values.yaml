@@ -41,6 +41,9 @@ settings:
   rejoin: true
 # More environment variables, as in a container.
 env: []
+# More volumes for the nodes, as in a pod, such as the file that NODE_EXTRA_CA_CERTS names.
+volumes: []
+volumeMounts: []
 
 tls:
   # The cluster's name, for cert-manager and for the routers' metrics.
@@ -48,6 +51,11 @@ tls:
   # A CA or Vault issuer of cert-manager, such as { name: kv-ca, kind: Issuer }. Without it,
   # create the Secrets with deploy/kubernetes/tls-secret.sh.
   issuer: {}
+  # With an issuer: a ConfigMap whose entry `ca.crt` lists the trusted authorities. Without it,
+  # all nodes take that file from the Secret kv-0-tls.
+  trustBundle: ''
+  # Kubernetes' DNS domain, for the full names in cert-manager's certificates.
+  clusterDomain: cluster.local
 
 # Port 6379 on nodes and routers.
 redis:
@@ -76,6 +84,7 @@ router:
 # admits nobody but this release's own pods.
 networkPolicy:
   enabled: false
+  # By default, only the pods of this namespace.
   clients: [{ podSelector: {} }]
   monitoring: [{ namespaceSelector: {} }]
   # The nodes of other data centres.

@@ -1,14 +1,15 @@
 {{- if .Values.tls.issuer }}
 {{- $name := .Release.Name }}
-{{- $domain := printf "%s.svc" .Release.Namespace }}
+{{- $space := printf ".%s" .Release.Namespace }}
+{{- $endings := list "" $space (print $space ".svc") (print $space ".svc." .Values.tls.clusterDomain) }}
 {{- $holders := list (dict "name" (printf "%s-admin" $name) "kind" "user" "commonName" "admin") }}
 {{- range until (include "kv.replicas" . | int) }}
-{{- $hosts := list (printf "%s-%d.%s.%s" $name . $name $domain) (printf "%s-client.%s" $name $domain) }}
+{{- $hosts := list (printf "%s-%d.%s" $name . $name) (printf "%s-client" $name) }}
 {{- $holders = append $holders (dict "name" (printf "%s-%d" $name .) "kind" "node" "hosts" $hosts) }}
 {{- end }}
 {{- if .Values.router.enabled }}
-{{- $hosts := prepend .Values.router.dnsNames (printf "%s-router.%s" $name $domain) }}
-{{- $holders = append $holders (dict "name" (printf "%s-router" $name) "kind" "router" "hosts" $hosts) }}
+{{- $router := printf "%s-router" $name }}
+{{- $holders = append $holders (dict "name" $router "kind" "router" "hosts" (list $router) "others" .Values.router.dnsNames) }}
 {{- end }}
 {{- range $holders }}
 ---
@@ -28,10 +29,14 @@ spec:
     localities: [not-backdated]
   privateKey: { algorithm: ECDSA, size: 256, rotationPolicy: Always }
   usages: [digital signature, client auth{{ if .hosts }}, server auth{{ end }}]
-  {{- with .hosts }}
+  {{- if .hosts }}
+  {{- $names := list }}
+  {{- range $host := .hosts }}{{ range $endings }}{{ $names = append $names (print $host .) }}{{ end }}{{ end }}
   # Loopback is for `kubectl port-forward`.
-  dnsNames: {{ append . "localhost" | toJson }}
+  dnsNames: {{ concat $names (.others | default list) (list "localhost") | toJson }}
   ipAddresses: [127.0.0.1]
   {{- end }}
 {{- end }}
+{{- else if .Values.tls.trustBundle }}
+{{- fail "tls.trustBundle needs tls.issuer: set both, or put the authorities in your Secrets' ca.crt" }}
 {{- end }}

@@ -23,7 +23,11 @@ spec:
       scheme: https
       tlsConfig:
         serverName: {{ $name }}-client.{{ $.Release.Namespace }}.svc
+        {{- with $.Values.tls.trustBundle }}
+        ca: { configMap: { name: {{ quote . }}, key: ca.crt } }
+        {{- else }}
         ca: { secret: { name: {{ quote . }}, key: ca.crt } }
+        {{- end }}
         cert: { secret: { name: {{ quote . }}, key: tls.crt } }
         keySecret: { name: {{ quote . }}, key: tls.key }
       {{- end }}

@@ -168,6 +168,9 @@ spec:
             {{- if $backup.claim }}
             - { name: backups, mountPath: /backups }
             {{- end }}
+            {{- range .Values.volumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - name: tls
           # 288 is the mode 0440. A node refuses a key that everyone can read.
@@ -175,14 +178,18 @@ spec:
           projected:
             defaultMode: 288
             sources:
+              {{- with .Values.tls.trustBundle }}
+              - configMap: { name: {{ quote . }}, items: [{ key: ca.crt, path: ca.crt }] }
+              {{- end }}
               {{- range until $replicas }}
+              {{- $hasRoots := and (eq . 0) (not $.Values.tls.trustBundle) }}
               - secret:
                   name: {{ $name }}-{{ . }}-tls
-                  optional: {{ ne . 0 }}
+                  optional: {{ not $hasRoots }}
                   items:
                     - { key: tls.crt, path: {{ $name }}-{{ . }}.crt }
                     - { key: tls.key, path: {{ $name }}-{{ . }}.key }
-                    {{- if eq . 0 }}
+                    {{- if $hasRoots }}
                     - { key: ca.crt, path: ca.crt }
                     {{- end }}
               {{- end }}
@@ -205,6 +212,9 @@ spec:
         {{- with $backup.claim }}
         - name: backups
           persistentVolumeClaim: { claimName: {{ quote . }} }
+        {{- end }}
+        {{- range .Values.volumes }}
+        - {{ toJson . }}
         {{- end }}
   volumeClaimTemplates:
     - metadata: { name: data }

@@ -89,7 +89,17 @@ spec:
       volumes:
         - name: tls
           # 288 is the mode 0440. A router refuses a key that everyone can read.
+          {{- with .Values.tls.trustBundle }}
+          projected:
+            defaultMode: 288
+            sources:
+              - configMap: { name: {{ quote . }}, items: [{ key: ca.crt, path: ca.crt }] }
+              - secret:
+                  name: {{ $name }}-tls
+                  items: [{ key: tls.crt, path: tls.crt }, { key: tls.key, path: tls.key }]
+          {{- else }}
           secret: { secretName: {{ $name }}-tls, defaultMode: 288 }
+          {{- end }}
         - name: tmp
           emptyDir: {}
 {{- end }}

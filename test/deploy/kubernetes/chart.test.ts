@@ -31,6 +31,13 @@ async function render(flags: string): Promise<{ kind: string; spec?: unknown }[]
   return parseAllDocuments(text).map((one) => one.toJS() as { kind: string });
 }
 
+async function specsOf<Spec>(values: string, ...kinds: string[]): Promise<Spec[]> {
+  const objects = await render(`--set ${OPTIONS},${values}`);
+  return kinds.flatMap((kind) =>
+    objects.filter((one) => one.kind === kind).map(({ spec }) => spec as Spec),
+  );
+}
+
 it('the plain manifests are those of `npm run gen:manifests`', async () => {
   await outputOf(helm('lint --strict deploy/helm'));
   await outputOf(stage.run(['scripts/gen-manifests.sh', stage.dir]));
@@ -48,6 +55,7 @@ it.for([
   ['resources.limits.memory=4GiB', 'limits/memory'],
   ['backup.target=bucket', 'backup/target'],
   ['tls.issuer.kind=Issuer', 'name'],
+  ['tls.trustBundle=roots', 'needs tls.issuer'],
   [`monitoring.enabled=true,monitoring.rules=${RULES}`, '--set-file'],
 ] as const)('the chart refuses %s', async ([value, named]) => {
   const { code, stderr } = await endOf(helm(`template kv deploy/helm --set ${value}`));
@@ -75,6 +83,39 @@ it('monitoring has the shipped rules, and an empty list of callers opens no port
   expect(specs('Certificate')).toMatchObject(
     ['admin', 'db-0', 'db-1', 'db-2', 'db-router'].map((commonName) => ({ commonName })),
   );
+});
+
+it('a trust bundle is the only source of ca.crt, so no pod needs the Secret of another', async () => {
+  const values = 'tls.trustBundle=roots,monitoring.enabled=true,monitoring.certificateSecret=a';
+  const sets = await specsOf<{ template: Pod }>(values, 'StatefulSet', 'Deployment');
+  const bundle = { configMap: { name: 'roots', items: [{ key: 'ca.crt', path: 'ca.crt' }] } };
+  const items = [{ key: 'tls.crt' }, { key: 'tls.key' }];
+  expect(sets.map(({ template }) => template.spec.volumes[0]?.projected?.sources)).toMatchObject([
+    [bundle, ...[0, 1, 2].map((n) => ({ secret: { name: `db-${n}-tls`, optional: true, items } }))],
+    [bundle, { secret: { name: 'db-router-tls', items } }],
+  ]);
+  expect(await specsOf(values, 'PodMonitor')).toHaveProperty(
+    '0.podMetricsEndpoints.0.tlsConfig.ca',
+    { configMap: { name: 'roots', key: 'ca.crt' } },
+  );
+});
+
+it('certificates have the short and the full names of their Services', async () => {
+  const specs = await specsOf<{ dnsNames?: string[] }>('router.dnsNames={lb}', 'Certificate');
+  const forms = (host: string) =>
+    ['', '.storage', '.storage.svc', '.storage.svc.cluster.local'].map((end) => host + end);
+  expect(specs[1]?.dnsNames).toEqual([...forms('db-0.db'), ...forms('db-client'), 'localhost']);
+  expect(specs[4]?.dnsNames).toEqual([...forms('db-router'), 'lb', 'localhost']);
+});
+
+it('nodes mount extra volumes', async () => {
+  const [set] = await specsOf<{ template: Pod }>(
+    'volumes[0].name=s3,volumes[0].configMap.name=ca,volumeMounts[0].name=s3,volumeMounts[0].mountPath=/s3',
+    'StatefulSet',
+  );
+  const { volumes, containers } = defined(set).template.spec;
+  expect(volumes).toContainEqual({ name: 's3', configMap: { name: 'ca' } });
+  expect(containers[0].volumeMounts).toContainEqual({ name: 's3', mountPath: '/s3' });
 });
 
 it('tls-secret.sh prints no Secret if a file is missing', async () => {
