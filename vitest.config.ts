@@ -33,7 +33,8 @@ const PROJECTS: readonly (readonly [name: string, options: Options, folders: str
   ['full-drills', WAITING, 'drills/!(dev|timed)'],
   ['full-dev', EXCLUSIVE, 'drills/dev'],
   ['full-timed', EXCLUSIVE, 'drills/timed'],
-  ['deploy', WAITING, 'deploy'],
+  // A Kubernetes cluster or a compiler keeps a core busy.
+  ['deploy', { ...WAITING, maxWorkers: 2, sequence: { groupOrder: 4 } }, 'deploy'],
   ['redis', { ...WAITING, maxWorkers: 1, sequence: { groupOrder: 3 } }, 'redis'],
   ['s3', { ...WAITING, testTimeout: 300_000, hookTimeout: 300_000 }, 's3'],
   ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, 'slow'],

@@ -54,8 +54,8 @@ async function alerts(): Promise<Record<string, string | undefined>> {
 
 async function load(): Promise<void> {
   await Promise.all([
-    kv('put k v -n carts', 0, router.ready.listen),
-    kv('get k -n carts --consistency serial', 2),
+    kv('put k v -n carts --timeout 30s', 0, router.ready.listen),
+    kv('get k -n carts --consistency serial --timeout 30s', 2),
   ]);
 }
 
