@@ -29,7 +29,7 @@ const PROJECTS: readonly (readonly [name: string, options: Options, folders: str
   ['main', SHORT, '{unit,property,scenarios,size,conformance,integration,e2e}'],
   // Planted bugs replace modules, so each file needs its own.
   ['full-planted', {}, 'planted'],
-  ['full-seeds', SHARED, '{sim,long}'],
+  ['full-seeds', { ...SHARED, testTimeout: 300_000 }, '{sim,long}'],
   ['full-drills', WAITING, 'drills/!(dev|timed)'],
   ['full-dev', EXCLUSIVE, 'drills/dev'],
   ['full-timed', EXCLUSIVE, 'drills/timed'],

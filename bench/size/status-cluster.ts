@@ -127,6 +127,7 @@ export class StatusCluster {
       },
       events: this.events,
       others: { all: () => [] },
+      upkeep: { dataFormat: () => 2 },
       storage: () => Promise.resolve([]),
       inspect: () => Promise.resolve(new Map()),
       // The admin calls use no other part.
@@ -139,8 +140,7 @@ export class StatusCluster {
       fetch: async () => reportsIn(await reports.fetch([...this.#positions.keys()])),
       recover: () => Promise.resolve(),
     });
-    const upkeep = { dataFormat: () => 2 } as AdminService['upkeep'];
-    this.admin = new AdminService({ ...parts, topology, upkeep });
+    this.admin = new AdminService({ ...parts, topology });
     const tls = workingTls((address) => members[address.port]!.nodeId);
     this.security = new SecurityAdmin({ ...parts, tls, stopping: new AbortController().signal });
   }
