@@ -2,7 +2,7 @@ import { runCases } from './mission/cases.js';
 
 /**
  * Runs a share of one machine's design load on three nodes and a client, in rounds that alternate
- * with those of a floor. docs/benchmarks.md has the method and all options.
+ * with those of a floor. docs/internals/benchmarking.md has the method and all options.
  *
  *     npm run bench -- mission [--share 1] [--minutes 10] [--build DIR] [--json]
  *       [--case steady,idle,disk,repair,backup,collection,tls,restart,search]

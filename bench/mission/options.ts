@@ -30,7 +30,7 @@ const FLAGS = {
 
 export type Options = ReturnType<typeof parseOptions>;
 
-/** Parses the options of `mission` and `node-share`, which docs/benchmarks.md describes. */
+/** Parses the options of `mission` and `node-share`, which docs/internals/benchmarking.md describes. */
 export function parseOptions(args: string[], knownCases: readonly string[]) {
   const { values: flags } = parseArgs({ args, options: FLAGS });
   const positive = (name: keyof typeof FLAGS): number =>
