@@ -110,7 +110,10 @@ async function compare(name: string, data: DataSet, options: Options): Promise<v
   const sides = [plain, snappy];
   // Each side goes first in every other round, which cancels a drift of the machine.
   const turns = Array.from({ length: rounds }, (_, i) => (i % 2 ? [snappy, plain] : sides)).flat();
-  for (const side of sides) await measure(side, { ...load, rate: 4 * load.rate });
+  // Warms both sides up, last at the measured rate.
+  for (const rate of [4 * load.rate, load.rate])
+    for (const side of sides)
+      await measure(side, { ...load, rate, durationMs: 3 * load.durationMs });
   for (const side of turns) side.steady.push(await measure(side, load));
   // Puts come last, because they leave work for the collector.
   for (const kind of ['get', 'put'] as const)
