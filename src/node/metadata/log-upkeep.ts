@@ -194,7 +194,7 @@ export class LogUpkeep {
     for (const part of ['host', 'rack', 'dc'] as const)
       if (known[part] !== wanted[part])
         this.#options.log.warn(
-          `--${part} ${wanted[part]} has no effect, because the cluster places this node's data for ${part} ${known[part]}: correct the setting, or ${part === 'rack' ? 'change the rack with a plan' : 'decommission the node and join it anew'}`,
+          `--${part} ${wanted[part]} has no effect, because the cluster places this node's data for ${part} ${known[part]}: correct the setting, or ${part === 'rack' ? 'change the rack with a plan' : 'decommission the node and join it again'}`,
           { next: `kv help node ${part === 'rack' ? 'set-rack' : 'decommission'}` },
         );
   }

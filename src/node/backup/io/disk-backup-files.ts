@@ -74,7 +74,7 @@ interface DiskParts extends BackupAccess, Pick<NodeEnv, 'clock' | 'random'> {
 /** Backup directories and buckets. */
 export class DiskBackupFiles implements BackupFiles {
   readonly #parts: DiskParts;
-  /** Each backup has its own places, so it reads the key file anew. */
+  /** Each backup has its own places, so it reads the key file again. */
   readonly #targets = new WeakMap<BackupPlace, BackupTarget>();
 
   constructor(parts: DiskParts) {
