@@ -1,10 +1,10 @@
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import * as sdk from '@aws-sdk/client-s3';
 import { expected } from '../../core/errors.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import type { Content, ObjectEntry } from './object-store.js';
 import { rechunk } from './rechunk.js';
-import { NOT_S3 } from './s3-failures.js';
+import { diagnose, NOT_S3 } from './s3-failures.js';
 import type { S3Requests } from './s3-requests.js';
 
 const PART_BYTES = 8 * 1024 * 1024;
@@ -95,7 +95,10 @@ async function uploadParts(s3: S3Requests, parts: AsyncIterable<Buffer>): Promis
   // A name has one writer, so these are left from a process that was killed.
   const left = await s3.tidy(new sdk.ListMultipartUploadsCommand({ Bucket, Prefix: Key }));
   for (const one of left?.Uploads ?? []) if (one.Key === Key) await abort(one.UploadId);
-  const { UploadId } = await s3.send(new sdk.CreateMultipartUploadCommand({ Bucket, Key }));
+  const Metadata = { upload: randomUUID() };
+  const { UploadId } = await s3.send(
+    new sdk.CreateMultipartUploadCommand({ Bucket, Key, Metadata }),
+  );
   if (UploadId === undefined) throw s3.failure(NOT_S3);
   const sent: Promise<sdk.UploadPartOutput>[] = [];
   const buffers: Buffer[] = [];
@@ -112,9 +115,15 @@ async function uploadParts(s3: S3Requests, parts: AsyncIterable<Buffer>): Promis
       sent.push(sending);
     }
     const Parts = (await Promise.all(sent)).map(({ ETag }, i) => ({ ETag, PartNumber: i + 1 }));
-    await s3.send(
+    const completed = await s3.send(
       new sdk.CompleteMultipartUploadCommand({ Bucket, Key, UploadId, MultipartUpload: { Parts } }),
+      ['NoSuchUpload'],
     );
+    if (completed !== 'NoSuchUpload') return;
+    // An attempt whose response was lost may have completed it.
+    const stored = await s3.send(new sdk.HeadObjectCommand(s3.object), ['NotFound']);
+    if (stored === 'NotFound' || stored.Metadata?.['upload'] !== Metadata.upload)
+      throw s3.failure(diagnose({ name: completed }));
   } catch (error) {
     await Promise.allSettled(sent);
     await abort(UploadId);

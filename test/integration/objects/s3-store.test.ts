@@ -97,6 +97,21 @@ it('sees an error inside a response with status 200', async () => {
   expect(s3.objects.has('p/a')).toBe(true);
 });
 
+it('completes an upload whose last response is lost', async () => {
+  inject('CompleteMultipartUpload', 'cut');
+  await putSample(store, 'a', 9 * MIB);
+  expect(await holds(store, 'a', 9 * MIB)).toBe(true);
+});
+
+it.each(['absent', 'older'])(
+  'fails an upload that the server lost: the object is %s',
+  async (name) => {
+    await putSample(store, 'older', 9 * MIB);
+    inject('CompleteMultipartUpload', { status: 404, code: 'NoSuchUpload' });
+    expect(await failureOf(putSample(store, name, 9 * MIB))).toContain('has lost the upload');
+  },
+);
+
 it('removes the parts of a failed upload, and those that a killed writer left', async () => {
   s3.uploads.set('killed', { key: 'p/a', parts: [] }).set('other', { key: 'p/ab', parts: [] });
   inject('UploadPart', { status: 507, code: 'Full' });

@@ -39,6 +39,7 @@ const OPERATIONS: Readonly<Record<string, string>> = {
   GET: 'ListObjectsV2',
   GETuploads: 'ListMultipartUploads',
   'GET/': 'GetObject',
+  'HEAD/': 'HeadObject',
   'PUT/': 'PutObject',
   'DELETE/': 'DeleteObject',
   'POST/uploads': 'CreateMultipartUpload',
@@ -46,6 +47,8 @@ const OPERATIONS: Readonly<Record<string, string>> = {
   'POST/uploadId': 'CompleteMultipartUpload',
   'DELETE/uploadId': 'AbortMultipartUpload',
 };
+
+const MARK = 'x-amz-meta-upload';
 
 const md5 = (bytes: Buffer): Buffer => createHash('md5').update(bytes).digest();
 const etagOf = (bytes: Buffer): string => `"${md5(bytes).toString('hex')}"`;
@@ -61,11 +64,12 @@ export class FakeS3 {
   readonly env = S3_ENV;
   readonly objects = new Map<string, Buffer>();
   /** Multipart uploads that are neither complete nor aborted. */
-  readonly uploads = new Map<string, { key: string; parts: Buffer[] }>();
+  readonly uploads = new Map<string, { key: string; parts: Buffer[]; mark?: string }>();
   readonly requests: S3Request[] = [];
   pageSize = 1000;
   fault: (request: S3Request) => S3Fault | undefined = () => undefined;
   #uploadCount = 0;
+  readonly #marks = new WeakMap<Buffer, string>();
   readonly #server = createServer((request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -124,6 +128,7 @@ export class FakeS3 {
       case 'ListObjectsV2':
         return this.#list(query);
       case 'GetObject':
+      case 'HeadObject':
         return this.#get(request);
       case 'PutObject':
         this.objects.set(key, body);
@@ -132,7 +137,11 @@ export class FakeS3 {
         this.objects.delete(key);
         return [204];
       case 'CreateMultipartUpload':
-        this.uploads.set(String(++this.#uploadCount), { key, parts: [] });
+        this.uploads.set(String(++this.#uploadCount), {
+          key,
+          parts: [],
+          mark: String(request.headers[MARK]),
+        });
         return [200, tag('InitiateMultipartUploadResult', text('UploadId', this.#uploadCount))];
       case 'ListMultipartUploads': {
         const found = [...this.uploads]
@@ -147,7 +156,7 @@ export class FakeS3 {
 
   #continueUpload({ operation, key }: S3Request, query: URLSearchParams, body: Buffer): Reply {
     const id = query.get('uploadId') ?? '';
-    const parts = this.uploads.get(id)?.parts;
+    const { parts, mark = '' } = this.uploads.get(id) ?? {};
     if (parts === undefined) return [404, errorXml('NoSuchUpload')];
     if (operation === 'UploadPart') {
       parts[Number(query.get('partNumber')) - 1] = body;
@@ -160,7 +169,9 @@ export class FakeS3 {
       return [400, errorXml('InvalidPart')];
     if (parts.slice(0, -1).some((part) => part.length < 5 * 2 ** 20))
       return [400, errorXml('EntityTooSmall')];
-    this.objects.set(key, Buffer.concat(parts));
+    const object = Buffer.concat(parts);
+    this.objects.set(key, object);
+    this.#marks.set(object, mark);
     return [200, tag('CompleteMultipartUploadResult', text('Key', key))];
   }
 
@@ -169,7 +180,7 @@ export class FakeS3 {
     if (object === undefined) return [404, errorXml('NoSuchKey')];
     const etag = etagOf(object);
     const [, first, last] = /^bytes=(\d+)-(\d*)$/.exec(headers.range ?? '') ?? [];
-    if (first === undefined) return [200, object, { etag }];
+    if (first === undefined) return [200, object, { etag, [MARK]: this.#marks.get(object) ?? '' }];
     const part = object.subarray(Number(first), last ? Number(last) + 1 : undefined);
     if (part.length === 0) return [416, errorXml('InvalidRange')];
     const range = `bytes ${first}-${Number(first) + part.length - 1}/${object.length}`;
