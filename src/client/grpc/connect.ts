@@ -1,4 +1,6 @@
 import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { withinOrFail } from '../../env/within.js';
 import { KvClient, type ClientOptions } from '../client.js';
 import { isRefusal } from '../cluster/merge-errors.js';
 import type { SecurityOptions } from '../credentials.js';
@@ -76,8 +78,16 @@ export async function connect(
   const { endpoints: named, tls, loadTls, user, password, ...rest } = given;
   const { endpoints, advice } = named === undefined ? fromEnvironment() : chosen(named);
   const env = systemEnv();
+  const deadline = {
+    ms: Math.max(rest.timeoutMs ?? 0, LIMITS.clientTotalMs),
+    late: () =>
+      new KvError(
+        'KV_TLS_FAILED',
+        'loadTls did not return in time: check what it waits for, or raise timeoutMs',
+      ),
+  };
   const transport = new GrpcClientTransport(env, {
-    tls: tls ?? (await loadTls?.()),
+    tls: tls ?? (loadTls && (await withinOrFail(env.clock, deadline, Promise.resolve(loadTls())))),
     loadTls,
     user,
     password,

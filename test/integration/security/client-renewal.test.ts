@@ -3,6 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { connect } from '../../../src/cli/connect.js';
 import { loadLogin } from '../../../src/cli/security/load-login.js';
 import type { TlsOptions } from '../../../src/client/credentials.js';
+import { connect as connectProgram } from '../../../src/client/grpc/connect.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import { KvError } from '../../../src/core/errors.js';
 import { realEnv, type ClientPortOptions } from '../../support/rpc/grpc-fixtures.js';
@@ -101,6 +102,16 @@ it('a client says once that loadTls hangs', async () => {
   await renew(lasting(port, 2));
 
   expect(warnings).toEqual([expect.stringContaining('loadTls does not return')]);
+});
+
+it('connect fails if the first call of loadTls hangs', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const failed = vi.fn();
+  connectProgram({ loadTls: () => new Promise(() => undefined) }).catch(failed);
+  await vi.advanceTimersByTimeAsync(60_000);
+
+  expect(failed).toHaveBeenCalledWith(expect.objectContaining({ code: 'KV_TLS_FAILED' }));
 });
 
 it('a command follows its files, also in a worker that received the login as JSON', async () => {
