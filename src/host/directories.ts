@@ -10,7 +10,7 @@ export class SyncUnsupported extends Error {
   override readonly name = 'SyncUnsupported';
 
   constructor(path: string, cause: unknown) {
-    const code = String(errorCode(cause));
+    const code = errorCode(cause);
     super(`this system cannot sync ${path} (${code}), so a power cut could lose files`, { cause });
   }
 }

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { renameSync, writeFileSync } from 'node:fs';
 import { link, open, rename, rm, type FileHandle } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemCode } from './file-errors.js';
+import { errorCode } from '../stdx/as-error.js';
 
 /** Errors of `sync` that mean the file system has no such operation. */
 const NO_SYNC = ['EINVAL', 'ENOTSUP', 'ENOSYS'];
@@ -41,7 +41,7 @@ export async function writeViaDraft<T>(
     const result = await fill(file);
     if (sync !== 'never')
       await file.sync().catch((error: unknown) => {
-        if (sync === 'always' || !NO_SYNC.includes(systemCode(error))) throw error;
+        if (sync === 'always' || !NO_SYNC.includes(errorCode(error))) throw error;
       });
     // Shared folders cannot rename an open file, and NFS may report a lost write only now.
     await file.close();
@@ -72,7 +72,7 @@ async function replaceWith(draft: string, path: string): Promise<void> {
       await rename(draft, path);
       return;
     } catch (error) {
-      if (!IN_USE.includes(systemCode(error))) throw error;
+      if (!IN_USE.includes(errorCode(error))) throw error;
     }
     await sleep(waitMs);
   }
@@ -85,7 +85,7 @@ async function createFrom(draft: string, path: string): Promise<void> {
     await link(draft, path);
     return;
   } catch (error) {
-    if (!NO_LINKS.includes(systemCode(error))) throw error;
+    if (!NO_LINKS.includes(errorCode(error))) throw error;
   }
   // Without hard links, an empty file reserves the name until the rename.
   const reserved = await open(path, 'wx', 0o600);

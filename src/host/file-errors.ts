@@ -1,5 +1,5 @@
 import { KvError } from '../core/errors.js';
-import { asError } from '../stdx/as-error.js';
+import { asError, errorCode } from '../stdx/as-error.js';
 
 const CAUSES: Readonly<Record<string, string>> = {
   ENOENT: 'it does not exist',
@@ -13,21 +13,16 @@ const CAUSES: Readonly<Record<string, string>> = {
   EDQUOT: 'the disk quota is used up',
 };
 
-/** Returns the code of a system error, such as ENOENT, or an empty string. */
-export function systemCode(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : '';
-}
-
 /** Words a system error as `cannot ACTION: cause`. A coded error is returned as it is. */
 export function fileFailure(action: string, cause: unknown): KvError {
   if (cause instanceof KvError) return cause;
-  const why = CAUSES[systemCode(cause)] ?? asError(cause).message;
+  const why = CAUSES[errorCode(cause)] ?? asError(cause).message;
   return new KvError('KV_IO_FAILED', `cannot ${action}: ${why}`, { cause });
 }
 
 /** Whether a file does not exist. NFS reports ESTALE for one that another host has just deleted. */
 export function isMissing(error: unknown): boolean {
-  return ['ENOENT', 'ESTALE'].includes(systemCode(error));
+  return ['ENOENT', 'ESTALE'].includes(errorCode(error));
 }
 
 /** Resolves to undefined if the operation fails because its file does not exist. */

@@ -27,7 +27,7 @@ export async function probeReadiness(listen: HostPort, timeoutMs: number): Promi
   const address = formatAddress(target);
   const signal = AbortSignal.timeout(Math.min(Math.ceil(timeoutMs), TIMER_MS_MAX));
   const { status, line } = await fetchLine(target, signal).catch((cause: unknown) => {
-    if (String(errorCode(cause)).startsWith('HPE_')) throw notANode(address);
+    if (errorCode(cause).startsWith('HPE_')) throw notANode(address);
     const why = signal.aborted
       ? `no response in ${formatDuration(timeoutMs)}`
       : errorCode(cause) === 'ECONNREFUSED'

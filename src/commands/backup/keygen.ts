@@ -6,10 +6,11 @@ import { cleanText } from '../../cli/output/show-key.js';
 import { KvError } from '../../core/errors.js';
 import { trySyncDirectory } from '../../host/directories.js';
 import { uniqueDraft, writeViaDraft } from '../../host/draft-file.js';
-import { fileFailure, systemCode } from '../../host/file-errors.js';
+import { fileFailure } from '../../host/file-errors.js';
 import { newKeyLine, readKeyFile } from '../../host/objects/key-file.js';
 import { parsePath } from '../../host/paths.js';
 import { readSecretFile } from '../../host/secret-file.js';
+import { errorCode } from '../../stdx/as-error.js';
 
 /** Creates a key file, or adds a key to one. */
 export default class BackupKeygen extends BaseCommand {
@@ -38,7 +39,7 @@ export default class BackupKeygen extends BaseCommand {
     if (flags.rotate) await readKeyFile(file);
     await addKey(flags.rotate ? await realpath(file) : file, flags.rotate).catch(
       (error: unknown) => {
-        if (systemCode(error) !== 'EEXIST') throw fileFailure(`write in ${dirname(file)}`, error);
+        if (errorCode(error) !== 'EEXIST') throw fileFailure(`write in ${dirname(file)}`, error);
         throw new KvError('KV_USAGE', `${file} already exists: use --rotate to add a key to it`);
       },
     );

@@ -1,5 +1,5 @@
 import { constants, open, type FileHandle } from 'node:fs/promises';
-import { systemCode } from '../file-errors.js';
+import { errorCode } from '../../stdx/as-error.js';
 
 /** Direct I/O needs positions, lengths and memory aligned to at most this. It is one Wasm page. */
 const ALIGN_BYTES = 64 * 1024;
@@ -76,7 +76,7 @@ async function openDirect(path: string, window: Uint8Array): Promise<FileHandle 
     return file;
   } catch (error) {
     await file?.close();
-    if (['EINVAL', 'ENOTSUP', 'EFAULT'].includes(systemCode(error))) return undefined;
+    if (['EINVAL', 'ENOTSUP', 'EFAULT'].includes(errorCode(error))) return undefined;
     throw error;
   }
 }

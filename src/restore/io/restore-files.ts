@@ -5,9 +5,10 @@ import { KvError } from '../../core/errors.js';
 import type { BackupFolder } from '../../host/backup/backup-target.js';
 import { segmentPath } from '../../host/backup/layout.js';
 import { readSegments, type StoredPart } from '../../host/backup/read-backups.js';
-import { fileFailure, systemCode } from '../../host/file-errors.js';
+import { fileFailure } from '../../host/file-errors.js';
 import { openObject, type ObjectReader } from '../../host/objects/object-reader.js';
 import { OpenFiles } from '../../host/open-files.js';
+import { errorCode } from '../../stdx/as-error.js';
 import { damagedPart, type BackupLog, type SegmentName } from '../backup-log.js';
 import { BackupOutage } from './backup-outage.js';
 
@@ -118,7 +119,7 @@ function unreadable(node: string, path: string): (cause: unknown) => never {
   return (cause) => {
     const failure = fileFailure(`read ${path}`, cause);
     // Leaving a node out would lose data needlessly if only a limit or a permission is in the way.
-    throw DAMAGE_CODES.includes(systemCode(cause)) ? damagedPart(node, failure.message) : failure;
+    throw DAMAGE_CODES.includes(errorCode(cause)) ? damagedPart(node, failure.message) : failure;
   };
 }
 

@@ -1,8 +1,9 @@
 import type { BackupSegment } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
-import { isMissing, systemCode } from '../../host/file-errors.js';
+import { isMissing } from '../../host/file-errors.js';
 import { forwardReads } from '../../host/objects/object-reader.js';
 import type { Content, ObjectStore } from '../../host/objects/object-store.js';
+import { errorCode } from '../../stdx/as-error.js';
 import {
   decodeSegmentHeader,
   frameEntries,
@@ -28,7 +29,7 @@ export async function verifySegment(
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
     if (isMissing(error.cause)) return 'is missing';
-    if (systemCode(error.cause) === 'EIO') return 'has an unreadable block';
+    if (errorCode(error.cause) === 'EIO') return 'has an unreadable block';
     if (error.code !== 'KV_BACKUP_DAMAGED') throw error;
     return error.message.replace(`${store.locate(name)} `, '');
   }

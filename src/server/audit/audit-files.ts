@@ -1,8 +1,9 @@
 import { open, readdir, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { makeDirectory, syncDirectory } from '../../host/directories.js';
-import { systemCode, unlessMissing } from '../../host/file-errors.js';
+import { unlessMissing } from '../../host/file-errors.js';
 import { volumeOf } from '../../host/volume.js';
+import { errorCode } from '../../stdx/as-error.js';
 
 /** A position is `file number * FILE_SPAN + offset`. Files are never renamed, so it stays valid. */
 const FILE_SPAN = 2 ** 28;
@@ -149,7 +150,7 @@ export class AuditFiles {
     const pattern = new RegExp(`^${this.#options.name}-(\\d{6,7})\\.jsonl$`);
     // A stale NFS handle is no empty folder: the numbers would start again.
     const names = await readdir(this.#options.folder).catch((error: unknown) => {
-      if (systemCode(error) === 'ENOENT') return [];
+      if (errorCode(error) === 'ENOENT') return [];
       throw error;
     });
     return names

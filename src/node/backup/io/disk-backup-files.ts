@@ -45,10 +45,11 @@ import {
 } from '../../../host/backup/manifest-files.js';
 import { eachFileName, listPool } from '../../../host/backup/segment-pool.js';
 import { makeDirectory, syncDirectory } from '../../../host/directories.js';
-import { fileFailure, systemCode, unlessMissing } from '../../../host/file-errors.js';
+import { fileFailure, unlessMissing } from '../../../host/file-errors.js';
 import { readKeyFile } from '../../../host/objects/key-file.js';
 import { nextTurn } from '../../../host/turn.js';
 import { volumeOf } from '../../../host/volume.js';
+import { errorCode } from '../../../stdx/as-error.js';
 import { toHex } from '../../../stdx/bytes.js';
 import { formatSize } from '../../../stdx/size.js';
 import { LOG_FOLDER, LOG_LIMITS, segmentName } from '../../../store/api/format.js';
@@ -251,7 +252,7 @@ export class DiskBackupFiles implements BackupFiles {
     await makeDirectory(dir);
     // A hard link has the mode of its original, so the folder is what keeps other users out.
     await mkdir(folder, PRIVATE_FOLDER).catch((error: unknown) => {
-      if (systemCode(error) !== 'EEXIST') throw error;
+      if (errorCode(error) !== 'EEXIST') throw error;
     });
     await syncDirectory(dir);
     await makeDirectory(segmentsFolder(folder));
@@ -371,7 +372,7 @@ async function tryLink({ source, target }: Paths, bytes: number): Promise<boolea
     await link(source, target);
     return true;
   } catch (error) {
-    if (NOT_LINKABLE.includes(systemCode(error))) return false;
+    if (NOT_LINKABLE.includes(errorCode(error))) return false;
     throw error;
   }
 }

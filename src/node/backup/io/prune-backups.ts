@@ -6,8 +6,8 @@ import type { BackupFolder, BackupTarget } from '../../../host/backup/backup-tar
 import { deleteParts } from '../../../host/backup/delete-parts.js';
 import { draftPath, expiredPath, nodeFolder, segmentsFolder } from '../../../host/backup/layout.js';
 import { readManifests, writeBytes } from '../../../host/backup/manifest-files.js';
-import { fileFailure, isMissing, systemCode } from '../../../host/file-errors.js';
-import { asError } from '../../../stdx/as-error.js';
+import { fileFailure, isMissing } from '../../../host/file-errors.js';
+import { asError, errorCode } from '../../../stdx/as-error.js';
 import { utf8Encode } from '../../../stdx/bytes.js';
 
 /**
@@ -30,7 +30,7 @@ export async function pruneBackups(
     await writeBytes(folder, expiredPath(folder.name), utf8Encode(`${expired.join('\n')}\n`)).catch(
       (error: unknown) => {
         // The note only explains the missing parts, and a full disk needs the deletion most.
-        if (!['ENOSPC', 'EDQUOT'].includes(systemCode(asError(error).cause)))
+        if (!['ENOSPC', 'EDQUOT'].includes(errorCode(asError(error).cause)))
           throw fileFailure(`write to ${folder.path}`, error);
       },
     );
@@ -89,7 +89,7 @@ async function pruneLeft(
 
 async function removeIfEmpty(path: string): Promise<void> {
   await rmdir(path).catch((error: unknown) => {
-    if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(systemCode(error))) throw error;
+    if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(errorCode(error))) throw error;
   });
 }
 

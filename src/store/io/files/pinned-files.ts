@@ -5,7 +5,7 @@ import type { PinnedSpace } from '../../../core/views/pinned-views.js';
 import type { MeasurePinnedFiles } from '../../../env/pinned-files.js';
 import { knownBackupDirs } from '../../../host/backup/known-dirs.js';
 import { nodeFolder, parseFolderName, segmentsFolder } from '../../../host/backup/layout.js';
-import { systemCode } from '../../../host/file-errors.js';
+import { errorCode } from '../../../stdx/as-error.js';
 import { LOG_FOLDER, SHARD_FOLDER } from '../../format.js';
 import { segmentName } from '../../log/segment.js';
 
@@ -111,7 +111,7 @@ async function unlessAbsent<T>(operation: Promise<T>): Promise<T | undefined> {
   try {
     return await operation;
   } catch (error) {
-    if (ABSENT.includes(systemCode(error))) return undefined;
+    if (ABSENT.includes(errorCode(error))) return undefined;
     throw error;
   }
 }
