@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it, vi } from 'vitest';
 import { textOf } from '../../support/docs/pages.js';
@@ -12,7 +12,9 @@ const VARYING: Readonly<Record<string, RegExp>> = {
   ID: /\b[\da-f]{8,}-[\da-f-]+|\b(?:p-|epoch )\d+/g,
   ADDRESS: /127\.0\.0\.1:\d+/g,
   DURATION: /\b(?:[\d.]+(?:ms|s|m|h))+\b/g,
-  SIZE: /[\d.]+ (?:[KMGT]i)?B\b/g,
+  SIZE: /[\d.]+ (?:[KMGTP]i)?B\b/g,
+  // Tokens are random, so a quarter of three replicas is not always 75.0 %.
+  SHARE: /\b7[45]\.\d%/g,
   NODES: /(?<=by|primary|replica)(?: n\d)+|^ n\d(?= up)/gm,
 };
 
@@ -22,6 +24,7 @@ const VIEW = /^kv (?:status|hints list|ring owners)|--dry-run/;
 const steps = [...textOf('docs/tutorial.md').matchAll(/^\$ (.*)\n([^]*?)(?=^\$ |^```)/gm)];
 const stage = new Stage();
 const devDir = join(stage.dir, 'kv/dev');
+const addedLog = join(stage.dir, 'kv-tutorial/n4.log');
 
 afterAll(async () => {
   await endLocalCluster(devDir);
@@ -53,7 +56,8 @@ function start(command: string): StagedProcess {
 async function check(command: string, shown: string): Promise<void> {
   const shell = start(command);
   const { code } = await shell.ended;
-  const transcript = `$ ${command}\n${shell.stdout}`;
+  const log = existsSync(addedLog) ? readFileSync(addedLog, 'utf8').slice(-600) : '';
+  const transcript = `$ ${command}\n${shell.stdout}${log}`;
   expect(normalise(shell.stdout), transcript).toMatch(patternOf(shown));
   expect(code, transcript).toBe(Number(/# exits with (\d+)/.exec(command)?.[1] ?? 0));
 }
