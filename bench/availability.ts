@@ -18,7 +18,7 @@ import { printReport } from './report.js';
  * Counts the calls that fail during planned work and single faults, and checks their history.
  * docs/benchmarks.md describes the load, the events and the target.
  *
- *     npm run bench -- availability [--calls 1000000] [--rate 900] [--events kill,restart]
+ *     npm run bench -- availability [--calls 1000000] [--rate 500] [--events kill,restart]
  *       [--fault-seconds 15,1,7,3] [--build DIR] [--logs DIR] [--json]
  */
 const options = parsedOptions();

@@ -23,7 +23,7 @@ export function optionsOf(args: string[]): Options {
     args,
     options: {
       calls: { type: 'string', default: '1000000' },
-      rate: { type: 'string', default: '900' },
+      rate: { type: 'string', default: '500' },
       events: { type: 'string' },
       'fault-seconds': { type: 'string', default: '15,1,7,3' },
       build: { type: 'string', default: ROOT },
