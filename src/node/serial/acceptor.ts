@@ -335,7 +335,8 @@ export class Acceptor {
 
   /** Ballots are unique, so an equal one comes from the same proposer. */
   #rejectionOf(lane: Lane, ballot: Version): SerialReplyBody | undefined {
-    const highest = highestBallot(lane, higherOf(lane.promised, this.#parts.gate.lowest()));
+    const lowest = this.#parts.gate.lowest(lane.address.token);
+    const highest = highestBallot(lane, higherOf(lane.promised, lowest));
     return isAbove(highest, ballot) ? { kind: 'rejected', ballot: highest } : undefined;
   }
 

@@ -1,6 +1,8 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { SLOT_COUNT, slotOf, type Token } from '../../core/ring/token.js';
 import { ballotAt } from '../../core/serial/paxos-rules.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Version } from '../../core/version/version.js';
@@ -13,25 +15,28 @@ export interface BallotGateParts {
   readonly settings: () => ClusterSettings;
 }
 
+/** Neighbouring slots share a fence. One that covers too much only costs a rejected ballot. */
+const SLOTS_PER_FENCE = 256;
+
 /**
  * Bounds the ballots that a replica takes in any partition, so that promises need no disk write.
  * Every promise is below the clock's durable ceiling, and a restart rejects everything below it.
  */
 export class BallotGate {
   readonly #parts: BallotGateParts;
-  #fenceMs: number;
+  readonly #fencesMs = new Float64Array(SLOT_COUNT / SLOTS_PER_FENCE);
   #lostBelowMs: number | undefined;
 
   constructor(parts: BallotGateParts) {
     this.#parts = parts;
-    this.#fenceMs = parts.store.ceilingMs();
+    this.#fencesMs.fill(parts.store.ceilingMs());
   }
 
   /** Ballots below this one may conflict with a forgotten promise, or fall below a watermark. */
-  lowest(): Version {
+  lowest(token: Token): Version {
     const { hlc, settings } = this.#parts;
     const purgeableMs = Math.floor(hlc.versionMs() - forgottenAgeMs(settings())) + 1;
-    return ballotAt(Math.max(this.#fenceMs, purgeableMs));
+    return ballotAt(Math.max(this.#fencesMs[fenceOf(slotOf(token))]!, purgeableMs));
   }
 
   /** Merges a ballot into the clock. @throws KvError unless a restart would reject lower ballots */
@@ -47,10 +52,12 @@ export class BallotGate {
       throw new KvError('KV_NOT_READY', 'this node is still saving its clock to disk; retry');
   }
 
-  /** Rejects ballots below `ms` from now on, even after a restart. @throws KvError */
-  fence(ms: number): void {
+  /** Rejects ballots below `ms` in these slots from now on, even after a restart. @throws KvError */
+  fence(runs: readonly SlotRun[], ms: number): void {
     this.admit(ballotAt(ms));
-    this.#fenceMs = Math.max(this.#fenceMs, ms);
+    for (const { from, to } of runs)
+      for (let at = fenceOf(from); at <= fenceOf(to - 1); at++)
+        this.#fencesMs[at] = Math.max(this.#fencesMs[at]!, ms);
   }
 
   /**
@@ -73,4 +80,8 @@ export class BallotGate {
       );
     return Math.ceil(hlc.versionMs() + settings().clockSkewMaxMs + LIMITS.hlcReserveMs);
   }
+}
+
+function fenceOf(slot: number): number {
+  return Math.floor(slot / SLOTS_PER_FENCE);
 }

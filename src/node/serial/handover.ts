@@ -53,11 +53,15 @@ export class Handover implements StateHandover {
     if (!this.#isCopied && !isPurge) return;
     const lostMs = isRecovery ? await this.#waitOutLostBallots(lost) : 0;
     const fenceMs = Math.max(lostMs, isTransfer ? await this.#abovePromisesMs() : 0);
+    // Every owner lists a hot partition. It is settled once, after all of them have their fence.
+    const open = new Map<string, Uint8Array>();
     for (const nodeId of partners)
       for await (const partitions of this.#openOn(nodeId, fenceMs))
-        await eachAtOnce(partitions, SERIAL_LIMITS.settlesAtOnce, (partition) =>
-          this.#finish(partition),
-        );
+        for (const partition of partitions)
+          open.set(byteText(partition), new Uint8Array(partition));
+    await eachAtOnce([...open.values()], SERIAL_LIMITS.settlesAtOnce, (partition) =>
+      this.#finish(partition),
+    );
   }
 
   async #finish(partition: Uint8Array): Promise<void> {

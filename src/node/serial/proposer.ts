@@ -49,12 +49,18 @@ interface Waiting {
   proposed: readonly Version[];
   /** It ends its batch, for example after a failure that may concern only one of the commands. */
   runsAlone: boolean;
+  /** The first ballot that a quorum promised to this settle. Any decision since then completes it. */
+  promised: Version | undefined;
+  /** How often this settle still looks for a rival's decision, before it competes again. */
+  watches: number;
   inspections: number;
   failures: number;
 }
 
 /** A read that meets a write in flight inspects once more before it competes with a ballot. */
 const INSPECTIONS = 2;
+/** A rival pauses, finishes an open proposal and decides its own in about this many round trips. */
+const WATCHES = 6;
 const NO_VERSIONS: readonly Version[] = [];
 
 /**
@@ -89,6 +95,8 @@ export class Proposer {
       proposed: NO_VERSIONS,
       // A ballot reads one range.
       runsAlone: submission.command.kind === 'scan',
+      promised: undefined,
+      watches: 0,
       inspections: 0,
       failures: 0,
     };
@@ -161,13 +169,13 @@ export class Proposer {
       traces,
     });
     const isRead = batch.every(
-      (one) => operationOf(one) === 'read' && one.inspections < INSPECTIONS,
+      (one) => one.watches > 0 || (operationOf(one) === 'read' && one.inspections < INSPECTIONS),
     );
     const startMs = clock.monotonicMs();
     const hasQuorum = await (isRead
       ? this.#inspect(round, batch)
       : this.#propose(round, batch, ids));
-    if (!hasQuorum) await this.#handleLoss(round, batch[0]!, startMs);
+    if (!hasQuorum) await this.#handleLoss(round, batch, startMs);
   }
 
   /** Serves reads in one round trip if the partition is at rest. Returns whether a quorum replied. */
@@ -179,8 +187,10 @@ export class Proposer {
     const draft = isDecided && isAgreed ? new Draft(basis) : undefined;
     // A clock that was never compared may miss an expiry. A ballot refuses such a clock.
     const hasValidTime = draft?.usesClock !== true || this.#parts.context.hlc.isCompared();
+    this.#completeSettles(round, basis, batch);
     for (const waiting of batch) {
-      if (draft?.needsDecision === false && hasValidTime)
+      if (waiting.watches > 0) waiting.watches -= 1;
+      else if (draft?.needsDecision === false && hasValidTime)
         this.#complete(waiting, draft.run(waiting.submission.command, draft.newest), round);
       else waiting.inspections += draft === undefined ? 1 : INSPECTIONS;
     }
@@ -208,11 +218,30 @@ export class Proposer {
       if (isCarried) this.#complete(batch[0]!, { kind: 'settled' }, round);
       return isCarried;
     }
+    for (const waiting of batch)
+      if (waiting.submission.command.kind === 'settle' && fallbackOf(waiting) === undefined)
+        waiting.promised ??= ballot;
+    this.#completeSettles(round, basis, batch);
     if (isDecided || proposal === undefined)
       return await this.#decide(round, basis, { batch, versions });
     const isFinished = await round.decide(ballot, finishing(proposal, watermarkMs));
     if (isFinished) this.#parts.counters.finished.inc();
     return isFinished;
+  }
+
+  /** A decision whose first ballot is not below a settle's has the same effect as its own. */
+  #completeSettles(round: Round, basis: DraftBasis, batch: readonly Waiting[]): void {
+    const { isDecided, version } = basis.quorumState;
+    for (const waiting of batch) {
+      const { promised } = waiting;
+      if (promised === undefined) continue;
+      const decided = [
+        isDecided ? version : undefined,
+        ...basis.states.map((one) => one?.head?.version),
+      ];
+      if (decided.some((one) => one !== undefined && !isAbove(promised, one)))
+        this.#complete(waiting, { kind: 'settled' }, round);
+    }
   }
 
   async #decide(
@@ -262,7 +291,7 @@ export class Proposer {
   }
 
   /** Prepares for the next ballot after one without a quorum. @throws KvError if replicas failed */
-  async #handleLoss(round: Round, oldest: Waiting, startMs: number): Promise<void> {
+  async #handleLoss(round: Round, batch: readonly Waiting[], startMs: number): Promise<void> {
     const {
       context: { metadata, metrics, clock, hlc },
       counters,
@@ -290,8 +319,9 @@ export class Proposer {
     counters.contended.inc();
     this.#parts.contended.add(this.#address);
     this.#losses += 1;
+    for (const waiting of batch) if (waiting.promised !== undefined) waiting.watches = WATCHES;
     this.#yieldToRival();
-    const seniority = 1 + (nowMs - oldest.sinceMs) / SERIAL_LIMITS.seniorityMs;
+    const seniority = 1 + (nowMs - batch[0]!.sinceMs) / SERIAL_LIMITS.seniorityMs;
     const backoffMs =
       Math.min(SERIAL_LIMITS.backoffMs, roundTripMs * 2 ** this.#losses) / seniority;
     // However old both rivals are, one must pause for the two round trips of the other's ballot.

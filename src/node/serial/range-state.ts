@@ -63,7 +63,7 @@ export class RangeState {
     { runs, fenceMs, after }: Extract<RangeRequest, { kind: 'list-open' }>,
   ): Promise<SerialReplyBody> {
     const { gate, state, lanes } = this.#parts;
-    if (fenceMs > 0) gate.fence(fenceMs);
+    if (fenceMs > 0) gate.fence(runs, fenceMs);
     // Accepts that were admitted earlier are durable, and visible, once this write is.
     await state.write({ operations: [], priority: 'live' });
     const partitions: Uint8Array[] = [];
