@@ -15,7 +15,7 @@ import type { Counter, Metrics } from '../../env/metrics.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
-import { Backoff } from '../../stdx/backoff.js';
+import { Backoff, backoffMs } from '../../stdx/backoff.js';
 import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { LivenessService, PeerDirectory } from '../services.js';
@@ -28,6 +28,8 @@ import { noMajority, contentionTimeout } from './no-majority.js';
 import { admitFormat } from './older-members.js';
 import { propose } from './proposer.js';
 import type { VoterCaller } from './voter-caller.js';
+
+const BALLOT_TIMEOUTS = { baseMs: LIMITS.metadataBallotMs, maxMs: 16 * LIMITS.metadataBallotMs };
 
 export interface ChangeDriverOptions {
   readonly self: NodeId;
@@ -187,7 +189,7 @@ export class ChangeDriver {
     attempt.round = Math.max(attempt.round, logReplica.promisedRound()) + 1;
     // Increase the timeout with each ballot. Otherwise voters with slow disks could make every
     // ballot fail.
-    const defaultMs = LIMITS.metadataBallotMs * 2 ** Math.min(attempt.ballots, 4);
+    const defaultMs = backoffMs(BALLOT_TIMEOUTS, attempt.ballots);
     const waitMs = buggify('metadata.impatient-proposer') ? 1 : defaultMs;
     attempt.ballots += 1;
     const timeoutMs = Math.max(1, Math.min(waitMs, this.#leftMs(attempt)));

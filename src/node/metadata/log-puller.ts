@@ -7,9 +7,12 @@ import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import type { Random } from '../../env/random.js';
 import type { PeerLink } from '../../env/transport.js';
+import { backoffMs } from '../../stdx/backoff.js';
 import { Deferred } from '../../stdx/deferred.js';
 import type { LivenessService, PeerDirectory } from '../services.js';
 import type { LogReplica } from './log-replica.js';
+
+const FIRST_PULLS = { baseMs: LIMITS.metadataPullMs, maxMs: 16 * LIMITS.metadataPullMs };
 
 /** Retry delay while a caller waits for an epoch. Jitter reduces it by up to half. */
 const RETRY_MS = 100;
@@ -127,7 +130,7 @@ export class LogPuller {
    */
   #pullMs(): number {
     const members = this.#options.logReplica.state()?.members.length;
-    if (members === undefined) return LIMITS.metadataPullMs * 2 ** Math.min(this.#firstPulls, 4);
+    if (members === undefined) return backoffMs(FIRST_PULLS, this.#firstPulls);
     return Math.max(LIMITS.metadataPullMs, members * LIMITS.metadataPullMemberMs);
   }
 
