@@ -1,38 +1,28 @@
-import type { Available } from './availability-watch.js';
 import type { Fault } from '../faults/fault.js';
-import type { TrafficCounts } from '../traffic/traffic-counts.js';
 import type { SimReport } from './report.js';
-import type { RingChanges } from './ring-operator.js';
-import type { ViewBytes } from './view-reader.js';
-import type { Forgotten } from './watermark-watch.js';
+
+type Summed = Pick<
+  SimReport,
+  | 'virtualMs'
+  | 'events'
+  | 'operations'
+  | 'faults'
+  | 'buggified'
+  | 'restarts'
+  | 'linearized'
+  | 'available'
+  | 'trafficCounts'
+  | 'ringChanges'
+  | 'forgotten'
+  | 'viewBytes'
+>;
 
 /** Statistics summed over several runs. */
-export interface Totals {
+export interface Totals extends Summed {
   readonly seeds: number;
   /** Seeds with a violation. */
   readonly found: number;
-  readonly virtualMs: number;
-  readonly events: number;
-  readonly operations: {
-    readonly total: number;
-    readonly acknowledged: number;
-    readonly failed: number;
-    readonly unknown: number;
-  };
-  readonly faults: Readonly<Partial<Record<Fault['kind'], number>>>;
-  readonly buggified: Readonly<Record<string, number>>;
-  readonly restarts: number;
   readonly messages: number;
-  readonly linearized: {
-    readonly keys: number;
-    readonly operations: number;
-    readonly undecided: number;
-  };
-  readonly available: Available;
-  readonly trafficCounts: TrafficCounts;
-  readonly ringChanges: RingChanges;
-  readonly forgotten: Forgotten;
-  readonly viewBytes: ViewBytes;
 }
 
 export const NO_TOTALS: Totals = {
