@@ -5,6 +5,7 @@ import { KvService } from '../../../src/generated/kv/v1/kv.js';
 import { encodeHello } from '../../../src/rpc/wire/peer-frame.js';
 import { endpointOf, startNode, type RealNode } from '../../support/processes/real-node.js';
 import { Stage } from '../../support/processes/stage.js';
+import { firstHello } from '../../support/rpc/grpc-fixtures.js';
 import { RawStream, sendRaw } from '../../support/rpc/raw-peer.js';
 
 let stage: Stage;
@@ -42,18 +43,7 @@ async function endedAfter(
   return { code, received: Buffer.concat(stream.received).toString('latin1') };
 }
 
-/** The hello of a peer that speaks protocol version 1. */
-const HELLO = {
-  nodeId: '00000000000000ff',
-  name: 'x',
-  boot: 1,
-  nonce: '0000000000000001',
-  sequence: 0,
-  wireMin: 1,
-  wireMax: 1,
-  format: 1,
-} as const;
-
+const HELLO = firstHello('ff');
 const GARBAGE = Buffer.alloc(64, 0xff);
 const OVERSIZED = Buffer.alloc(LIMITS.grpcReceiveBytes + 1);
 

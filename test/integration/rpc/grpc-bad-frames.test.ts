@@ -9,6 +9,7 @@ import { SESSION_CHUNK_FIELD, writeClientOp } from '../../../src/rpc/wire/client
 import { encodeHello } from '../../../src/rpc/wire/peer-frame.js';
 import { ProtoWriter } from '../../../src/rpc/wire/proto-writer.js';
 import {
+  firstHello,
   openClientPort,
   openPeer,
   READ,
@@ -166,15 +167,5 @@ describe('a node that receives malformed frames', () => {
 });
 
 function hello(): Buffer {
-  return encodeHello({
-    clusterId: 'c1',
-    nodeId: '00000000000000ff',
-    name: 'x',
-    boot: 1,
-    nonce: '0000000000000001',
-    sequence: 0,
-    wireMin: 1,
-    wireMax: 1,
-    format: 1,
-  });
+  return encodeHello(firstHello('ff'));
 }

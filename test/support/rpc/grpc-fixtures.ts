@@ -47,6 +47,21 @@ export function realEnv(): Omit<ClientServerEnv, 'facade'> & {
   };
 }
 
+/** The hello of a peer that speaks protocol version 1. */
+export function firstHello(name: string): Hello {
+  return {
+    clusterId: 'c1',
+    nodeId: name.padStart(16, '0'),
+    name,
+    boot: 1,
+    nonce: '0000000000000000',
+    sequence: 0,
+    wireMin: 1,
+    wireMax: 1,
+    format: 1,
+  };
+}
+
 /** A peer on a free port. */
 export interface OpenPeer {
   readonly transport: GrpcTransport;
@@ -65,17 +80,7 @@ export async function openPeer(name: string, clock = new SystemClock()): Promise
     seen: 0,
     reply: { kind: 'value', record: Uint8Array.of(1), stamp: STAMP },
   };
-  const hello: Hello = {
-    clusterId: 'c1',
-    nodeId: name.padStart(16, '0'),
-    name,
-    boot: 1,
-    nonce: '0000000000000000',
-    sequence: 0,
-    wireMin: 1,
-    wireMax: 1,
-    format: 1,
-  };
+  const hello = firstHello(name);
   const handler = {
     admit: () => undefined,
     refused: () => undefined,
