@@ -78,8 +78,14 @@ function shortReason({ message, replicas }: KvError): string {
   if (first === undefined) return message;
   let reason = message.replace(TITLE, '');
   for (const tail of TAILS) if (reason.endsWith(tail)) reason = reason.slice(0, -tail.length);
-  const list = reason.lastIndexOf(` (${first.node} `);
-  const end = list === -1 ? -1 : reason.indexOf(')', list);
+  const list = reason.indexOf(` (${first.node} `);
+  // A replica's own message can contain parentheses, so the list ends after the last of them.
+  let after = list;
+  for (const { detail = '' } of replicas) {
+    const at = reason.indexOf(detail, after);
+    if (at !== -1) after = at + detail.length;
+  }
+  const end = list === -1 ? -1 : reason.indexOf(')', after);
   return end === -1 ? reason : reason.slice(0, list) + reason.slice(end + 1);
 }
 

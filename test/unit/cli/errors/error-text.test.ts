@@ -110,6 +110,22 @@ describe('the error text', () => {
     expect(failed([fullAt('n2'), fullAt('n3'), ok('n4')])).not.toContain('-c quorum');
   });
 
+  it.each(['no space (ENOSPC) on /data', 'cannot open /mnt/a)b', 'refused (n2 is busy'])(
+    "keeps a replica's message out of the headline: %s",
+    (message) => {
+      const reply = { kind: 'failed', code: 'KV_CORRUPT', message } as const;
+      const error = explainFailedWrite({
+        ...{ requirement, route, timedOut: true, earlierMayApply: false },
+        outcomes: [ok('n2'), { kind: 'replied', name: 'n3', reply, tookMs: 1.2 }, silent],
+        ...{ supersededBy: undefined, reason: 'no retry (deadline)' },
+      });
+
+      const [headline, states] = text(operationError(error, put)).split('\n');
+      expect(headline).toMatch(/3 replicas, 1 confirmed; no retry \(deadline\)$/);
+      expect(states).toContain(message);
+    },
+  );
+
   it('for a read has no outcome', () => {
     const error = explainFailedRead({
       requirement,
