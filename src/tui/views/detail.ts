@@ -1,6 +1,10 @@
 import type { Area } from '../layout.js';
-import type { Line } from '../line.js';
+import { clean, span, type Line } from '../line.js';
 import type { Theme } from '../theme.js';
+import { shareRows, wrapped } from '../widgets/wrap.js';
+
+/** In a large cluster, a plan can wait for hundreds of nodes. */
+const MAX_WARNING_ROWS = 3;
 
 /** The space available for job details. */
 export interface DetailRoom {
@@ -16,4 +20,15 @@ export interface Detail {
   readonly table: (rows: number) => readonly Line[];
   /** Must be read-only, because the user may paste the line into a shell. */
   readonly command: string;
+}
+
+/** Wraps a job's obstacle, because its end usually says what to do. */
+export function warningLines(
+  text: string | undefined,
+  role: 'warn' | 'bad',
+  { area, theme }: DetailRoom,
+): readonly Line[] {
+  if (text === undefined) return [];
+  const lines = wrapped([span(' ! ')], span(clean(text), role), area.width - 1);
+  return shareRows([lines], MAX_WARNING_ROWS, theme.glyphs.cut);
 }

@@ -189,7 +189,7 @@ function detailOf(state: State, row: JobRow, room: DetailRoom): Detail {
     case 'staged':
       return stagedDetail(state, room);
     case 'repair':
-      return repairDetail(row.of.job, row.rate);
+      return repairDetail(row.of.job, row.rate, room);
   }
 }
 

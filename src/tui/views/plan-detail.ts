@@ -10,7 +10,7 @@ import { topologyOf } from '../planned.js';
 import { shownFacts, type State } from '../state.js';
 import { leftMsOf, rateOf } from '../tracks.js';
 import { drawTable } from '../widgets/table.js';
-import type { Detail, DetailRoom } from './detail.js';
+import { warningLines, type Detail, type DetailRoom } from './detail.js';
 import { stateMark } from './node-state.js';
 import { planNodeColumns, planNodeRows, type PlanNodeRow } from './plan-node-columns.js';
 
@@ -24,7 +24,7 @@ export function planDetail(state: State, plan: PlanView, room: DetailRoom): Deta
     facts: [
       stepLine(plan, room.area.width),
       progressLine(state, plan),
-      waitsLine(planWaits(plan, reports)),
+      ...waitsLines(planWaits(plan, reports), room),
     ],
     table: (rows) => nodeTable(state, { rows, room, topology }),
     command: `kv job watch ${jobOf(plan)}`,
@@ -40,7 +40,7 @@ export function stagedDetail(state: State, room: DetailRoom): Detail {
   return {
     facts: [
       ...(preview === undefined ? [loadingLine()] : [movesLine(preview)]),
-      ...failed.map(({ message }): Line => [span(' ! '), span(clean(message), 'warn')]),
+      ...failed.flatMap(({ message }) => warningLines(message, 'warn', room)),
     ],
     table: (rows) => nodeTable(state, { rows, room, topology }),
     // This command reports whether the change can start, and how to start it.
@@ -74,11 +74,11 @@ function stepLine({ step, driver }: PlanView, width: number): Line {
 }
 
 /** Renders a line even when the plan is not blocked, to keep the layout stable. */
-function waitsLine(waits: readonly string[]): Line {
-  if (waits.length === 0) return [span(' not blocked', 'dim')];
+function waitsLines(waits: readonly string[], room: DetailRoom): readonly Line[] {
+  if (waits.length === 0) return [[span(' not blocked', 'dim')]];
   const text = clean(waits.join('; '));
   // Only a wait with a reason needs operator action.
-  return text.includes(': ') ? [span(' ! '), span(text, 'warn')] : [span(` ${text}`, 'dim')];
+  return text.includes(': ') ? warningLines(text, 'warn', room) : [[span(` ${text}`, 'dim')]];
 }
 
 function progressLine(state: State, plan: PlanView): Line {

@@ -11,17 +11,21 @@ import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { formatClock } from '../format.js';
 import { clean, span, type Line } from '../line.js';
-import type { Detail } from './detail.js';
+import { warningLines, type Detail, type DetailRoom } from './detail.js';
 
 /** Shows a repair's current step, progress and problems. */
-export function repairDetail(job: RepairJobView, rate: number | undefined): Detail {
+export function repairDetail(
+  job: RepairJobView,
+  rate: number | undefined,
+  room: DetailRoom,
+): Detail {
   const { id, state, node } = job;
   const isRunning = state === 'running';
   const at = job.resumedAtMs === undefined ? '' : ` at ${formatClock(job.resumedAtMs)}`;
   return {
     facts: [
       ...(isRunning && job.step !== '' ? [[span(` now ${clean(repairStep(job))}`)] as Line] : []),
-      ...warning(repairProblem(job), state === 'running' ? 'warn' : 'bad'),
+      ...warningLines(repairProblem(job), isRunning ? 'warn' : 'bad', room),
       [
         span(
           ` ${count(job.done)}/${count(job.ranges)} ranges: ${count(job.done - job.repaired - job.failed)} in sync, ${count(job.repaired)} repaired, `,
@@ -35,7 +39,7 @@ export function repairDetail(job: RepairJobView, rate: number | undefined): Deta
         ),
         ...(rate === undefined ? [] : [span(`   ${formatSize(rate)}/s now`, 'info')]),
       ],
-      ...warning(repairSlowness(job), 'warn'),
+      ...warningLines(repairSlowness(job), 'warn', room),
       [
         span(
           ` driven by ${clean(node)}   started ${formatClock(job.startedAtMs)}, ran for ${formatDuration(job.tookMs)}`,
@@ -53,10 +57,6 @@ const count = formatCount;
 
 function awayText({ away }: RepairJobView): string {
   return away.length === 0 ? '' : ` (without ${clean(namesText(away))})`;
-}
-
-function warning(text: string | undefined, role: 'warn' | 'bad'): readonly Line[] {
-  return text === undefined ? [] : [[span(' ! '), span(clean(text), role)]];
 }
 
 function note(text: string | undefined): readonly Line[] {

@@ -86,6 +86,19 @@ describe('the jobs view', () => {
     expect(text(bench)).toContain('no driver: no voter is up');
   });
 
+  it('wraps a long obstacle of a plan or a repair, on at most three rows', () => {
+    const long = `n6: ${'too few owners respond, '.repeat(4)}so start n4`;
+    const bench = atJobs([80, 24]).tick(withPlan({ waitsFor: long }));
+    expect(text(bench)).toContain('so start n4\n');
+    bench.tick(withPlan({ waitsFor: long.repeat(50) }));
+    expect(lines(bench).filter((line) => line.includes('owners respond'))).toHaveLength(3);
+    expect(text(bench)).toMatch(/NODE +STATE/);
+
+    const jobs = [fakeRepair({ problem: long })];
+    bench.do({ type: 'repairs', results: [{ node: 'n2', jobs, problem: '' }] }).press('j');
+    expect(text(bench)).toContain('so start n4\n');
+  });
+
   it('shows why a repair is stalled or throttled', () => {
     const bench = atJobs([80, 24]);
     const job = fakeRepair({ problem: 'n4 refused', slowedBy: 'n3 is busy', restarts: 1 });
