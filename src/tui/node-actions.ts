@@ -60,6 +60,7 @@ export const NODE_ACTIONS: readonly NodeAction[] = [
     id: 'node:drain',
     args: (node) => [node],
     effect: 'Its clients move to other nodes. It remains a replica.',
+    next: 'The command for that check is kv node safe-to-stop.',
     appliesTo: ({ report }) => report?.drained === false,
   },
   {

@@ -118,7 +118,7 @@ function textOf(
   const rest = queuedBytes === 0 ? '' : ' Some requests are still in flight.';
   return document([
     `${subject} is drained: it accepts no clients but remains a replica.${rest}`,
-    'You can stop it now, or resume it to accept clients again.',
-    ...adviceLines([`kv node resume ${words}`], options),
+    'Check that it is safe to stop, or resume it to accept clients again.',
+    ...adviceLines([`kv node safe-to-stop ${words}`, `kv node resume ${words}`], options),
   ]);
 }

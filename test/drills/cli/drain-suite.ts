@@ -8,7 +8,7 @@ export function drainSuite({ kv, json }: Pick<TopologySuiteParts, 'kv' | 'json'>
       const drained = await kv('node', 'drain', 'n2');
       expect(drained).toMatchObject({ code: 0, stderr: '' });
       expect(drained.stdout).toBe(
-        'n2 is drained: it accepts no clients but remains a replica.\nYou can stop it now, or resume it to accept clients again.\ntry: kv node resume n2\n',
+        'n2 is drained: it accepts no clients but remains a replica.\nCheck that it is safe to stop, or resume it to accept clients again.\ntry: kv node safe-to-stop n2\n     kv node resume n2\n',
       );
       const [status, put] = await Promise.all([
         kv('status'),
@@ -60,7 +60,7 @@ export function drainSuite({ kv, json }: Pick<TopologySuiteParts, 'kv' | 'json'>
   describe('a machine', () => {
     it('is drained, put in maintenance and previewed for a decommission with --host', async () => {
       expect((await kv('node', 'drain', '--host', 'n2')).stdout).toMatch(
-        /^host n2 \(n2\) is drained: .*\n.*\ntry: kv node resume --host n2\n$/,
+        /^host n2 \(n2\) is drained: .*\n.*\ntry: kv node safe-to-stop --host n2\n +kv node resume --host n2\n$/,
       );
       const resumed = await json('node', 'resume', '--host', 'n2');
       expect(resumed.result).toMatchObject({ host: 'n2', nodes: [{ node: 'n2', drained: false }] });

@@ -32,7 +32,7 @@ it('the dashboard runs every action and reads keys, also after its only endpoint
   await act('gaD', /kv node decommission n1[^]*moves/, /Plan p-\d+ started/);
   await cluster.node('n1').process.ended;
   await session.see(/@n2[^]*3 nodes: 3 up/);
-  await act('gad', /kv node drain n2/, /n2 is drained/);
+  await act('gad', /kv node drain n2/, /n2 is drained[^]*kv node safe-to-stop/);
   await session.see(/n2 +(not ready|drained)/);
   await act('au', /kv node resume n2/, /n2 is accepting clients/);
   await act('ac', /kv compact --node n2/, /^ done/m);
