@@ -160,7 +160,7 @@ export class PlanFollower {
       const runs = (await inTurns(this.#parts.clock, runsOf(view, namespace))).get(ownId) ?? [];
       if (hasEnded()) return;
       if (leavesIn(runs) === 0) continue;
-      state.waitsFor = `${this.#namesOf([ownId])} to clear stale data from its new ranges`;
+      state.waitsFor = 'clearing stale data from the new ranges';
       await clear({ namespace: namespace.id, runs, origin }, state.signal);
       if (hasEnded()) return;
     }
@@ -302,7 +302,7 @@ export class PlanFollower {
     // Without the fence, nodes unaware of this step could still acknowledge a write routed under an
     // older epoch, and the move would miss it.
     if (!isFenced(owners, { dcOf, does: has, isForgotten }))
-      return `${this.#namesOf(owners.write.filter((id) => !has(id) && !isForgotten(id)))} to apply the step`;
+      return `the step has not reached ${this.#namesOf(owners.write.filter((id) => !has(id) && !isForgotten(id)))}`;
     if (owners.write.every(isForgotten)) return undefined;
     const isEnough = (partners: readonly NodeId[]): boolean =>
       isCovered(owners, { dcOf, does: (id) => has(id) && partners.includes(id), isForgotten });

@@ -34,7 +34,7 @@ const NODES: readonly PlanNodeView[] = [
     diskFreeBytes: 2 ** 40,
     report: {
       ...{ plan: 12, stepEpoch: 14, isDone: false, ranges: 384, rangesDone: 240 },
-      ...{ movedBytes: 5_000_000_000, waitsFor: 'n2 to apply the step' },
+      ...{ movedBytes: 5_000_000_000, waitsFor: 'the step has not reached n2' },
       slowedBy: 'n2 keeps clients waiting',
       streams: [
         {
@@ -67,7 +67,7 @@ export const TOPOLOGY: TopologyView = {
     step: 'write-both',
     paused: true,
     changes: CHANGES.slice(0, 1),
-    waitsFor: 'n4: n2 to apply the step',
+    waitsFor: 'n4: the step has not reached n2',
     driver: 'n1',
     pausedFor: 'n4',
     stalledMs: 1_250.5,

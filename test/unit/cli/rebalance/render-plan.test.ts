@@ -98,8 +98,8 @@ describe('plan output', () => {
       '\npaused: joining node n6 is down; start it or cancel the plan\n',
     );
     expect(of({ waitsFor: 'n6: too few owners' })).toContain('\nwaiting for n6: too few owners\n');
-    const reported = of({ waitsFor: '' }, { waitsFor: 'n2 to apply the step' });
-    expect(reported).toContain('\nwaiting for n6: n2 to apply the step\n');
+    const reported = of({ waitsFor: '' }, { waitsFor: 'the step has not reached n2' });
+    expect(reported).toContain('\nwaiting for n6: the step has not reached n2\n');
     expect(of({ waitsFor: '' })).not.toContain('waiting');
   });
 
