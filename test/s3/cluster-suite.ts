@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { findBackup } from '../../src/cli/backup/backup-calls.js';
 import type { BackupJobView } from '../../src/core/backup/backup-views.js';
 import type { ObjectStore } from '../../src/host/objects/object-store.js';
+import { defined } from '../support/defined.js';
 import { collect, contentOf, entriesOf, MIB } from '../support/objects/contents.js';
 import { S3_ENV } from '../support/objects/fake-s3.js';
 import { RealCluster } from '../support/processes/real-cluster.js';
@@ -133,6 +134,15 @@ export function clusterSuite(
     await resultOf(offline('verify'));
   });
 
+  it('back up on a schedule', async () => {
+    const before = await completeIds();
+    await resultOf(online('schedule', BUCKET, '--every', '1d'));
+    await expect
+      .poll(async () => (await completeIds()).length, { timeout: 60_000, interval: 1_000 })
+      .toBeGreaterThan(before.length);
+    await resultOf(online('schedule', '--off'));
+  });
+
   it('show keys and values only in a plain bucket, and credentials nowhere', async () => {
     const all = Buffer.concat(
       (await objectsIn(await server.open(''), 'prod')).map(([, bytes]) => bytes),
@@ -147,11 +157,15 @@ export function clusterSuite(
       expect(stdout + stderr).not.toMatch(/testsecret|AGE-SECRET|Warning:/);
   });
 
-  it(`are restored into ${size} nodes`, async () => {
+  it(`are restored into ${size} nodes by two workers`, async () => {
     for (const node of cluster.running()) await node.process.kill();
     const target = await RealCluster.start(fresh, size);
-    await resultOf(
-      fresh.json(['restore', BUCKET, ...access, '-e', target.endpoints(), '--timeout', '60s']),
+    const restore = [
+      ...['restore', BUCKET, ...access, '-e', target.endpoints(), '--timeout', '60s'],
+      ...['--backup', defined((await completeIds()).at(-1)), '--temp-dir', fresh.dir],
+    ];
+    await Promise.all(
+      ['1/2', '2/2'].map((worker) => resultOf(fresh.json([...restore, '--worker', worker]))),
     );
     const client = target.client();
     const restored = [];
