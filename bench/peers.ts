@@ -63,14 +63,13 @@ async function measure(
   const rounds = new Map<string, Round>();
   for (const [valueBytes, concurrencies] of CASES) {
     const data = new DataSet('user', keys, valueBytes);
-    const put = (n: number, worker: number): Promise<unknown> =>
-      store.put(data.key(n * 7_919), data.value(n), worker);
+    const put = (n: number): Promise<unknown> => store.put(data.key(n * 7_919), data.value(n));
     const get = async (n: number): Promise<void> => {
       if (!(await store.get(data.key(n * 7_919)))) throw new Error('a key is missing');
     };
     await Promise.all(
       Array.from({ length: LOADERS }, async (_, worker) => {
-        for (let n = worker; n < keys; n += LOADERS) await put(n, worker);
+        for (let n = worker; n < keys; n += LOADERS) await put(n);
       }),
     );
     for (const [name, operate] of Object.entries({ put, get })) {
@@ -92,7 +91,7 @@ async function curveOf(store: Contender, { durationMs, warmUpMs, keys }: Options
     const [tally, steal] = [new Tally(), stealMeter()];
     await openLoop({ clock, perSecond, durationMs: ms, tally: () => tally }, async (n) => {
       const key = data.key((perSecond + n) * 7_919);
-      if (n % 6 === 0) await store.put(key, data.value(n), (n / 6) % LOADERS);
+      if (n % 6 === 0) await store.put(key, data.value(n));
       else if (!(await store.get(key))) throw new Error('a key is missing');
     });
     const msAt = (percent: number): number => Number(tally.all().percentile(percent).toFixed(1));

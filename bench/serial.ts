@@ -59,19 +59,19 @@ const CONTENTIONS: readonly Contention[] = [
 ];
 
 type Store = Omit<Contender, 'stop'>;
-type Operate = (store: Store, n: number, worker: number) => Promise<unknown>;
+type Operate = (store: Store, n: number) => Promise<unknown>;
 
 /** Returns the rounds of each store. They take turns, so a change of machine speed hits all. */
 async function uncontended(stores: readonly Store[], options: Options): Promise<Rounds[]> {
   const data = new DataSet('user', options.keys, VALUE_BYTES);
-  const put: Operate = (store, n, worker) => store.put(data.key(n * 7_919), data.value(n), worker);
+  const put: Operate = (store, n) => store.put(data.key(n * 7_919), data.value(n));
   const get: Operate = async (store, n) => {
     if (!(await store.get(data.key(n * 7_919)))) throw new Error('a key is missing');
   };
   for (const store of stores)
     await Promise.all(
       Array.from({ length: IN_FLIGHT }, async (_, worker) => {
-        for (let n = worker; n < options.keys; n += IN_FLIGHT) await put(store, n, worker);
+        for (let n = worker; n < options.keys; n += IN_FLIGHT) await put(store, n);
       }),
     );
   const run = async (operate: Operate): Promise<Round[]> => {
@@ -92,7 +92,7 @@ async function inTurns(
   for (let leftMs = durationMs; leftMs > 0; leftMs -= TURN_MS)
     for (const [at, store] of stores.entries()) {
       const loop = { pids: store.pids, inFlight: IN_FLIGHT, durationMs: Math.min(TURN_MS, leftMs) };
-      rounds[at]!.push(await closedLoop(loop, (n, worker) => operate(store, n, worker)));
+      rounds[at]!.push(await closedLoop(loop, (n) => operate(store, n)));
     }
   return rounds;
 }

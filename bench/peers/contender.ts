@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 /** A running cluster of some store, with a client. */
 export interface Contender {
   readonly pids: readonly number[];
-  put(key: Uint8Array, value: Uint8Array, worker: number): Promise<unknown>;
+  put(key: Uint8Array, value: Uint8Array): Promise<unknown>;
   /** Resolves to whether the key was found. */
   get(key: Uint8Array): Promise<boolean>;
   stop(): Promise<void>;

@@ -41,33 +41,38 @@ export async function startValkey(): Promise<Contender> {
   execFileSync('valkey-cli', create, { timeout: 60_000 });
   await servers.logged('Cluster state changed: ok', NODES);
 
-  // WAIT blocks its connection, so each writer has its own. Readers share one per master.
-  const connections = new Map<number, Redis>();
-  const route = (key: Uint8Array, worker: number): readonly [Redis, string] => {
+  const connections: Redis[] = [];
+  const connect = (master: number): Redis => {
+    const options = { host: '127.0.0.1', port: ports[master], enableAutoPipelining: true };
+    const redis = new library.Redis(options);
+    connections.push(redis);
+    return redis;
+  };
+  // WAIT blocks its connection, so each put in flight has its own. Readers share one per master.
+  const readers = TAGS.map((_, master) => connect(master));
+  const idleWriters = TAGS.map((): Redis[] => []);
+  const route = (key: Uint8Array): readonly [master: number, name: string] => {
     const master = tokenOf(key) % TAGS.length;
-    const id = worker * TAGS.length + master;
-    const redis =
-      connections.get(id) ??
-      new library.Redis({ host: '127.0.0.1', port: ports[master], enableAutoPipelining: true });
-    connections.set(id, redis);
-    return [redis, `${TAGS[master]}${utf8Decode(key)}`];
+    return [master, `${TAGS[master]}${utf8Decode(key)}`];
   };
   return {
     pids: servers.pids,
-    put: async (key, value, worker) => {
-      const [redis, name] = route(key, worker);
+    put: async (key, value) => {
+      const [master, name] = route(key);
+      const redis = idleWriters[master]!.pop() ?? connect(master);
       const [, replicas] = await Promise.all([
         redis.set(name, asBuffer(value)),
         redis.wait(1, 10_000),
       ]);
+      idleWriters[master]!.push(redis);
       if (replicas < 1) throw new Error('no replica confirmed the write');
     },
     get: async (key) => {
-      const [redis, name] = route(key, 0);
-      return (await redis.getBuffer(name)) !== null;
+      const [master, name] = route(key);
+      return (await readers[master]!.getBuffer(name)) !== null;
     },
     stop: async () => {
-      for (const redis of connections.values()) redis.disconnect();
+      for (const redis of connections) redis.disconnect();
       await servers.stop();
     },
   };
