@@ -33,9 +33,13 @@ import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js
 import { keepShapes } from '../../stdx/keep-shapes.js';
 import { QueueFull, type AdmitsCluster } from '../transport.js';
 import { Linger } from './linger.js';
+import { ScavengePacer } from './scavenge-pacer.js';
 
 /** Throughput, in bytes per ms, at which the largest message takes half the request timeout. */
 const FAST = (2 * LIMITS.streamMessageBytes) / LIMITS.requestMs;
+
+/** All clients of a thread share its heap. */
+const pacer = new ScavengePacer();
 
 /** State that the sessions of one client share. */
 export interface SessionGroup {
@@ -309,6 +313,8 @@ export class SessionStream {
     const remainingMs = operation.remainingMs(operation.sentMs);
     const { id, request } = operation;
     writeClientOp(writer, { id, request, remainingMs });
+    pacer.started();
+    pacer.allocated(operation.bytes, operation.sentMs);
   }
 
   /** Returns the error for a request that this node would misread. */
@@ -355,6 +361,7 @@ export class SessionStream {
 
   #frame(bytes: Uint8Array): void {
     this.#lastFrameMs = this.#clock.monotonicMs();
+    pacer.allocated(bytes.length, this.#lastFrameMs);
     const frame = decodeServerFrame(bytes);
     if ((frame.leave ?? frame.idle) === true) this.leave(frame.idle === true);
     this.#settle(frame.results);

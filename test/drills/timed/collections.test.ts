@@ -78,6 +78,25 @@ it('a backlog does not send later requests to the old generation', async () => {
   expect(Math.abs(parseInt(stdout))).toBeLessThan(1024 * 1024);
 });
 
+it('a program that reads 10 KB values frees them before they start a full collection', async () => {
+  const program = `
+    const { connect } = await import(${JSON.stringify(PACKAGE_ENTRY)});
+    const kv = await connect('${node.client.host}:${node.client.port}');
+    await kv.put('large', new Uint8Array(10_000));
+    let peak = 0;
+    for (let i = 0; i < 1_000; i++) {
+      await Promise.all([1, 2, 3, 4].map(() => kv.get('large')));
+      peak = Math.max(peak, process.memoryUsage().arrayBuffers);
+    }
+    console.log(peak);
+    await kv.close();`;
+  // The young generation of a long-running program, on every version of Node.js.
+  const flags = ['--min-semi-space-size=16', '--max-semi-space-size=16', '--input-type=module'];
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags, '-e', program]);
+  // Left alone, V8 lets 32 MiB pile up.
+  expect(Number(stdout)).toBeLessThan(16 * 1024 * 1024);
+});
+
 it('V8 does not start to shrink the heap of a node, as it does for other programs', async () => {
   const trace = process.version.startsWith('v20.') ? 'gc-verbose' : 'memory-reducer';
   const traced = [process.execPath, `--trace-${trace}`, '--gc-memory-reducer-start-delay-ms=1'];
