@@ -12,8 +12,8 @@ import { namesText } from '../stdx/wording.js';
 import type { HashTree } from '../store/api/access.js';
 import { Sweeper } from '../store/api/open.js';
 import type { AdminService } from './admin/admin-service.js';
-import { awaitedData } from './admin/awaited-data.js';
 import type { EventLog } from './admin/event-log.js';
+import { awaitedData, missingPeers } from './admin/readiness-checks.js';
 import type { NodeReadiness } from './admin/node-readiness.js';
 import type { BackupService } from './backup/backup-service.js';
 import { PART_METHOD } from './backup/part-messages.js';
@@ -206,6 +206,13 @@ export class KvNode {
     const view = metadata.current();
     const { recovery } = repair.cycle.report();
     return view && awaitedData(view.metadata, { name: this.name, recovery }, membership);
+  }
+
+  /** Says why the node seems cut off from its data centre, if it does. */
+  missingPeers(): string | undefined {
+    const { metadata, membership } = this.#services;
+    const view = metadata.current();
+    return view && missingPeers(view.metadata, this.name, membership);
   }
 
   /** Reads and changes the cluster metadata. */

@@ -427,6 +427,7 @@ function httpFacade(
     },
     refuseMetrics: metricsGuard(metricsAccess, tls, () => node()?.metadata.current()?.metadata),
     awaitedData: () => node()?.awaitedData(),
+    missingPeers: () => node()?.missingPeers(),
     notReady: () => {
       const running = node();
       if (running === undefined) return starting().message;

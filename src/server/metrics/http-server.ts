@@ -13,6 +13,8 @@ export interface HttpFacade {
   notReady(): string | undefined;
   /** A further reason, for `/readyz?data`. */
   awaitedData?(): string | undefined;
+  /** A further reason, for `/readyz?peers`. */
+  missingPeers?(): string | undefined;
   /** Returns why a connection may not read the metrics, or undefined if it may. */
   refuseMetrics(inbound: Inbound): string | undefined;
 }
@@ -126,8 +128,11 @@ async function respond(
       reply(response, 200, 'alive\n');
       return;
     case '/readyz': {
-      const needsData = new URLSearchParams(request.url?.split('?')[1]).has('data');
-      const reason = facade.notReady() ?? (needsData ? facade.awaitedData?.() : undefined);
+      const checks = new URLSearchParams(request.url?.split('?')[1]);
+      const reason =
+        facade.notReady() ??
+        (checks.has('data') ? facade.awaitedData?.() : undefined) ??
+        (checks.has('peers') ? facade.missingPeers?.() : undefined);
       reply(response, reason === undefined ? 200 : 503, `${reason ?? 'ready'}\n`);
       return;
     }

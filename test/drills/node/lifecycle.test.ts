@@ -55,6 +55,17 @@ describe('a node process', () => {
     expect(posted.status).toBe(405);
   });
 
+  it('fails /readyz?peers, but not /readyz, once most of its data centre is gone', async () => {
+    const cluster = await RealCluster.start(stage, 3);
+    const n1 = cluster.node('n1');
+    expect((await get(n1, '/readyz?peers')).status).toBe(200);
+    for (const name of ['n2', 'n3']) cluster.node(name).process.signal('SIGKILL');
+    await expect
+      .poll(async () => (await get(n1, '/readyz?data&peers')).status, { timeout: 30_000 })
+      .toBe(503);
+    expect((await get(n1, '/readyz')).status).toBe(200);
+  });
+
   it('keeps its data across a drain, and restarts on new ports without --init', async () => {
     const first = await startNode(stage, 'n1', ['--init']);
     const put = await stage.command(['put', 'k', 'v', '-e', first.ready.listen]);

@@ -85,3 +85,16 @@ it('a node that recovers lost data holds the disruption budget until it is done'
   expect(node.readiness.refusesClients()).toBeUndefined();
   await cluster.until(() => node.awaitedData() === undefined);
 });
+
+it('only the node that is cut off reports missing peers, until it reaches them again', async () => {
+  const cluster = await BootedCluster.of(3);
+  const reasons = () => NAMES.map((name) => cluster.at(name).node.missingPeers());
+  cluster.isolate('n2');
+  await cluster.until(() => reasons()[1] !== undefined, 6_000);
+  await cluster.until(() => cluster.sees('n1', 'n2') === 'down');
+  expect(reasons()).toEqual([undefined, expect.stringContaining('1 of the 3 nodes'), undefined]);
+  expect(cluster.at('n2').node.readiness.refusesClients()).toBeUndefined();
+
+  cluster.network.healAll();
+  await cluster.until(() => reasons()[1] === undefined);
+});

@@ -22,3 +22,20 @@ export function awaitedData(
   if (recovery === undefined || recovery.droppedFrame === true) return undefined;
   return `the node is recovering lost data: ${recovery.back} of ${recovery.ranges} ranges are back`;
 }
+
+/**
+ * Says why the node is probably cut off, for the load balancer of clients that cannot retry
+ * elsewhere. Suspected peers count as missing, because it takes seconds more to declare them down.
+ */
+export function missingPeers(
+  { members }: ClusterMetadata,
+  name: string,
+  liveness: Pick<LivenessService, 'stateOf'>,
+): string | undefined {
+  const present = members.filter(({ state }) => state !== 'removed');
+  const dc = present.find((one) => one.name === name)?.dc;
+  const local = present.filter((one) => one.dc === dc);
+  const reached = local.filter(({ nodeId }) => liveness.stateOf(nodeId) === 'up').length;
+  if (2 * reached >= local.length) return undefined;
+  return `the node reaches only ${reached} of the ${local.length} nodes in ${dc ?? ''}, counting itself`;
+}
