@@ -113,8 +113,9 @@ async function measure(): Promise<void> {
 }
 
 function checkKeys(): Record<'keys' | 'wrongKeys' | 'undecidedKeys', number> {
-  const counts = { keys: workload.keys.length, wrongKeys: 0, undecidedKeys: 0 };
-  for (const key of workload.keys) {
+  const keys = workload.keys();
+  const counts = { keys: keys.length, wrongKeys: 0, undecidedKeys: 0 };
+  for (const key of keys) {
     const violations = checkKey(key);
     if (violations === 'undecided') counts.undecidedKeys += 1;
     else if (violations.length > 0 && ++counts.wrongKeys <= WRONG_KEYS_PRINTED) {

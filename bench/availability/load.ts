@@ -64,7 +64,7 @@ export class Load {
     const { library, workload } = this.#parts;
     this.#stopped.abort();
     await this.flush();
-    await eachAtOnce(workload.keys, FINAL_READS_AT_ONCE, async (key) => {
+    await eachAtOnce(workload.keys(), FINAL_READS_AT_ONCE, async (key) => {
       const call = beginCall(key, 'library', 'get');
       await callLibrary(library, key, call);
       end(call, 'ok');

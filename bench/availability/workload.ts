@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto';
+import { deserialize, serialize } from 'node:v8';
 import type { Call, Key, Mode, Path } from './history.js';
 
 /** A new key then takes its place, so the time to check a history grows linearly with its calls. */
@@ -24,8 +25,18 @@ const ROWS = MIX.flatMap((row) => Array.from({ length: row[2] }, () => row));
 
 /** Chooses the calls, and keeps their history by key. */
 export class Workload {
-  readonly keys: Key[] = [];
+  #count = 0;
   readonly #inUse = new Map<string, Key>();
+  /** Keys that get no more calls. */
+  #retired: Key[] = [];
+  /** Finished keys leave the heap. Marking a million calls would take both cores from the nodes. */
+  readonly #packed: Buffer[] = [];
+
+  /** Returns all keys. Call it when the load has ended. */
+  keys(): Key[] {
+    for (const bytes of this.#packed.splice(0)) this.#retired.push(deserialize(bytes) as Key);
+    return [...this.#retired, ...this.#inUse.values()];
+  }
 
   next(): readonly [Key, Call] {
     const [path, mode] = ROWS[randomInt(ROWS.length)]!;
@@ -38,10 +49,18 @@ export class Workload {
   #keyAt(place: string, mode: Mode): Key {
     const used = this.#inUse.get(place);
     if (used !== undefined && used.calls.length < CALLS_PER_KEY) return used;
-    const key = { name: `${place}.${this.keys.length}`, mode, calls: [] };
+    if (used !== undefined) this.#retire(used);
+    const key = { name: `${place}.${this.#count++}`, mode, calls: [] };
     this.#inUse.set(place, key);
-    this.keys.push(key);
     return key;
+  }
+
+  #retire(key: Key): void {
+    const pending = [key];
+    for (const one of this.#retired)
+      if (one.calls.some(({ endMs }) => endMs === Infinity)) pending.push(one);
+      else this.#packed.push(serialize(one));
+    this.#retired = pending;
   }
 }
 
