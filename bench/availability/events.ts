@@ -48,9 +48,13 @@ export const EVENTS: readonly EventKind[] = [
   { name: 'decommission', isFault: false, needs: 'join', run: decommission },
 ];
 
-/** Stops each node as soon as the one before has written its ready file. */
+/**
+ * Stops each node as soon as the one before has written its ready file. An upgrade first asks whether
+ * that is safe, as `kv cluster restart` does in the manual's procedure.
+ */
 async function roll({ cluster, step }: Scene, build: Build = cluster.build): Promise<void> {
   for (const node of cluster.nodes) {
+    if (node.isOld) await cluster.command('node', 'safe-to-stop', node.name, '--wait');
     step(`stopping ${node.name}`);
     await node.stop('SIGTERM');
     step(`starting ${node.name}`);
