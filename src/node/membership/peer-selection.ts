@@ -19,7 +19,8 @@ export type Draw = (bound: number) => number;
 
 /**
  * Selects distinct peers for one round: up to `fanout` random live nodes, and sometimes a down node
- * or a seed. The more nodes are down, the more likely it is to pick one.
+ * or a seed. The more nodes are down, the more likely it is to pick one. If several are down, they
+ * also get the places that no live node takes, or the dead would hide one that is reachable again.
  */
 export function selectPeers(
   { live, down, seeds }: Candidates,
@@ -27,7 +28,10 @@ export function selectPeers(
   draw: Draw,
 ): readonly NodeId[] {
   const chosen = new Set(sample(live, fanout, draw));
-  if (down.length > 0 && draw(live.length + 1) < down.length) chosen.add(down[draw(down.length)]!);
+  if (down.length > 1 && live.length < fanout)
+    for (const peer of sample(down, fanout - live.length, draw)) chosen.add(peer);
+  else if (down.length > 0 && draw(live.length + 1) < down.length)
+    chosen.add(down[draw(down.length)]!);
   if (seeds.length > 0 && (chosen.size === 0 || draw(SEED_EVERY) === 0))
     chosen.add(seeds[draw(seeds.length)]!);
   return [...chosen];

@@ -98,3 +98,23 @@ it('only the node that is cut off reports missing peers, until it reaches them a
   cluster.network.healAll();
   await cluster.until(() => reasons()[1] === undefined);
 });
+
+it('two survivors find each other soon after a partition, although most peers are dead', async () => {
+  const cluster = await BootedCluster.of(5);
+  for (const name of ['n1', 'n2', 'n3']) cluster.kill(name);
+  const see = (state: string) => () =>
+    cluster.sees('n4', 'n5') === state && cluster.sees('n5', 'n4') === state;
+  const tookMs: number[] = [];
+  for (let round = 0; round < 12; round++) {
+    cluster.isolate('n5');
+    await cluster.until(see('down'));
+    await cluster.scheduler.advance(5_000 + 170 * round);
+    cluster.network.healAll();
+    const healedMs = cluster.scheduler.nowMs();
+    await cluster.until(see('up'));
+    tookMs.push(cluster.scheduler.nowMs() - healedMs);
+  }
+
+  // A call must succeed if it has a quorum for three quarters of its 5 s.
+  expect(Math.max(...tookMs), tookMs.join()).toBeLessThan(3_500);
+});
