@@ -1,3 +1,4 @@
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 
 /**
@@ -28,7 +29,8 @@ export function selectPeers(
   draw: Draw,
 ): readonly NodeId[] {
   const chosen = new Set(sample(live, fanout, draw));
-  if (down.length > 1 && live.length < fanout)
+  // Among very many, a few more tries would rarely help, and each would keep a link dialling.
+  if (down.length > 1 && down.length <= GOSSIP_LIMITS.downLinks && live.length < fanout)
     for (const peer of sample(down, fanout - live.length, draw)) chosen.add(peer);
   else if (down.length > 0 && draw(live.length + 1) < down.length)
     chosen.add(down[draw(down.length)]!);
