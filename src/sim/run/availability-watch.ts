@@ -99,10 +99,11 @@ export class AvailabilityWatch {
     return available;
   }
 
-  #isExcused(operation: EndedOperation, { code, replicas, row, unsafeRetry }: KvError): boolean {
-    // The key's state, the request or the caller's clock is at fault.
-    if (!row.retryable && unsafeRetry === undefined && code !== 'KV_SUPERSEDED') return true;
-    if (replicas.some(({ state }) => state === 'corrupt')) return true;
+  #isExcused(operation: EndedOperation, error: KvError): boolean {
+    // After an unanswered attempt, a refusal of the retry is reported as the cause of a timeout.
+    const isRetryRefused = error.cause instanceof KvError && isCallersFault(error.cause);
+    if (isCallersFault(error) || isRetryRefused) return true;
+    if (error.replicas.some(({ state }) => state === 'corrupt')) return true;
     const longAgoMs = operation.startMs - NOTICE_MS;
     return this.#reachableShare(operation, this.#between(longAgoMs - 25_000, longAgoMs)) === 0;
   }
@@ -182,6 +183,11 @@ export class AvailabilityWatch {
   #isRight(clock: MachineClock): boolean {
     return Math.abs(clock.wallMs() - this.#trueClock.wallMs()) < CLOCK_MS;
   }
+}
+
+/** Whether the key's state, the request or the caller's clock is at fault. */
+function isCallersFault({ code, row, unsafeRetry }: KvError): boolean {
+  return !row.retryable && unsafeRetry === undefined && code !== 'KV_SUPERSEDED';
 }
 
 function aftermathMs(fault: Fault): number {
