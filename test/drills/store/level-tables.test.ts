@@ -16,6 +16,7 @@ import { Manifest } from '../../../src/store/io/level/tables/manifest.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 const ZEROS = 4_096;
+const ALL = { gte: new Uint8Array(0), lt: Uint8Array.of(0xff) };
 
 let path: string;
 let disk: LevelDisk;
@@ -37,7 +38,10 @@ interface Content {
   readonly keyBytes?: number;
 }
 
-/** Writes entries to a new folder and flushes them to tables. The map stays open. */
+/**
+ * Writes entries to tables in a new folder. The map stays open. No compaction is left to run,
+ * because closing would abort it and leave a table that the MANIFEST does not list.
+ */
 async function filled(content: Content): Promise<Storage> {
   const { folder, entries, valueBytes, isEven = false, keyBytes = 8 } = content;
   const prng = Prng.named(folder);
@@ -51,7 +55,7 @@ async function filled(content: Content): Promise<Storage> {
     });
     await storage.write(batch, { sync: false });
   }
-  await storage.flush();
+  await storage.compact(ALL);
   return storage;
 }
 
@@ -162,8 +166,7 @@ it.each([
   const entriesIn = async (): Promise<number> => {
     const storage = await disk.openStorage(folder, { ...OPTIONS, usesDamagedBlocks: () => true });
     let entries = 0;
-    const all = { gte: new Uint8Array(0), lt: Uint8Array.of(0xff) };
-    for await (const { key } of storage.iterate(all)) entries += Math.sign(key.length);
+    for await (const { key } of storage.iterate(ALL)) entries += Math.sign(key.length);
     await storage.close();
     return entries;
   };
@@ -269,8 +272,7 @@ it('an open map can be checked while tables are created and deleted', async () =
         const key = utf8Encode(`${prng.int(1_000)}`);
         await storage.write([{ type: 'put', key, value }], { sync: false });
       }
-      if (names.size % 4 === 0)
-        await storage.compact({ gte: new Uint8Array(0), lt: Uint8Array.of(0xff) });
+      if (names.size % 4 === 0) await storage.compact(ALL);
     }
     expect(names).not.toEqual(before);
   }
@@ -285,7 +287,7 @@ it('a map that is reopened and compacted during a check has no damage', async ()
     expect(damage).toBeUndefined();
     if (!name.startsWith('MANIFEST') || manifests.push(name) > 1) continue;
     const storage = await filled(contents);
-    await storage.compact({ gte: new Uint8Array(0), lt: Uint8Array.of(0xff) });
+    await storage.compact(ALL);
     await storage.close();
   }
   expect(new Set(manifests).size).toBe(2);
