@@ -18,12 +18,14 @@ import { printReport } from './report.js';
  * client library, and their rounds alternate. The CPU ratios show which side changed.
  *
  *     npm run bench -- builds --before DIR [--pairs 7] [--seconds 1.5] [--json]
+ *       [--sizes 100,1024,10240]
  */
 const { values: flags } = parseArgs({
   options: {
     before: { type: 'string' },
     pairs: { type: 'string', default: '7' },
     seconds: { type: 'string', default: '1.5' },
+    sizes: { type: 'string', default: '100,1024,10240' },
     json: { type: 'boolean', default: false },
   },
 });
@@ -33,9 +35,10 @@ if (flags.before === undefined || !existsSync(resolve(flags.before, 'dist'))) {
 }
 const PAIRS = Math.ceil(positiveOf('--pairs', flags.pairs));
 const ROUND_MS = 1_000 * positiveOf('--seconds', flags.seconds);
+const SIZES = flags.sizes.split(',').map((size) => positiveOf('--sizes', size));
 
 /** Puts come before gets, so that the gets find values of their size. */
-const CASES: readonly Case[] = [100, 1_024, 10_240].flatMap((valueBytes) =>
+const CASES: readonly Case[] = SIZES.flatMap((valueBytes) =>
   (['put', 'get'] as const).flatMap((operation) =>
     [64, 256].map((inFlight) => ({ operation, valueBytes, inFlight })),
   ),
