@@ -2,12 +2,13 @@
  * Layer rules: which layers may import each other, and where each package may be used. See
  * docs/internals/architecture.md.
  *
- * Imports go one way: stdx < core < env < {store, server, client} < {node, router, restore} < sim <
- * {cli, commands}.
+ * Imports go one way: stdx < core < {wording, env} < {store, server, client} <
+ * {node, router, restore} < sim < {cli, commands}.
  */
 const layers = {
   stdx: '^src/stdx/',
   core: '^src/core/',
+  wording: '^src/wording/',
   env: '^src/env/',
   rpc: '^src/rpc/',
   host: '^src/host/',
@@ -39,16 +40,17 @@ const programs = ['client', 'clientGrpc', 'tui', 'restoreIo', 'routerIo', 'nodeI
 const allowed = {
   stdx: [],
   core: ['stdx'],
+  wording: ['core', 'stdx'],
   env: ['core', 'stdx'],
   rpc: ['generated', ...base],
-  host: base,
+  host: ['wording', ...base],
   store: base,
   storeIo: ['store', 'host', ...base],
   server: serving,
   client: ['clientGrpc', ...base],
   clientGrpc: ['client', 'rpc', 'generated', ...base],
-  node: ['store', ...base],
-  nodeIo: ['node', 'store', 'storeIo', ...serving],
+  node: ['store', 'wording', ...base],
+  nodeIo: ['node', 'store', 'storeIo', 'wording', ...serving],
   restore: ['store', ...base],
   restoreIo: ['restore', 'store', 'host', ...base],
   redis: base,
@@ -57,14 +59,15 @@ const allowed = {
   routerIo: ['router', 'client', 'clientGrpc', ...serving],
   sim: ['node', 'store', 'client', 'router', 'redis', ...base],
   generated: [],
-  tui: ['client', 'clientGrpc', 'host', ...base],
-  cli: [...programs, 'server', 'storeIo', 'host', ...base],
-  commands: ['cli', ...programs, 'server', 'host', 'core', 'stdx'],
+  tui: ['client', 'clientGrpc', 'host', 'wording', ...base],
+  cli: [...programs, 'server', 'storeIo', 'host', 'wording', ...base],
+  commands: ['cli', ...programs, 'server', 'host', 'wording', 'core', 'stdx'],
 };
 
 const why = {
   stdx: 'stdx has no database concepts, so it can be read and tested alone.',
   core: 'core is pure, so a property test or an oracle can check every decision.',
+  wording: 'wording turns the views of core into sentences that nodes and tools share.',
   env: 'env defines the interfaces to the outside world in terms of core.',
   rpc: 'rpc serves both ends of a connection, so it depends on neither.',
   host: 'host holds what both a node and the CLI need from the machine, so it depends on neither.',
@@ -125,6 +128,7 @@ const nodeRules = nodeOrder.map((name, index) => ({
 const deterministic = [
   'stdx',
   'core',
+  'wording',
   'env',
   'store',
   'node',

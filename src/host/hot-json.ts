@@ -1,5 +1,5 @@
 import { HOT_LIMITS } from '../core/hot/hot-limits.js';
-import { isHot } from '../core/hot/hot-text.js';
+import { isHot } from '../wording/hot-text.js';
 import type { HotQuery, HotView } from '../core/hot/hot-views.js';
 import { encodeKey, type KeyEncoding } from './key-encoding.js';
 

@@ -1,6 +1,6 @@
 import { planProgress } from '../core/rebalance/plan-progress.js';
-import { percent } from '../core/rebalance/plan-text.js';
-import { refusedWritesText } from '../core/views/verdict.js';
+import { percent } from '../wording/plan-text.js';
+import { refusedWritesText } from '../wording/verdict.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { clipText } from '../host/text-width.js';
 import { formatAge, formatElapsed, formatLatency } from '../stdx/figures.js';

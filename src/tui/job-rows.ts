@@ -1,8 +1,8 @@
 import { planProgress } from '../core/rebalance/plan-progress.js';
-import { changesText } from '../core/rebalance/plan-text.js';
+import { changesText } from '../wording/plan-text.js';
 import { jobOf } from '../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, PlanView } from '../core/rebalance/topology-views.js';
-import { repairProblem, repairState } from '../core/repair/repair-text.js';
+import { repairProblem, repairState } from '../wording/repair-text.js';
 import type { RepairJobView } from '../core/repair/repair-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { matches } from './rows.js';

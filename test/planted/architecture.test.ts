@@ -44,6 +44,9 @@ type Breach = readonly [path: string, imports: string, rule: string];
 const breaches: readonly Breach[] = [
   ['src/stdx/a.ts', '../core/target.js', 'layer-stdx'],
   ['src/core/a.ts', '../env/target.js', 'layer-core'],
+  ['src/core/c.ts', '../wording/target.js', 'layer-core'],
+  ['src/wording/a.ts', '../env/target.js', 'layer-wording'],
+  ['src/wording/b.ts', 'node:util', 'nothing-but-source'],
   ['src/env/a.ts', '../node/replica/target.js', 'layer-env'],
   ['src/rpc/a.ts', '../client/target.js', 'layer-rpc'],
   ['src/node/io/m.ts', '../../client/grpc/target.js', 'layer-nodeIo'],

@@ -66,6 +66,7 @@ describe('lint rules', () => {
   it.each([
     'src/stdx/assert.ts',
     'src/core/limits.ts',
+    'src/wording/verdict.ts',
     'src/env/clock.ts',
     'src/store/store.ts',
     'src/node/node.ts',

@@ -14,7 +14,7 @@ import {
   refusedWritesText,
   unservedText,
   type Verdict,
-} from '../../core/views/verdict.js';
+} from '../../wording/verdict.js';
 import { wrapText } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatKnownSize, formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';

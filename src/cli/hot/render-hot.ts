@@ -5,7 +5,7 @@ import {
   isHot,
   noKeysText,
   uncountedGroups,
-} from '../../core/hot/hot-text.js';
+} from '../../wording/hot-text.js';
 import type { HotKeyView, HotQuery, HotView } from '../../core/hot/hot-views.js';
 import { hotJson } from '../../host/hot-json.js';
 import { encodeKey, type KeyEncoding } from '../../host/key-encoding.js';

@@ -1,4 +1,4 @@
-import { percent } from '../../core/rebalance/plan-text.js';
+import { percent } from '../../wording/plan-text.js';
 import {
   countByWord,
   shownWord,

@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import { joinCommand, waitingText } from '../../core/rebalance/plan-text.js';
+import { joinCommand, waitingText } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { DescribeView } from '../../core/views/describe-views.js';

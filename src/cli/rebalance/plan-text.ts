@@ -1,4 +1,4 @@
-import * as words from '../../core/rebalance/plan-text.js';
+import * as words from '../../wording/plan-text.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { PlannedChangeView, PlanView } from '../../core/rebalance/topology-views.js';
 import { wrapText } from '../../host/text-width.js';

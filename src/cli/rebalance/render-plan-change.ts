@@ -1,5 +1,5 @@
 import { healingText, type HealingView } from '../../core/rebalance/healing-view.js';
-import { joinCommand } from '../../core/rebalance/plan-text.js';
+import { joinCommand } from '../../wording/plan-text.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';

@@ -1,4 +1,4 @@
-import { percent } from '../../core/rebalance/plan-text.js';
+import { percent } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';

@@ -1,9 +1,4 @@
-import {
-  pausedText,
-  percent,
-  planWaits as waitsOf,
-  movedText,
-} from '../../core/rebalance/plan-text.js';
+import { pausedText, percent, planWaits as waitsOf, movedText } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanNodeView, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { clipText } from '../../host/text-width.js';

@@ -1,6 +1,6 @@
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { planProgress } from '../../core/rebalance/plan-progress.js';
-import { copiedText, pausedText, percent, movedText } from '../../core/rebalance/plan-text.js';
+import { copiedText, pausedText, percent, movedText } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
   PlanCheck,

@@ -1,4 +1,4 @@
-import { changesText, planWaits } from '../../core/rebalance/plan-text.js';
+import { changesText, planWaits } from '../../wording/plan-text.js';
 import type { PlanStream } from '../../core/rebalance/plan-views.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';

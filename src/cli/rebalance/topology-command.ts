@@ -4,11 +4,7 @@ import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
 import { blockersOf, unasked } from '../../core/rebalance/plan-blockers.js';
-import {
-  commitCommand,
-  needsDecision,
-  strictestPassingChecks,
-} from '../../core/rebalance/plan-text.js';
+import { commitCommand, needsDecision, strictestPassingChecks } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
   DcChange,

@@ -4,7 +4,7 @@ import {
   repairSlowness,
   repairState,
   repairStep,
-} from '../../core/repair/repair-text.js';
+} from '../../wording/repair-text.js';
 import type { RepairJobView, RepairPlanView } from '../../core/repair/repair-views.js';
 import { wrapText } from '../../host/text-width.js';
 import { compareNames } from '../../stdx/compare-names.js';

@@ -1,4 +1,4 @@
-import { lostForGoodText, recoveryText } from '../../core/repair/recovery-text.js';
+import { lostForGoodText, recoveryText } from '../../wording/recovery-text.js';
 import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
 import {
   migrationText,

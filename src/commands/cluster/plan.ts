@@ -3,7 +3,7 @@ import { renderPlan } from '../../cli/rebalance/render-plan.js';
 import { topologyResult, withWarnings } from '../../cli/rebalance/topology-command.js';
 import { CHECKS_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
-import { planCommands, stagedCommands } from '../../core/rebalance/plan-text.js';
+import { planCommands, stagedCommands } from '../../wording/plan-text.js';
 import type { PlanChecks, TopologyView } from '../../core/rebalance/topology-views.js';
 
 /** Shows staged or running ring changes. */

@@ -12,7 +12,7 @@ import { tokenRangeFlag } from '../../cli/storage/token-range.js';
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import type { RepairResult, RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
-import { scopeText } from '../../core/repair/scope-text.js';
+import { scopeText } from '../../wording/scope-text.js';
 import type { StatusView } from '../../core/views/status-views.js';
 
 /** Repairs ranges now. */

@@ -3,7 +3,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { linkWarning } from '../../core/rebalance/link-need.js';
 import { unasked } from '../../core/rebalance/plan-blockers.js';
-import { joinCommand } from '../../core/rebalance/plan-text.js';
+import { joinCommand } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView } from '../../core/rebalance/topology-views.js';
 import type { KvNode } from '../node.js';

@@ -1,5 +1,5 @@
 import type { RepairJobState, RepairJobView } from '../../core/repair/repair-views.js';
-import { scopeText } from '../../core/repair/scope-text.js';
+import { scopeText } from '../../wording/scope-text.js';
 import type { Clock } from '../../env/clock.js';
 import type { GroupRepairEnd } from './group-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';

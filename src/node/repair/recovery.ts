@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { lostForGoodText } from '../../core/repair/recovery-text.js';
+import { lostForGoodText } from '../../wording/recovery-text.js';
 import type { RecoveryReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { slotOf, type Token } from '../../core/ring/token.js';

@@ -1,5 +1,5 @@
 import { compressedIds } from '../../core/metadata/namespaces.js';
-import { DROPPED_FRAME_TEXT } from '../../core/repair/recovery-text.js';
+import { DROPPED_FRAME_TEXT } from '../../wording/recovery-text.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { rebuiltText } from '../../core/views/log-views.js';

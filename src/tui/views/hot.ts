@@ -5,7 +5,7 @@ import {
   isHot,
   noKeysText,
   uncountedGroups,
-} from '../../core/hot/hot-text.js';
+} from '../../wording/hot-text.js';
 import type { HotKeyView } from '../../core/hot/hot-views.js';
 import { formatShare } from '../../stdx/figures.js';
 import { keyText } from '../../stdx/inert-text.js';

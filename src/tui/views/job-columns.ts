@@ -1,4 +1,4 @@
-import { percent } from '../../core/rebalance/plan-text.js';
+import { percent } from '../../wording/plan-text.js';
 import { padText } from '../../host/text-width.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';

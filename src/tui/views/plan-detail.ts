@@ -1,6 +1,6 @@
 import { describeStep } from '../../core/rebalance/describe-plan.js';
 import { planProgress } from '../../core/rebalance/plan-progress.js';
-import { copiedText, percent, planWaits, movedText } from '../../core/rebalance/plan-text.js';
+import { copiedText, percent, planWaits, movedText } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanPreview, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { formatDuration } from '../../stdx/duration.js';

@@ -1,4 +1,4 @@
-import { changesText, planParts, waitingText } from '../../core/rebalance/plan-text.js';
+import { changesText, planParts, waitingText } from '../../wording/plan-text.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { clean, clip, joinFitting, lineWidth, span, type Line } from '../line.js';
 import type { Theme } from '../theme.js';

@@ -3,7 +3,7 @@ import {
   repairRestarts,
   repairSlowness,
   repairStep,
-} from '../../core/repair/repair-text.js';
+} from '../../wording/repair-text.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount } from '../../stdx/figures.js';

@@ -1,6 +1,6 @@
 import { countByWord } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { centreVerdicts, operationsVerdict, unservedText } from '../../core/views/verdict.js';
+import { centreVerdicts, operationsVerdict, unservedText } from '../../wording/verdict.js';
 import { formatSize } from '../../stdx/size.js';
 import { clean, joinFitting, lineWidth, span, type Line, type Span } from '../line.js';
 import type { Theme } from '../theme.js';

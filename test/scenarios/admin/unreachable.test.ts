@@ -5,7 +5,7 @@ import { filteredStatus } from '../../../src/cli/node/node-filter.js';
 import { KvError } from '../../../src/core/errors.js';
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';
-import { operationsVerdict } from '../../../src/core/views/verdict.js';
+import { operationsVerdict } from '../../../src/wording/verdict.js';
 import { PLAIN_OPTIONS } from '../../support/cli/plain-options.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { faultyLinks } from '../../support/cluster/link-faults.js';

@@ -9,7 +9,7 @@ import {
 } from '../../../../src/cli/rebalance/render-plan-change.js';
 import { jobRows, renderJobRows } from '../../../../src/cli/rebalance/render-plan-jobs.js';
 import { planFrame, planLine } from '../../../../src/cli/rebalance/render-plan-progress.js';
-import { stagedCommands } from '../../../../src/core/rebalance/plan-text.js';
+import { stagedCommands } from '../../../../src/wording/plan-text.js';
 import type { PlanCheck } from '../../../../src/core/rebalance/topology-views.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
 import { testGoldenViews } from '../../../support/cli/golden-views.js';

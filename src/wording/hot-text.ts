@@ -1,7 +1,7 @@
-import { formatDuration } from '../../stdx/duration.js';
-import { namesText } from '../../stdx/wording.js';
-import { HOT_LIMITS } from './hot-limits.js';
-import type { HotKeyView, HotQuery, HotView } from './hot-views.js';
+import { formatDuration } from '../stdx/duration.js';
+import { namesText } from '../stdx/wording.js';
+import { HOT_LIMITS } from '../core/hot/hot-limits.js';
+import type { HotKeyView, HotQuery, HotView } from '../core/hot/hot-views.js';
 
 /** Whether a row's key is hot, and not merely among the busiest. */
 export function isHot({ loadPerSecond }: HotKeyView): boolean {

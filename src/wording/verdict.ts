@@ -1,10 +1,10 @@
-import { formatLatency } from '../../stdx/figures.js';
-import { medianOf } from '../../stdx/median.js';
-import { fails, namespacesText } from './level-views.js';
-import { isRefusal } from './link-failures.js';
-import { centresOf } from './locations.js';
-import { shownWord, type NodeView } from './node-views.js';
-import type { StatusView } from './status-views.js';
+import { formatLatency } from '../stdx/figures.js';
+import { medianOf } from '../stdx/median.js';
+import { fails, namespacesText } from '../core/views/level-views.js';
+import { isRefusal } from '../core/views/link-failures.js';
+import { centresOf } from '../core/views/locations.js';
+import { shownWord, type NodeView } from '../core/views/node-views.js';
+import type { StatusView } from '../core/views/status-views.js';
 
 /** What operations through the viewed node do. */
 export interface Verdict {

@@ -1,19 +1,19 @@
-import { shellQuote } from '../../stdx/shell-words.js';
-import { formatSize } from '../../stdx/size.js';
-import { unreachable } from '../../stdx/unreachable.js';
-import { namesText } from '../../stdx/wording.js';
-import { summaryOf } from './describe-plan.js';
-import { blockersOf } from './plan-blockers.js';
-import { planProgress } from './plan-progress.js';
-import type { PlanReport, PlanProgress } from './plan-views.js';
-import { jobOf } from './topology-plan.js';
+import { shellQuote } from '../stdx/shell-words.js';
+import { formatSize } from '../stdx/size.js';
+import { unreachable } from '../stdx/unreachable.js';
+import { namesText } from '../stdx/wording.js';
+import { summaryOf } from '../core/rebalance/describe-plan.js';
+import { blockersOf } from '../core/rebalance/plan-blockers.js';
+import { planProgress } from '../core/rebalance/plan-progress.js';
+import type { PlanReport, PlanProgress } from '../core/rebalance/plan-views.js';
+import { jobOf } from '../core/rebalance/topology-plan.js';
 import type {
   PlanCheck,
   PlanChecks,
   PlannedChangeView,
   PlanPreview,
   PlanView,
-} from './topology-views.js';
+} from '../core/rebalance/topology-views.js';
 
 /**
  * Plan texts shared by the CLI and the dashboard. Names are untrusted, so callers must strip

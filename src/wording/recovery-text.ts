@@ -1,6 +1,6 @@
-import { formatDuration } from '../../stdx/duration.js';
-import { namesText } from '../../stdx/wording.js';
-import type { RecoveryReport } from './repair-views.js';
+import { formatDuration } from '../stdx/duration.js';
+import { namesText } from '../stdx/wording.js';
+import type { RecoveryReport } from '../core/repair/repair-views.js';
 
 export const DROPPED_FRAME_TEXT = 'dropped the torn or damaged last frame of its log';
 

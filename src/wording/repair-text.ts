@@ -1,6 +1,6 @@
-import { formatDuration } from '../../stdx/duration.js';
-import { formatSize } from '../../stdx/size.js';
-import type { RepairJobView } from './repair-views.js';
+import { formatDuration } from '../stdx/duration.js';
+import { formatSize } from '../stdx/size.js';
+import type { RepairJobView } from '../core/repair/repair-views.js';
 
 /**
  * Repair texts shared by the CLI and the dashboard. Names are untrusted, so callers must strip

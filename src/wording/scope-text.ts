@@ -1,6 +1,6 @@
-import { hex32 } from '../../stdx/bytes.js';
-import { SLOT_SIZE, slotOf, tokenOf } from '../ring/token.js';
-import type { RepairScope } from './repair-views.js';
+import { hex32 } from '../stdx/bytes.js';
+import { SLOT_SIZE, slotOf, tokenOf } from '../core/ring/token.js';
+import type { RepairScope } from '../core/repair/repair-views.js';
 
 /** Formats a repair scope: `node n4, range 0x00000000..0x10000000`. */
 export function scopeText({ node, range, key, namespace }: RepairScope): string {
