@@ -108,10 +108,11 @@ const layerRules = Object.entries(allowed).map(([layer, others]) => ({
  * needs a place here. The io/ folders are above them all.
  */
 const nodeOrder = [
-  ...['services', 'joined-view', 'metadata', 'membership', 'identity'],
+  ...['services', 'joined-view', 'readiness', 'metadata', 'membership', 'identity'],
   ...['admission', 'routing', 'pages', 'serial', 'coordinator', 'replica'],
   ...['hints', 'repair', 'scan', 'cleanup', 'reports', 'rebalance'],
-  ...['backup', 'hot', 'security', 'admin', 'login'],
+  ...['backup', 'hot', 'security'],
+  ...['views', 'changes', 'alerts', 'admin', 'login'],
   ...['wiring', 'node', 'node-admin-calls'],
 ];
 

@@ -22,7 +22,7 @@ import type { PeerAddress } from '../../src/env/transport.js';
 import { MetaRequest as Request, MetaResponse } from '../../src/generated/kv/peer/v1/peer.js';
 import { NodeReport as ReportMessage } from '../../src/generated/kv/v1/admin.js';
 import { AdminService, type AdminServiceParts } from '../../src/node/admin/admin-service.js';
-import { EventLog } from '../../src/node/admin/event-log.js';
+import { EventLog } from '../../src/node/readiness/event-log.js';
 import type { HealthMetricsParts } from '../../src/node/admin/health-metrics.js';
 import { TopologyAdmin } from '../../src/node/rebalance/topology-admin.js';
 import { reportReply } from '../../src/node/reports/brief-report.js';

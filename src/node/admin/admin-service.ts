@@ -48,17 +48,17 @@ import {
 import type { RouterTable } from '../reports/router-table.js';
 import { nameOf, presentMembers, viewContext, type ViewContext } from '../reports/view-context.js';
 import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
-import type { EventLog } from './event-log.js';
-import { gossipView } from './gossip-view.js';
-import { NamespaceAdmin } from './namespace-admin.js';
-import type { NodeReadiness } from './node-readiness.js';
-import { ownersView } from './owners-view.js';
-import { rangesView } from './ranges-view.js';
-import { allRanges, ringView } from './ring-view.js';
-import { prepareShares, sharesOf } from './shares.js';
+import type { EventLog } from '../readiness/event-log.js';
+import { gossipView } from '../views/gossip-view.js';
+import { NamespaceAdmin } from '../changes/namespace-admin.js';
+import type { NodeReadiness } from '../readiness/node-readiness.js';
+import { ownersView } from '../views/owners-view.js';
+import { rangesView } from '../views/ranges-view.js';
+import { allRanges, ringView } from '../views/ring-view.js';
+import { prepareShares, sharesOf } from '../views/shares.js';
 import { nodeView, statusView } from './status-view.js';
-import type { StorageAdmin } from './storage-admin.js';
-import { UserAdmin } from './user-admin.js';
+import type { StorageAdmin } from '../changes/storage-admin.js';
+import { UserAdmin } from '../changes/user-admin.js';
 
 export interface AdminServiceParts {
   readonly clock: Clock;

@@ -10,7 +10,7 @@ import type { OtherClusters } from '../identity/other-clusters.js';
 import { linksOf } from '../reports/brief-report.js';
 import { viewContext, type ViewContext } from '../reports/view-context.js';
 import type { LivenessService, MetadataService } from '../services.js';
-import { rangesView } from './ranges-view.js';
+import { rangesView } from '../views/ranges-view.js';
 import { healthView, type HealthView } from './status-view.js';
 
 export interface HealthMetricsParts {

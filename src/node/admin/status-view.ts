@@ -21,12 +21,12 @@ import {
   unavailableNodes,
   type ViewContext,
 } from '../reports/view-context.js';
-import { alertsOf } from './alerts.js';
-import { healingView } from './healing-status.js';
-import { levelsView } from './levels-view.js';
-import { lostVoters } from './reach-alerts.js';
-import { routersView } from './routers-view.js';
-import { sharesOf, type Shares } from './shares.js';
+import { alertsOf } from '../alerts/alerts.js';
+import { healingView } from '../alerts/healing-status.js';
+import { levelsView } from '../views/levels-view.js';
+import { lostVoters } from '../alerts/reach-alerts.js';
+import { routersView } from '../views/routers-view.js';
+import { sharesOf, type Shares } from '../views/shares.js';
 
 /** Returns cluster health, cluster-wide statistics and one row per node. */
 export function* statusView(context: ViewContext, ranges: RangesView): Steps<StatusView> {

@@ -5,7 +5,7 @@ import { pause } from '../../env/pause.js';
 import { descriptorShortages } from '../../host/descriptors.js';
 import { descriptorLimit } from '../../host/machine-limits.js';
 import { LOG_FOLDER, SHARD_FOLDER } from '../../store/api/format.js';
-import type { EventLog } from '../admin/event-log.js';
+import type { EventLog } from '../readiness/event-log.js';
 import { descriptorsFor } from './config/node-sizes.js';
 
 const POLL_MS = 10_000;

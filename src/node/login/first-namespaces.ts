@@ -5,7 +5,7 @@ import type { Requester } from '../../core/security/requester.js';
 import type { Clock } from '../../env/clock.js';
 import { within } from '../../env/within.js';
 import { Deferred } from '../../stdx/deferred.js';
-import type { NamespaceAdmin } from '../admin/namespace-admin.js';
+import type { NamespaceAdmin } from '../changes/namespace-admin.js';
 import type { MetadataService } from '../services.js';
 
 export interface FirstNamespacesParts {

@@ -2,7 +2,7 @@ import type { KvError } from '../../core/errors.js';
 import { WIRE_VERSION, type Hello } from '../../core/messages.js';
 import { METADATA_FORMAT, type ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { historyOf } from '../../core/metadata/recoveries.js';
-import type { EventLog } from '../admin/event-log.js';
+import type { EventLog } from '../readiness/event-log.js';
 import { Departure } from '../identity/departure.js';
 import { OtherClusters } from '../identity/other-clusters.js';
 import { PeerAdmission } from '../identity/peer-admission.js';

@@ -12,8 +12,8 @@ import type {
   Store,
 } from '../../store/api/access.js';
 import type { ClockLead } from '../../store/api/open.js';
-import type { EventLog } from '../admin/event-log.js';
-import type { NodeReadiness } from '../admin/node-readiness.js';
+import type { EventLog } from '../readiness/event-log.js';
+import type { NodeReadiness } from '../readiness/node-readiness.js';
 import type { HandleAdminCall } from '../services.js';
 import type { OpenedDirectory } from './open-directory.js';
 

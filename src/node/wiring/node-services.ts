@@ -2,7 +2,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { NodeDetailView } from '../../core/views/node-views.js';
 import { AdminService } from '../admin/admin-service.js';
 import { HealthMetrics } from '../admin/health-metrics.js';
-import { reporter } from '../admin/node-report.js';
+import { reporter } from '../views/node-report.js';
 import { AdmittedReplica } from '../admission/admitted-replica.js';
 import { ByteBudget } from '../admission/byte-budget.js';
 import { ClientLoadMonitor } from '../admission/client-load-monitor.js';

@@ -13,8 +13,8 @@ import {
   stallText,
   StallWatch,
 } from '../../store/api/open.js';
-import { EventLog } from '../admin/event-log.js';
-import { NodeReadiness } from '../admin/node-readiness.js';
+import { EventLog } from '../readiness/event-log.js';
+import { NodeReadiness } from '../readiness/node-readiness.js';
 import type { Membership } from '../membership/membership.js';
 import type { NodeOptions } from './node-options.js';
 import type { NodeResources } from './node-resources.js';

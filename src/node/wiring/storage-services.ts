@@ -12,7 +12,7 @@ import {
   type PinnedSpaceParts,
   type ScrubberParts,
 } from '../../store/api/open.js';
-import { StorageAdmin } from '../admin/storage-admin.js';
+import { StorageAdmin } from '../changes/storage-admin.js';
 import { UnownedRangeCleaner } from '../cleanup/unowned-range-cleaner.js';
 import { localUsage, usageMetrics } from '../reports/usage-view.js';
 import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';

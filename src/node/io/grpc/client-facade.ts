@@ -2,7 +2,7 @@ import type { ServedAdminCalls } from '../../../core/admin-calls.js';
 import type { AdminCall } from '../../../core/messages.js';
 import type { DataFacade } from '../../../server/grpc/data-facade.js';
 import type { DataServiceEnv } from '../../../server/grpc/data-service-env.js';
-import type { UserAdmin } from '../../admin/user-admin.js';
+import type { UserAdmin } from '../../changes/user-admin.js';
 import type { Forwarded } from '../../reports/admin-forwarder.js';
 import type { SecurityAdmin } from '../../security/security-admin.js';
 

@@ -10,7 +10,7 @@ import {
 } from '../../../generated/kv/v1/users.js';
 import { unary } from '../../../server/grpc/unary-handler.js';
 import type { Passwords } from '../../../server/login/passwords.js';
-import type { UserAdmin } from '../../admin/user-admin.js';
+import type { UserAdmin } from '../../changes/user-admin.js';
 import type { ClientServiceEnv } from './client-facade.js';
 
 /** Serves kv.v1.Users on the listener. */

@@ -12,7 +12,7 @@ import type { Logger } from '../../../env/log.js';
 import { writeViaDraft } from '../../../host/draft-file.js';
 import { isMissing, unlessMissing } from '../../../host/file-errors.js';
 import { asError } from '../../../stdx/as-error.js';
-import type { UserAdmin } from '../../admin/user-admin.js';
+import type { UserAdmin } from '../../changes/user-admin.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
 
 /**

@@ -28,9 +28,9 @@ import type { Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { claimantsIn } from '../metadata/name-claims.js';
 import { nameOf, unavailableNodes, type ViewContext } from '../reports/view-context.js';
-import { brokenLinks } from './broken-links.js';
+import { brokenLinks } from '../views/broken-links.js';
 import { heldByTarget, hintText } from './hint-alerts.js';
-import { levelsView } from './levels-view.js';
+import { levelsView } from '../views/levels-view.js';
 
 /** More groups of broken links are merged, so that the alerts fit on a screen. */
 const MAX_LINK_ALERTS = 4;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
 import type { LogFigures } from '../../../../src/core/views/log-views.js';
-import { damageAlerts } from '../../../../src/node/admin/alerts.js';
+import { damageAlerts } from '../../../../src/node/alerts/alerts.js';
 
 const WHOLE = { rotten: 0, unhealed: 0, unreadable: 0 };
 

@@ -11,7 +11,7 @@ import type { Store, StoreEngine } from '../../store/api/access.js';
 import type { NameClaims } from '../metadata/name-claims.js';
 import { localUsage } from '../reports/usage-view.js';
 import type { LivenessService, MetadataService } from '../services.js';
-import type { NodeReadiness } from './node-readiness.js';
+import type { NodeReadiness } from '../readiness/node-readiness.js';
 
 export interface ReportParts {
   readonly nodeId: string;

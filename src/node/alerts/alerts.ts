@@ -33,7 +33,7 @@ import { diskAlerts } from './disk-alerts.js';
 import { healingAlerts } from './healing-status.js';
 import { hintAlerts } from './hint-alerts.js';
 import { reachAlerts, voterAlerts } from './reach-alerts.js';
-import { recoveredUserAlerts } from './user-admin.js';
+import { recoveredUserAlerts } from '../changes/user-admin.js';
 
 /** Returns the active alerts, most severe first. */
 export function* alertsOf(

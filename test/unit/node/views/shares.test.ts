@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../../../src/core/ring/token.js';
-import { sharesOf } from '../../../../src/node/admin/shares.js';
+import { sharesOf } from '../../../../src/node/views/shares.js';
 import { after, idOf, initOf, nodeOf } from '../../../support/metadata/states.js';
 
 it('the ring strip covers the whole ring, wherever its few tokens are', () => {

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { LeftCluster } from '../../../../src/core/left-cluster.js';
 import type { EventSink } from '../../../../src/core/views/event-views.js';
-import { NodeReadiness } from '../../../../src/node/admin/node-readiness.js';
+import { NodeReadiness } from '../../../../src/node/readiness/node-readiness.js';
 
 let messages: string[];
 let changes: number;

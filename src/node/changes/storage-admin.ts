@@ -7,8 +7,8 @@ import type {
 import { COMPRESSED_FORMAT_NUMBER, DATA_FORMAT_NUMBER } from '../../store/api/format.js';
 import { joinedView } from '../joined-view.js';
 import type { MetadataService, PeerDirectory } from '../services.js';
-import { storageView, type StorageViewParts } from './storage-view.js';
-import { tombstonesView, type TombstonesViewParts } from './tombstones-view.js';
+import { storageView, type StorageViewParts } from '../views/storage-view.js';
+import { tombstonesView, type TombstonesViewParts } from '../views/tombstones-view.js';
 
 export interface StorageAdminParts
   extends StorageViewParts, Omit<TombstonesViewParts, 'store' | 'nameOf'> {

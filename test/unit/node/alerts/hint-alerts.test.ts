@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { HintReport } from '../../../../src/core/views/hint-views.js';
-import { heldByTarget, hintAlerts, hintText } from '../../../../src/node/admin/hint-alerts.js';
+import { heldByTarget, hintAlerts, hintText } from '../../../../src/node/alerts/hint-alerts.js';
 
 const N3 = { nodeId: 'id3', name: 'n3' };
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { NodeId } from '../../../../src/core/metadata/cluster-metadata.js';
 import { tokenOf } from '../../../../src/core/ring/token.js';
-import { ownersView } from '../../../../src/node/admin/owners-view.js';
+import { ownersView } from '../../../../src/node/views/owners-view.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { idOf } from '../../../support/metadata/states.js';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { amplification } from '../../../../src/node/admin/storage-view.js';
+import { amplification } from '../../../../src/node/views/storage-view.js';
 
 const MIB = 1024 * 1024;
 
