@@ -15,8 +15,8 @@ import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { SystemRandom } from '../../server/process/system-random.js';
 import { errorMessage } from '../../stdx/as-error.js';
 import type { NodeConfig } from './config/node-config.js';
+import { loadTls, seedEnv } from './listeners.js';
 import { failuresIn, isRevocation, querySeeds, viewsIn } from './seeds.js';
-import { loadTls, seedEnv } from './start-node.js';
 
 const POLL_MS = 1_000;
 const DIAL_MS = 1_000;

@@ -1,26 +1,13 @@
 import { collectDefaultMetrics } from 'prom-client';
 import { asKvError, KvError } from '../../core/errors.js';
-import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
-import { memberOf } from '../../core/metadata/member-of.js';
-import type { MetadataSource } from '../../core/security/caller.js';
 import { stageOf } from '../../core/security/security-state.js';
 import { openNotice, stepsText } from '../../core/security/security-summary.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import type { DiagnosticsView } from '../../core/views/node-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { StoreDamage } from '../../env/store-damage.js';
-import { within } from '../../env/within.js';
-import { awaitedShortage } from '../../host/descriptors.js';
 import type { HostPort } from '../../host/host-port.js';
 import { readKeyFile } from '../../host/objects/key-file.js';
 import { SystemClock } from '../../host/system-clock.js';
-import { AuditLog } from '../../server/audit/audit-log.js';
-import {
-  listenHttp,
-  type HttpFacade,
-  type HttpListener,
-} from '../../server/metrics/http-server.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { notifySystemd } from '../../server/process/notify-systemd.js';
 import type { PinoLogger } from '../../server/process/pino-logger.js';
@@ -28,36 +15,30 @@ import { NodeProcessFacts } from '../../server/process/process-facts.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
 import { clearReadyFile, writeReadyFile } from '../../server/process/ready-file.js';
 import { SystemRandom } from '../../server/process/system-random.js';
-import type { RedisPort } from '../../server/redis/redis-port.js';
 import type { RawSettings } from '../../server/settings/gather-settings.js';
-import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Deferred } from '../../stdx/deferred.js';
-import { LogDisk, stallText } from '../../store/api/open.js';
+import { LogDisk } from '../../store/api/open.js';
 import { Ballast, LevelDisk, PinnedFiles } from '../../store/io/api.js';
 import { DiskBackupFiles } from '../backup/io/disk-backup-files.js';
 import { readIdentity, type Identity } from '../identity/identity-file.js';
 import { KvNode } from '../node.js';
-import { auditCalls } from '../security/io/audit-calls.js';
-import { PortSecurity } from '../security/io/port-security.js';
+import type { PortSecurity } from '../security/io/port-security.js';
 import { keepMetadataPrivate } from '../security/io/private-metadata.js';
 import { serveRecoveries } from '../security/io/user-recovery.js';
 import type { NodeIntent } from '../wiring/open-directory.js';
-import { adminFacade } from './admin-facade.js';
 import { describeSized, type DescribedSettings } from './config/describe-settings.js';
-import { tlsDirOf, type NodeConfig } from './config/node-config.js';
+import type { NodeConfig } from './config/node-config.js';
 import type { NodeSizes } from './config/node-sizes.js';
 import { memoryWarning, sizeNode, sizesText, type SizedNode } from './config/size-node.js';
 import { watchDescriptors } from './descriptor-watch.js';
+import { drainNode } from './drain-node.js';
 import { beginOrJoin, foundersOf, waitsToBegin } from './first-start.js';
-import { GrpcClientServer } from './grpc/grpc-client-server.js';
-import { GrpcTransport } from './grpc/grpc-transport.js';
-import { metricsGuard } from './http/metrics-access.js';
+import { closeListeners, openListeners, seedEnv, type Listeners } from './listeners.js';
 import { PeerFinder } from './peer-finder.js';
 import { readyFacts, type ReadyFacts } from './ready-facts.js';
 import { advertisedListener, ListenerGossip } from './redis/listener-gossip.js';
-import { nodeRedisPort } from './redis/node-redis-port.js';
-import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
+import { checkJoin, findCluster } from './seeds.js';
 import { reportWaiting, type WaitingOptions } from './waiting-node.js';
 
 /** A node running in this process. */
@@ -84,19 +65,6 @@ export interface StartContext {
   /** The command that restarts this node with the same settings. */
   readonly startAgain: string;
 }
-
-interface Listeners {
-  readonly client: GrpcClientServer;
-  readonly peers: GrpcTransport;
-  readonly http: HttpListener;
-  readonly redis: RedisPort | undefined;
-  readonly redisAddress: HostPort | undefined;
-  readonly tls: PortSecurity;
-  readonly audit: AuditLog;
-  readonly addresses: NodeAddresses;
-}
-
-const CLIENT_DRAIN_MS = 10_000;
 
 /**
  * Starts a storage node in this process. This is the only place that wires all the real adapters
@@ -240,34 +208,14 @@ function serve(parts: {
   const watched = { clock: new SystemClock(), events: node.events, dataDir: config.dataDir };
   void watchDescriptors({ members, ...watched }, draining.signal);
   const filled = ballast.fill(draining.signal);
-  const drain = async (): Promise<void> => {
-    // A Redis command may need several operations, and its client cannot retry them elsewhere.
-    node.readiness.setNotice('stopping', true);
-    await listeners.redis?.drain();
-    // Redirect clients and deliver their pending replies before closing their sessions.
-    await Promise.all([
-      filled,
-      node.leave(),
-      finder.stop(),
-      listeners.client.drain(CLIENT_DRAIN_MS),
-    ]);
-    await node.drain();
-  };
   return {
     facts: ready,
     failed: fatal.promise,
     reloadTls: () => listeners.tls.reload(),
     reportWaiting: (how) => reportWaiting(node, ready.listen, how),
-    drain: async () => {
+    drain: () => {
       draining.abort();
-      const stall = await unlessStalled(parts.disk, drain());
-      await closeListeners(listeners);
-      if (stall !== undefined)
-        throw new KvError(
-          'KV_STORE_FAILED',
-          `stopped without closing the store, which loses no acknowledged write, because ${stall}`,
-        );
-      log.info('drained and stopped');
+      return drainNode({ node, listeners, finder, filled, disk: parts.disk, log });
     },
   };
 }
@@ -287,178 +235,6 @@ function whenReplica({ readiness }: KvNode, then: () => void): void {
   };
   const unsubscribe = readiness.subscribe(check);
   check();
-}
-
-/** Waits for `work`, however long a working disk needs. If the disk stalls, returns why. */
-async function unlessStalled(disk: LogDisk, work: Promise<void>): Promise<string | undefined> {
-  const done = work.then(() => true);
-  for (;;) {
-    let hasResponded = false as boolean;
-    const responded = (): void => void (hasResponded = true);
-    disk.probe().then(responded, responded);
-    if (await within(new SystemClock(), STORE_LIMITS.diskStallMs, done)) return undefined;
-    if (!hasResponded || awaitedShortage() !== undefined) return stallText(disk);
-  }
-}
-
-async function openListeners(
-  config: NodeConfig,
-  parts: {
-    readonly base: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'metrics' | 'facts'>;
-    readonly metrics: PrometheusMetrics;
-    readonly node: () => KvNode | undefined;
-    readonly settings: () => DescribedSettings;
-    /** The error that clients get until the node exists. */
-    readonly starting: () => KvError;
-  },
-): Promise<Listeners> {
-  const { base, node, starting } = parts;
-  const metadata: MetadataSource = () => node()?.metadata.current()?.metadata;
-  const { dataDir, diskReserveBytes: reserveBytes } = config;
-  const audit = new AuditLog({ ...base, dataDir, reserveBytes, metadata });
-  const tls = await loadTls(config, { ...base, audit });
-  const client = new GrpcClientServer({
-    ...base,
-    ...tls.listener('client'),
-    metadata,
-    maxClients: config.maxClients,
-    observer: audit,
-    notStarted: () => (node() === undefined ? starting() : undefined),
-    facade: {
-      execute: (request, { remainingMs }, done) => {
-        const running = node();
-        if (running === undefined) done(starting());
-        else running.execute(request, remainingMs, done);
-      },
-      clusterId: () => node()?.clusterId() ?? '',
-      ...adminFacade({
-        node,
-        starting,
-        clock: base.clock,
-        diagnostics: (_, isLoggedIn = false) =>
-          diagnosticsOf(parts, isLoggedIn || config.metricsAccess !== 'certificate'),
-        audit: auditCalls({ ...base, audit, starting, metadata: () => node()?.metadata }),
-      }),
-    },
-  });
-  const peers = new GrpcTransport({
-    ...base,
-    ...tls.listener('peer'),
-    gate: tls.gate,
-    dcOf: (nodeId) => memberOf(metadata() ?? { members: [] }, nodeId)?.dc,
-  });
-  const own = {
-    ...base,
-    ...tls.listener('redis'),
-    release: base.facts.release,
-    audit,
-    node,
-    starting,
-  };
-  const redis =
-    config.redis.listen && nodeRedisPort({ ...own, config: config.redis, gate: client.gate });
-  return await bind(
-    config,
-    { client, peers, redis, tls, audit },
-    httpFacade(config, { tls, redis }, parts),
-  );
-}
-
-/** Binds all ports, or none. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
-async function bind(
-  config: NodeConfig,
-  servers: Omit<Listeners, 'http' | 'addresses' | 'redisAddress'>,
-  facade: HttpFacade,
-): Promise<Listeners> {
-  const { client, peers, redis, tls } = servers;
-  let http: HttpListener | undefined;
-  try {
-    const clientPort = await client.listen(config.listen);
-    const peerPort = await peers.listen(config.peerListen);
-    http = await listenHttp(config.httpListen, facade, tls.listener('http'));
-    const { listen } = config.redis;
-    const redisAddress = listen && redis && { host: listen.host, port: await redis.listen() };
-    const bound = [
-      { ...config.listen, port: clientPort },
-      { ...config.peerListen, port: peerPort },
-      ...(redisAddress === undefined ? [] : [redisAddress]),
-    ];
-    const connections = (): Inbound[] => [...client.connections(), ...(redis?.connections() ?? [])];
-    tls.start({ client: { connections }, peers, http, bound });
-    const addresses = { host: config.advertise, clientPort, peerPort, httpPort: http.port };
-    return { ...servers, http, addresses, redisAddress };
-  } catch (error) {
-    client.close();
-    redis?.close();
-    await peers.close();
-    await http?.close();
-    throw error;
-  }
-}
-
-/** @throws KvError KV_CONFIG_INVALID unless the certificate files are absent or this node's */
-export async function loadTls(
-  config: NodeConfig,
-  env: Pick<NodeEnv, 'clock' | 'log' | 'metrics' | 'audit'>,
-): Promise<PortSecurity> {
-  const known = await readIdentity(new LevelDisk(config.dataDir));
-  const settings = {
-    path: tlsDirOf(config),
-    isExplicit: config.tlsDir !== undefined,
-    name: known?.name ?? config.name ?? config.defaultName,
-    cluster: known === undefined && config.init ? config.clusterName : undefined,
-  };
-  return new PortSecurity(settings, env);
-}
-
-export function seedEnv(env: SeedEnv, tls: PortSecurity): SeedEnv {
-  return { ...env, security: tls.gate.dial(true).security };
-}
-
-function httpFacade(
-  { metricsAccess }: NodeConfig,
-  { tls, redis }: Pick<Listeners, 'tls' | 'redis'>,
-  { metrics, node, starting }: Parameters<typeof openListeners>[1],
-): HttpFacade {
-  return {
-    metrics: async () => {
-      await node()?.refreshHealth();
-      return { contentType: metrics.registry.contentType, body: await metrics.registry.metrics() };
-    },
-    refuseMetrics: metricsGuard(metricsAccess, tls, () => node()?.metadata.current()?.metadata),
-    awaitedData: () => node()?.awaitedData(),
-    missingPeers: () => node()?.missingPeers(),
-    notReady: () => {
-      const running = node();
-      if (running === undefined) return starting().message;
-      if (redis !== undefined) redis.isChecked = true;
-      return running.readiness.refusesClients()?.message ?? (redis && running.readiness.notice());
-    },
-  };
-}
-
-async function diagnosticsOf(
-  { metrics, node, settings }: Parameters<typeof openListeners>[1],
-  isAllowed: boolean,
-): Promise<DiagnosticsView> {
-  if (!isAllowed)
-    throw new KvError('KV_FORBIDDEN', 'log in to read settings and metrics (--metrics-access)');
-  await node()?.refreshHealth();
-  const { settings: given, derived } = settings();
-  return {
-    settings: [...given, ...derived].map(({ from, ...one }) => ({ source: from, ...one })),
-    metrics: await metrics.registry.metrics(),
-  };
-}
-
-async function closeListeners(listeners: Listeners): Promise<void> {
-  const { client, peers, http, redis, tls, audit } = listeners;
-  tls.stop();
-  redis?.close();
-  client.close();
-  await peers.close();
-  await http.close();
-  await audit.close();
 }
 
 /**
