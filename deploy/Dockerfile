@@ -10,10 +10,10 @@ COPY package*.json ./
 RUN if [ -f package-lock.json ]; then npm ci --ignore-scripts; \
   else npm pkg delete devDependencies && npm install --ignore-scripts; fi
 COPY . .
-RUN if [ -f scripts/build.mjs ]; then npm run build && npm prune --omit=dev --ignore-scripts; fi
+RUN if [ -f tsconfig.build.json ]; then npm run build && npm prune --omit=dev --ignore-scripts; fi
 # The image's user must be able to read the files, whatever the umask of the clone.
 RUN mkdir /opt/kv \
-  && mv LICENSE THIRD_PARTY_NOTICES.md package.json oclif.manifest.json bin dist vendor node_modules /opt/kv \
+  && mv LICENSE THIRD_PARTY_NOTICES.md package.json oclif.manifest.json bin dist node_modules /opt/kv \
   && chmod -R a+rX,go-w /opt/kv
 
 FROM node:24-slim

@@ -13,8 +13,12 @@ import { digestInputs, listFiles, readStamp, writeStamp } from './build-stamp.mj
  * partial build, and a failed build changes nothing.
  */
 const MANIFEST = 'oclif.manifest.json';
+const LUA_ENGINE = 'redis/io/redis_lua.wasm';
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
+
+// A release is already built, but the Dockerfile of 0.3.0 runs this script in it.
+if (!existsSync('tsconfig.build.json')) process.exit();
 
 const isClean = process.argv.includes('--clean');
 const inputs = digestInputs();
@@ -46,6 +50,7 @@ function build(all) {
 function makeDist(work, all) {
   const dist = join(work, 'dist');
   if (!all) cpSync('dist', dist, { recursive: true });
+  cpSync(join('src', LUA_ENGINE), join(dist, LUA_ENGINE));
   const failed =
     step(
       'node_modules/typescript-native/bin/tsc',

@@ -42,6 +42,10 @@ describe('the image', () => {
     expect(existsSync(join(installed, 'node_modules/vitest'))).toBe(false);
   });
 
+  it('has the Lua engine in dist/, which the Dockerfiles of all releases copy', () => {
+    expect(existsSync(join(image.root, 'opt/kv/dist/redis/io/redis_lua.wasm'))).toBe(true);
+  });
+
   it('lets a node or a router listen on every interface', () => {
     const everywhere = '0.0.0.0:7400';
     expect(image.env).toMatchObject({ KV_NODE_LISTEN: everywhere, KV_ROUTER_LISTEN: everywhere });
@@ -54,6 +58,9 @@ describe('the image', () => {
       const pack = ['npm', 'pack', '--ignore-scripts', '--pack-destination', builds.dir];
       await outputOf(stage.run(pack));
       await outputOf(stage.run(['tar', 'xzf', PACKAGE_FILE], { cwd: builds.dir }));
+      // The Dockerfile of 0.3.0 builds in a release too, and that of 0.4.0 moves vendor/.
+      await outputOf(stage.run(['npm', 'run', 'build'], { cwd: release }));
+      expect(readdirSync(release)).toContain('vendor');
 
       const [n1] = composeMembers(await Site.create(stage, await buildImage(builds, release)));
       const waiting = n1?.start();

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 
 const ROOT = new URL('../../', import.meta.url);
@@ -15,11 +15,7 @@ it('pins the packages that write and read the index', () => {
     expect(dependencies).toHaveProperty([name], expect.stringMatching(/^\d+\.\d+\.\d+$/));
 });
 
-it('has a notice with the checksum of each vendored file', () => {
-  for (const name of readdirSync(new URL('vendor', ROOT))) {
-    const checksum = createHash('sha256')
-      .update(read(`vendor/${name}`))
-      .digest('hex');
-    expect(String(read('THIRD_PARTY_NOTICES.md'))).toContain(checksum);
-  }
+it('has a notice with the checksum of the Lua engine', () => {
+  const checksum = createHash('sha256').update(read('src/redis/io/redis_lua.wasm')).digest('hex');
+  expect(String(read('THIRD_PARTY_NOTICES.md'))).toContain(checksum);
 });

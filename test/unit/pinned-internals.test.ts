@@ -57,7 +57,7 @@ describe('the internals of other packages', () => {
 
   it('are used only in the listed files', () => {
     const listed = [...INTERNALS.flatMap(({ uses }) => Object.keys(uses)), ...OF_NODE_JS];
-    // The Lua engine is in vendor/, pinned by its checksum.
+    // The Lua engine is a copy, pinned by its checksum.
     listed.push('redis/io/lua-vm.ts');
     const using = [...sourcesIn('src/')].filter(([, text]) => PRIVATE_USE.test(text));
     expect(using.map(([path]) => path).filter((path) => !listed.includes(path))).toEqual([]);

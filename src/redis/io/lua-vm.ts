@@ -45,7 +45,7 @@ declare const WebAssembly: {
   RuntimeError: new () => Error;
 };
 
-const ENGINE_FILE = new URL('../../../vendor/redis_lua.wasm', import.meta.url);
+const ENGINE_FILE = new URL('redis_lua.wasm', import.meta.url);
 /** Emscripten implements a Lua error by throwing through JavaScript. */
 const LONG_JUMP = new Error('a Lua error');
 /** Enables `os.clock` and the alias `server`. */
