@@ -1,9 +1,12 @@
-import { mkdir, open, stat } from 'node:fs/promises';
+import { chmod, mkdir, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errorCode } from '../stdx/as-error.js';
 
 /** Errors that mean a system cannot sync directories: EPERM on Windows, EINVAL on some mounts. */
 const UNSUPPORTED: readonly unknown[] = ['EPERM', 'EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF', 'EISDIR'];
+
+const OTHERS = 0o007;
+const SET_GROUP_ID = 0o2000;
 
 /** Thrown where a directory cannot be synced at all, as opposed to a sync that failed. */
 export class SyncUnsupported extends Error {
@@ -36,6 +39,30 @@ export async function makeDirectory(path: string, sync = syncDirectory): Promise
     });
   }
   await sync(parent);
+}
+
+/**
+ * Like `makeDirectory`, but closes a new directory to other accounts. Its group keeps the access
+ * that an operator has arranged: by a umask that shuts others out, as the systemd unit does, or by
+ * the parent's set-group-ID bit, as Kubernetes does for an `fsGroup`.
+ */
+export async function makePrivateDirectory(path: string, sync = syncDirectory): Promise<void> {
+  if ((await stat(path).catch(() => undefined))?.isDirectory() === true) return;
+  await makeDirectory(path, sync);
+  const { mode } = await stat(path);
+  if ((mode & OTHERS) === 0) return;
+  await chmod(path, mode & ((mode & SET_GROUP_ID) === 0 ? 0o700 : 0o2770)).catch(
+    (error: unknown) => {
+      // FAT and some shared folders have no modes. A node warns of its open directory.
+      if (!UNSUPPORTED.includes(errorCode(error))) throw error;
+    },
+  );
+}
+
+/** Whether accounts other than the owner and the group have any access. False if it is missing. */
+export async function isOpenToOthers(path: string): Promise<boolean> {
+  const { mode = 0 } = (await stat(path).catch(() => undefined)) ?? {};
+  return process.platform !== 'win32' && (mode & OTHERS) !== 0;
 }
 
 /** Makes a directory's entries durable. @throws SyncUnsupported, or a system error */

@@ -36,7 +36,7 @@ export async function saveSnapshot(
       hot: hot?.view && { ...hotJson(hot.view, hot.query, 'utf8'), uncounted: hot.view.uncounted },
     },
   };
-  const options = { flag: 'wx' };
+  const options = { flag: 'wx', mode: 0o600 };
   await writeFile(join(folder, `${name}.json`), `${JSON.stringify(document, null, 2)}\n`, options);
   await writeFile(join(folder, `${name}.txt`), `${text.join('\n')}\n`, options);
   return name;

@@ -5,12 +5,14 @@ import { fileError, unlessMissing } from './file-errors.js';
 
 /**
  * Writes a file under a temporary name and renames it when `fill` has finished, so the path never
- * holds part of the content. A device or named pipe is written directly.
+ * holds part of the content. A device or named pipe is written directly. A file that is replaced keeps
+ * its mode, and a new one gets `newMode`.
  * @throws KvError KV_IO_FAILED, ReaderGone, or what `fill` throws
  */
 export async function writeAtomically<T>(
   path: string,
   fill: (write: (text: string | Uint8Array) => Promise<void>) => Promise<T>,
+  newMode = 0o666,
 ): Promise<T> {
   const fail = (cause: unknown): never => {
     if ((cause as NodeJS.ErrnoException).code === 'EPIPE') throw new ReaderGone();
@@ -30,7 +32,7 @@ export async function writeAtomically<T>(
     }
     // Replace the target of a symbolic link, not the link.
     const target = old === undefined ? path : await realpath(path);
-    const [draft, mode] = [uniqueDraft(target, 'partial'), (old?.mode ?? 0o666) & 0o777];
+    const [draft, mode] = [uniqueDraft(target, 'partial'), (old?.mode ?? newMode) & 0o777];
     return await writeViaDraft(target, { draft, mode, sync: 'if-supported' }, fillFile);
   } catch (error) {
     if (error === fillError) throw error;

@@ -17,7 +17,7 @@ export function tarEntry(path: string, text: string, atMs: number): Uint8Array {
   const slash = path.lastIndexOf('/');
   entry.write(path.slice(slash + 1), 0, 100);
   // Mode, owner, group, size, time, a blank checksum, and the type of a regular file.
-  const fields = [octal(0o644, 7), octal(0, 7), octal(0, 7), octal(body.length, 11)];
+  const fields = [octal(0o600, 7), octal(0, 7), octal(0, 7), octal(body.length, 11)];
   entry.write([...fields, octal(atMs / 1000, 11), ' '.repeat(8), '0'].join(''), 100);
   entry.write('ustar\u000000', 257);
   entry.write(path.slice(0, slash), 345, 155);

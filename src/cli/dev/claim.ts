@@ -31,7 +31,7 @@ export async function claim(
     throw taken(dir, `a local cluster is already running in ${dir} (process ${running.pid})`);
   const disk = new LevelDisk(lockDir);
   try {
-    mkdirSync(dir, { recursive: true });
+    mkdirSync(dir, { recursive: true, mode: 0o700 });
     refuseForeign(paths);
     mkdirSync(lockDir, { recursive: true });
     await lock(dir, disk);

@@ -84,7 +84,7 @@ export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
   /** Starts the process and waits until it is ready. @throws KvError its startup error */
   async start(extra: readonly string[]): Promise<void> {
     if (this.#child !== undefined) return;
-    mkdirSync(dirname(this.#paths.logFile), { recursive: true });
+    mkdirSync(dirname(this.#paths.logFile), { recursive: true, mode: 0o700 });
     this.#isWanted = true;
     for (let attempt = 1; ; attempt++) {
       rmSync(this.#paths.readyFile, { force: true });
@@ -151,7 +151,7 @@ export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
   #spawn(extra: readonly string[]): void {
     const { command, addresses, binary } = this.#options;
     const { listen, http } = addresses;
-    const log = openSync(this.#paths.logFile, 'a');
+    const log = openSync(this.#paths.logFile, 'a', 0o600);
     const child = spawn(
       process.execPath,
       [

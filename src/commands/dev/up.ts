@@ -77,8 +77,8 @@ function startSupervisor(dir: string, extra: readonly string[]): Promise<DevStat
   // Keep the log outside the directory, which --fresh clears.
   const logFile = `${devPaths(dir).dir}.log`;
   try {
-    mkdirSync(dir, { recursive: true });
-    log = openSync(logFile, 'a');
+    mkdirSync(dir, { recursive: true, mode: 0o700 });
+    log = openSync(logFile, 'a', 0o600);
   } catch (error) {
     const reason = errorMessage(error);
     throw new KvError('KV_DATA_DIR_UNUSABLE', `cannot use ${dir}: ${reason}`, { cause: error });

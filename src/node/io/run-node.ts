@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { awaitedShortage } from '../../host/descriptors.js';
+import { isOpenToOthers } from '../../host/directories.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
 import { loadNativeSnappy } from '../../host/native-snappy.js';
 import { isIoLate } from '../../host/pending-io.js';
@@ -7,6 +8,7 @@ import { reloadAtHangup, runDaemon, type DaemonEnd } from '../../server/process/
 import { tuneHeap } from '../../server/process/heap.js';
 import { processLog } from '../../server/process/process-log.js';
 import type { RawSettings } from '../../server/settings/gather-settings.js';
+import { shellQuote } from '../../stdx/shell-words.js';
 import { LateTableDamage } from '../../store/api/open.js';
 import { LevelDisk } from '../../store/io/api.js';
 import { highestBootIn } from '../identity/hello-validation.js';
@@ -90,6 +92,10 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     }
     running = await startNode({ ...config, name }, context);
   }
+  if (await isOpenToOthers(config.dataDir))
+    log.warn(
+      `the data directory is open to other accounts on this machine: close it with chmod o-rwx ${shellQuote(config.dataDir)}`,
+    );
   const { drain, failed, reportWaiting } = running;
   void reportWaiting(options.waiting).catch((error: unknown) => {
     log.warn('could not determine whether this node is waiting to join', { error });

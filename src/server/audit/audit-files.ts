@@ -1,6 +1,6 @@
 import { open, readdir, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
-import { makeDirectory, syncDirectory } from '../../host/directories.js';
+import { makePrivateDirectory, syncDirectory } from '../../host/directories.js';
 import { unlessMissing } from '../../host/file-errors.js';
 import { volumeOf } from '../../host/volume.js';
 import { errorCode } from '../../stdx/as-error.js';
@@ -49,7 +49,7 @@ export class AuditFiles {
   /** Appends whole lines, or none of them. Calls must not overlap. */
   async append(text: string): Promise<void> {
     const { folder, reserveBytes, filesKept } = this.#options;
-    await makeDirectory(folder);
+    await makePrivateDirectory(folder);
     if (reserveBytes > 0 && (await volumeOf(folder)).freeBytes < reserveBytes)
       throw new Error('free space is below --disk-reserve');
     this.#current ??= (await this.#numbers()).at(-1) ?? 1;

@@ -7,6 +7,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs';
@@ -219,6 +220,19 @@ it('keeps the reserve of the data disk, and stays out of the store', async () =>
   await expect(files.prepare({ ...place, dir: join(root, 'shard-0/b') })).rejects.toThrow(
     "inside the node's store",
   );
+});
+
+it.each([
+  ['a link to the data directory', '.', 'link', 'link/shard-0/b'],
+  ['a link to a folder of the store', 'log-0', 'link', 'link/b'],
+  ['the target of a linked folder of the store', 'disk', 'log-1', 'disk/b'],
+])('refuses a directory inside the store through %s', async (_, target, link, dir) => {
+  mkdirSync(join(root, target), { recursive: true });
+  symlinkSync(join(root, target), join(root, link));
+  await expect(files.prepare({ ...place, dir: join(root, dir) })).rejects.toThrow(
+    "inside the node's store",
+  );
+  expect(existsSync(join(root, dir))).toBe(false);
 });
 
 it('shows a crashed backup as unfinished, and the next one reuses and removes it', async () => {

@@ -1,5 +1,5 @@
 import { access, constants, link, mkdir, stat } from 'node:fs/promises';
-import { join, relative, sep } from 'node:path';
+import { join } from 'node:path';
 import type { BackupSpec } from '../../../core/backup/backup-spec.js';
 import { type BackupSegment, type Manifest } from '../../../core/backup/manifest.js';
 import { KvError } from '../../../core/errors.js';
@@ -44,7 +44,7 @@ import {
   writeManifest,
 } from '../../../host/backup/manifest-files.js';
 import { eachFileName, listPool } from '../../../host/backup/segment-pool.js';
-import { makeDirectory, syncDirectory } from '../../../host/directories.js';
+import { makeDirectory, makePrivateDirectory, syncDirectory } from '../../../host/directories.js';
 import { fileFailure, unlessMissing } from '../../../host/file-errors.js';
 import { readKeyFile } from '../../../host/objects/key-file.js';
 import { nextTurn } from '../../../host/turn.js';
@@ -54,13 +54,12 @@ import { toHex } from '../../../stdx/bytes.js';
 import { formatSize } from '../../../stdx/size.js';
 import { LOG_FOLDER, LOG_LIMITS, segmentName } from '../../../store/api/format.js';
 import { copySegment } from './copy-segment.js';
+import { isInsideStore } from './inside-store.js';
 import { pruneBackups } from './prune-backups.js';
 import { uploadSegment } from './upload-segment.js';
 
 /** Errors of `link` after which a copy may work. */
 const NOT_LINKABLE = ['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'ENOSYS', 'EEXIST'];
-/** The node may empty these folders of its data directory. */
-const STORE_FOLDER = /^(LOCK|meta|(log|shard)-\d+)$/;
 /** A deletion that has removed nothing for this long is taken to have crashed. */
 const DELETION_MS = { directory: 60_000, bucket: 300_000 };
 const DELETION_POLL_MS = 500;
@@ -247,9 +246,13 @@ export class DiskBackupFiles implements BackupFiles {
   }
 
   async #prepareDirectory(dir: string, folder: string): Promise<void> {
-    if (STORE_FOLDER.test(relative(this.#parts.dataDir, dir).split(sep)[0]!))
-      throw new KvError('KV_USAGE', `${dir} is inside the node's store: choose another directory`);
-    await makeDirectory(dir);
+    for (const path of [dir, segmentsFolder(folder)])
+      if (await isInsideStore(path, this.#parts.dataDir))
+        throw new KvError(
+          'KV_USAGE',
+          `${path} is inside the node's store: choose another directory`,
+        );
+    await makePrivateDirectory(dir);
     // A hard link has the mode of its original, so the folder is what keeps other users out.
     await mkdir(folder, PRIVATE_FOLDER).catch((error: unknown) => {
       if (errorCode(error) !== 'EEXIST') throw error;

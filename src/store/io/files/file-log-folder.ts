@@ -7,7 +7,7 @@ import { KvError } from '../../../core/errors.js';
 import type { LogFile, LogFolder } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { withDescriptor } from '../../../host/descriptors.js';
-import { makeDirectory, syncDirectory } from '../../../host/directories.js';
+import { makePrivateDirectory, syncDirectory } from '../../../host/directories.js';
 import { withLimitAdvice } from '../../../host/full-disk.js';
 import { OpenFiles, WRITES_ARE_SYNCED } from '../../../host/open-files.js';
 import { beginIo, trackIo } from '../../../host/pending-io.js';
@@ -54,7 +54,7 @@ export class FileLogFolder implements LogFolder {
    */
   static async open(path: string, closed: () => void, readFiles: number): Promise<FileLogFolder> {
     try {
-      await makeDirectory(path);
+      await makePrivateDirectory(path);
       // A previous process may have been killed before it synced the directory entries.
       await syncDirectory(path);
       await syncDirectory(dirname(path));

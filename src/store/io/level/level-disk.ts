@@ -14,7 +14,7 @@ import {
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { awaitedShortage, requireDescriptors, withDescriptor } from '../../../host/descriptors.js';
-import { makeDirectory, syncDirectory, SyncUnsupported } from '../../../host/directories.js';
+import { makePrivateDirectory, syncDirectory, SyncUnsupported } from '../../../host/directories.js';
 import { writeViaDraft } from '../../../host/draft-file.js';
 import { fullDiskAdvice } from '../../../host/full-disk.js';
 import { earlierIo, trackIo } from '../../../host/pending-io.js';
@@ -73,7 +73,8 @@ export class LevelDisk implements Disk {
         `${this.#path} cannot be used: ${SHORTAGES.inodes}`,
       );
     try {
-      await makeDirectory(folder);
+      await makePrivateDirectory(this.#path);
+      await makePrivateDirectory(folder);
       // A directory that already exists may have been copied to a system that cannot sync it.
       await syncDirectory(this.#path);
       this.#lock = await LevelStorage.open(folder, LOCK_OPTIONS);
@@ -116,6 +117,12 @@ export class LevelDisk implements Disk {
     const path = join(this.#path, folder);
     if (await isHeadless(path, options.mustExist))
       throw new StoreDamage(`The store in ${path} cannot be opened: its CURRENT file is missing`);
+    // LevelDB would create the folder for everyone to read. Its name is synced below.
+    await makePrivateDirectory(path, async () => undefined).catch((cause: unknown) => {
+      const message = `The store in ${path} cannot be created: ${errorMessage(cause)}`;
+      const advice = fullDiskAdvice(cause);
+      throw new KvError('KV_STORE_FAILED', advice ? `${message}. ${advice}` : message, { cause });
+    });
     const storage = await LevelStorage.open(path, options);
     // Make the store's existence durable before anything depends on it.
     await syncDirectory(path);
