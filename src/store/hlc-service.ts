@@ -22,15 +22,15 @@ export interface HlcParts {
   readonly store: CeilingStore;
   readonly settings: () => Pick<ClusterSettings, 'clockSkewMaxMs'>;
   /**
-   * Offset of the local clock from the peers', positive when ahead. Undefined until a peer's clock
-   * is sampled.
+   * Offset of the local clock from the peers', positive when ahead. Undefined until the clock of
+   * such a peer as `hasPeers` counts is sampled.
    */
   readonly clockOffsetMs: () => number | undefined;
   /**
    * Wall time estimated from the local and peer clocks. Undefined until a peer's clock is sampled.
    */
   readonly commonWallMs: () => number | undefined;
-  /** Whether there are other nodes to compare clocks with. */
+  /** Whether there are nodes to compare clocks with. Those on this machine count only if all are. */
   readonly hasPeers: () => boolean;
   /** Called every `hlcTickMs`, once the clock has been compared. */
   readonly onTick?: (() => void) | undefined;

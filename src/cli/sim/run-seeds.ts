@@ -155,7 +155,7 @@ interface FollowUp {
 }
 
 async function smallest(
-  { seed, nodes, racks, dcs, clients, minutes, graceMs, schedule, violations }: SimReport,
+  { seed, nodes, hosts, racks, dcs, clients, minutes, graceMs, schedule, violations }: SimReport,
   { watch, runner, options }: FollowUp,
 ): Promise<Scenario> {
   // The timeline covers the first violation, so the smaller run must violate the same rule.
@@ -164,6 +164,7 @@ async function smallest(
     name: `seed-${seed}`,
     description: `Breaks ${broken} with seed ${seed}.`,
     nodes,
+    hosts,
     racks,
     dcs,
     clients,

@@ -115,9 +115,18 @@ for the rules and the scenario file syntax.`);
     const drills = { ringChanges: flags['ring-changes'], heal, compression };
     const schedule = typeof faults === 'string' ? faults : faults.faults;
     const mode = flags.mode === 'lww' ? undefined : flags.mode;
-    const { graceMs, racks } = scenario ?? {};
+    const { graceMs, hosts, racks } = scenario ?? {};
     const traffic = trafficOf(flags, size);
-    const options = { ...size, ...traffic, mode, faults: schedule, graceMs, racks, ...drills };
+    const options = {
+      ...size,
+      ...traffic,
+      mode,
+      faults: schedule,
+      graceMs,
+      hosts,
+      racks,
+      ...drills,
+    };
     if (isFaultFree(schedule, size.minutes))
       await this.note(
         scenario === undefined

@@ -11,11 +11,33 @@ export interface HostNodes<Node> {
   readonly nodes: readonly Node[];
 }
 
-/** Groups nodes by machine, in order of appearance. Data centres may reuse a host name. */
+/** Identifies a node's machine. Data centres may reuse a host name. */
+export function machineOf({ dc, host }: Located): string {
+  return `${dc}/${host}`;
+}
+
+/**
+ * Orders nodes for asking a few of them: one of each other machine comes first. The nodes of one
+ * machine share its clock, network and snapshots, so together they are only one witness.
+ */
+export function acrossHosts<Node extends Located>(
+  nodes: readonly Node[],
+  own: Located | undefined,
+): readonly Node[] {
+  const taken = new Map(own === undefined ? [] : [[machineOf(own), 1]]);
+  const ranked = nodes.map((node) => {
+    const rank = taken.get(machineOf(node)) ?? 0;
+    taken.set(machineOf(node), rank + 1);
+    return { node, rank };
+  });
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ node }) => node);
+}
+
+/** Groups nodes by machine, in order of appearance. */
 export function hostsOf<Node extends Located>(nodes: readonly Node[]): readonly HostNodes<Node>[] {
   const hosts = new Map<string, { host: string; nodes: Node[] }>();
   for (const node of nodes) {
-    const key = `${node.dc}/${node.host}`;
+    const key = machineOf(node);
     const known = hosts.get(key);
     if (known === undefined) hosts.set(key, { host: node.host, nodes: [node] });
     else known.nodes.push(node);

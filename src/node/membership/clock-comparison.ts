@@ -17,12 +17,12 @@ export interface ClockComparisonParts {
   readonly boundMs: number;
 }
 
-/** With the local clock, this many peer clocks give a median that exposes one wrong clock. */
-const ENOUGH_PEERS = 2;
+/** With the local clock, the clocks of this many witnesses give a median that exposes one wrong clock. */
+const ENOUGH_WITNESSES = 2;
 
 /**
  * Compares the local clock with the peers' clocks before the node relies on it. It probes
- * immediately and then every 100 ms, until enough peers reply or 3 s pass. It does not use gossip,
+ * immediately and then every 100 ms, until enough witnesses reply or 3 s pass. It does not use gossip,
  * because fast heartbeats at startup would make the normal rate look slow to the failure detector.
  */
 export class ClockComparison {
@@ -72,17 +72,26 @@ export class ClockComparison {
   }
 
   #isCompared(): boolean {
-    const uncompared = this.#uncompared().length;
-    const others = this.#parts.others().size;
-    const compared = others - uncompared;
-    if (compared >= Math.min(ENOUGH_PEERS, others)) return true;
+    const { clocks, others } = this.#parts;
+    const all = this.#witnesses([...others()]).size;
+    const compared = this.#witnesses([...others()].filter((id) => clocks.knows(id))).size;
+    if (compared >= Math.min(ENOUGH_WITNESSES, all)) return true;
     // The median of three clocks lies between any two of them, so the third is not needed.
-    return compared === 1 && others === 2 && this.#agreesWithAll();
+    return compared === 1 && all === 2 && this.#agreesWithAll();
   }
 
+  #witnesses(nodeIds: readonly NodeId[]): ReadonlySet<string> {
+    return new Set(nodeIds.flatMap((id) => this.#parts.clocks.witnessOf(id) ?? []));
+  }
+
+  /** Returns the nodes of the witnesses that have not replied. */
   #uncompared(): readonly NodeId[] {
     const { clocks, others } = this.#parts;
-    return [...others()].filter((id) => !clocks.knows(id));
+    const heard = this.#witnesses([...others()].filter((id) => clocks.knows(id)));
+    return [...others()].filter((id) => {
+      const witness = clocks.witnessOf(id);
+      return witness !== undefined && !heard.has(witness);
+    });
   }
 
   #agreesWithAll(): boolean {

@@ -40,22 +40,25 @@ interface Sample {
 
 /**
  * Estimates each peer's clock offset from recent readings with short round trips. Every request
- * needs the median, so its cost does not depend on the number of peers.
+ * needs the median, so its cost does not depend on the number of peers. Each witness counts once in
+ * the median, with its latest reading, or the nodes of one machine would confirm its wrong clock.
  */
 export class ClockOffsets {
   readonly lead: SharedLead | undefined;
+  readonly witnessOf: (nodeId: NodeId) => string | undefined;
   readonly #samples = new Map<NodeId, Sample>();
   /**
-   * The differences that count towards the median, oldest first. In a large cluster, the other
+   * The differences that count towards the median, by witness and oldest first. In a large cluster, the other
    * samples are minutes old, and would hide a step of all clocks for that long.
    */
-  readonly #latest = new Map<NodeId, number>();
+  readonly #latest = new Map<string, number>();
   /** Those differences in ascending order, computed lazily. */
   #sorted: readonly number[] | undefined;
   /** The last result of `currentOffset`, and the wall time for which it holds. */
   #recent: { readonly wallMs: number; readonly offsetMs: number | undefined } | undefined;
 
-  constructor(lead?: SharedLead) {
+  constructor(lead?: SharedLead, witnessOf: ClockOffsets['witnessOf'] = (nodeId) => nodeId) {
+    this.witnessOf = witnessOf;
     this.lead = lead;
   }
 
@@ -71,17 +74,16 @@ export class ClockOffsets {
     const isSteady = oldKept && Math.abs(differenceMs - old.differenceMs) <= roundTripMs + STEP_MS;
     if (isSteady && roundTripMs > 2 * old.roundTripMs + 1) return;
     this.#samples.set(nodeId, { differenceMs, roundTripMs, atMonoMs: reading.receivedMonoMs });
-    this.#latest.delete(nodeId);
-    this.#latest.set(nodeId, differenceMs);
-    const [oldest = nodeId] = this.#latest.keys();
-    if (this.#latest.size > GOSSIP_LIMITS.clockPeers) this.#latest.delete(oldest);
-    this.#sorted = this.#recent = undefined;
+    this.#count(nodeId, differenceMs);
   }
 
+  /** Call it when the members change, which can also change the witnesses. */
   keepOnly(nodeIds: ReadonlySet<NodeId>): void {
-    for (const known of [this.#samples, this.#latest])
-      for (const id of known.keys()) if (!nodeIds.has(id)) known.delete(id);
+    this.#latest.clear();
     this.#sorted = this.#recent = undefined;
+    for (const [id, sample] of [...this.#samples].sort(([, a], [, b]) => a.atMonoMs - b.atMonoMs))
+      if (nodeIds.has(id)) this.#count(id, sample.differenceMs);
+      else this.#samples.delete(id);
   }
 
   /** Whether the clock of a peer has been read. */
@@ -97,7 +99,7 @@ export class ClockOffsets {
 
   /**
    * Returns the local clock's offset from the median of all clocks, including itself. Positive
-   * means ahead. Undefined without peers.
+   * means ahead. Undefined without a witness.
    */
   ownOffset(own: OwnClocks): number | undefined {
     if (this.#latest.size === 0) return undefined;
@@ -115,7 +117,7 @@ export class ClockOffsets {
   }
 
   /**
-   * Returns the median time of all clocks, including the local one, or undefined without peers. For
+   * Returns the median time of all clocks, including the local one, or undefined without a witness. For
    * an even count it returns the earlier middle value, not the mean, because following a fast clock
    * cannot be undone.
    */
@@ -123,6 +125,16 @@ export class ClockOffsets {
     if (this.#latest.size === 0) return undefined;
     const [lowMs] = middlesWith(own.wallMs - own.monoMs, this.#differences());
     return Math.floor(lowMs + own.monoMs);
+  }
+
+  #count(nodeId: NodeId, differenceMs: number): void {
+    const witness = this.witnessOf(nodeId);
+    if (witness === undefined) return;
+    this.#latest.delete(witness);
+    this.#latest.set(witness, differenceMs);
+    const [oldest = witness] = this.#latest.keys();
+    if (this.#latest.size > GOSSIP_LIMITS.clockPeers) this.#latest.delete(oldest);
+    this.#sorted = this.#recent = undefined;
   }
 
   #differences(): readonly number[] {

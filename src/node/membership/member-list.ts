@@ -1,4 +1,5 @@
 import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { acrossHosts, machineOf } from '../../core/views/locations.js';
 import type { Clock } from '../../env/clock.js';
 import type { PeerAddress } from '../../env/transport.js';
 import type { AddressBook } from './address-book.js';
@@ -23,6 +24,7 @@ export class MemberList {
   readonly #spent = new Set<NodeId>();
   #metadata: ClusterMetadata | undefined;
   #members: ReadonlyMap<NodeId, Member> = new Map();
+  #witnesses: ReadonlyMap<NodeId, string> = new Map();
 
   constructor(options: MemberListOptions) {
     this.#options = options;
@@ -52,9 +54,23 @@ export class MemberList {
     return nodeId !== this.#options.table.selfId && state !== 'removed' && !this.isDeparted(nodeId);
   }
 
-  hasOthers(): boolean {
-    for (const id of this.#members.keys()) if (this.isOther(id)) return true;
+  /** Names the witness that a peer speaks for. Undefined if its word adds nothing to this node's. */
+  witnessOf(nodeId: NodeId): string | undefined {
+    return this.#witnesses.get(nodeId);
+  }
+
+  hasWitnesses(): boolean {
+    for (const id of this.#witnesses.keys()) if (this.isOther(id)) return true;
     return false;
+  }
+
+  /** Keeps one of these peers for each other machine, and then more until there are `min`. */
+  independent(nodeIds: readonly NodeId[], min: number): readonly NodeId[] {
+    const members = nodeIds.flatMap((id) => this.#members.get(id) ?? []);
+    const witnesses = new Set(nodeIds.flatMap((id) => this.witnessOf(id) ?? []));
+    return acrossHosts(members, this.#members.get(this.#options.table.selfId))
+      .slice(0, Math.max(min, witnesses.size))
+      .map(({ nodeId }) => nodeId);
   }
 
   /**
@@ -77,6 +93,7 @@ export class MemberList {
     const before = this.#members;
     this.#metadata = metadata;
     this.#members = new Map(metadata.members.map((member) => [member.nodeId, member]));
+    this.#witnesses = witnessesOf(metadata, this.#options.table.selfId);
     this.#admit();
     this.#addTombstones(round);
     const others = this.others();
@@ -146,4 +163,21 @@ export class MemberList {
       table.merge(tombstoneOf(nodeId, { epoch: this.epoch(), wallMs: clock.wallMs() }), round);
     }
   }
+}
+
+/**
+ * Maps peers to witnesses. The nodes of a machine share its clock, so each other machine is one
+ * witness and this node's is none. A cluster on one machine has only its nodes to ask. A node that
+ * is still joining does not change that, because it may never return.
+ */
+function witnessesOf({ members }: ClusterMetadata, selfId: NodeId): ReadonlyMap<NodeId, string> {
+  const self = members.find(({ nodeId }) => nodeId === selfId);
+  const own = self && machineOf(self);
+  const others = members.filter((one) => one !== self && one.state !== 'removed');
+  const isOneMachine = others.every((one) => one.state === 'joining' || machineOf(one) === own);
+  const witnesses = new Map<NodeId, string>();
+  for (const one of others)
+    if (machineOf(one) !== own) witnesses.set(one.nodeId, machineOf(one));
+    else if (isOneMachine) witnesses.set(one.nodeId, one.nodeId);
+  return witnesses;
 }

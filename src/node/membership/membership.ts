@@ -91,10 +91,10 @@ export class Membership implements LivenessService, PeerDirectory {
     const { clock, buggify } = env;
     const linkTo = (nodeId: NodeId): PeerLink | undefined => this.linkTo(nodeId);
     const draw: Draw = (bound) => this.#draw(bound);
-    const helpers = (): readonly NodeId[] => this.#inState('up');
+    const helpers = (target: NodeId): readonly NodeId[] => this.#helpersFor(target);
     const nameOf = (nodeId: NodeId): string => this.nameOf(nodeId);
     this.#options = options;
-    this.#clocks = new ClockOffsets(options.lead);
+    this.#clocks = new ClockOffsets(options.lead, (id) => this.#memberList.witnessOf(id));
     this.#table = new EndpointTable(newEndpoint(self));
     this.#links = new PeerLinks(env.transport);
     this.#addressBook = new AddressBook(options.addresses);
@@ -347,9 +347,9 @@ export class Membership implements LivenessService, PeerDirectory {
     return this.#clocks.currentOffset(this.#options.env.clock);
   }
 
-  /** Whether the cluster has other members. */
-  hasOthers(): boolean {
-    return this.#memberList.hasOthers();
+  /** Whether the cluster has a member whose clock can confirm this node's. */
+  hasWitnesses(): boolean {
+    return this.#memberList.hasWitnesses();
   }
 
   /** Returns the median time of all known clocks, or undefined if no peer clock has been read. */
@@ -379,6 +379,11 @@ export class Membership implements LivenessService, PeerDirectory {
     if (state !== undefined && factOf(state, FACT.status) === STOPPING) return;
     this.#links.renew(nodeId, state?.boot ?? 0);
     this.#watch.started(nodeId);
+  }
+
+  #helpersFor(target: NodeId): readonly NodeId[] {
+    const up = this.#inState('up').filter((id) => id !== target);
+    return this.#memberList.independent(up, GOSSIP_LIMITS.indirectProbes);
   }
 
   #statesFailure(nodeId: NodeId, fact: string): boolean {

@@ -11,8 +11,8 @@ export interface ProberOptions {
   readonly clock: Clock;
   readonly draw: Draw;
   readonly linkTo: (nodeId: NodeId) => PeerLink | undefined;
-  /** Returns the nodes that are up and can perform an indirect probe. */
-  readonly helpers: () => readonly NodeId[];
+  /** Returns the nodes that can probe the target for this one, over different network paths. */
+  readonly helpers: (target: NodeId) => readonly NodeId[];
   readonly clocks: ClockOffsets;
   readonly contacts: ContactLog;
 }
@@ -45,7 +45,7 @@ export class Prober {
       contacts.probed({ peer: nodeId, alive: true, helpers: [] });
       return { alive: true };
     }
-    const others = this.#options.helpers().filter((id) => id !== nodeId);
+    const others = this.#options.helpers(nodeId).filter((id) => id !== nodeId);
     const chosen = sample(others, GOSSIP_LIMITS.indirectProbes, this.#options.draw);
     const replies = await Promise.all(chosen.map((helper) => this.probeThrough(helper, nodeId)));
     const alive = replies.includes(true);

@@ -1,6 +1,8 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
+import { acrossHosts } from '../../core/views/locations.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
@@ -87,15 +89,17 @@ export class LogPuller {
    * lost with this node and are equally stale.
    */
   async pullFromOthers(): Promise<void> {
-    const { liveness } = this.#options;
+    const { liveness, logReplica, self } = this.#options;
+    const state = logReplica.state() ?? { members: [] };
     const known = this.#known();
     const hasReplied = (id: NodeId): boolean =>
       liveness.livenessOf(id)?.clockOffsetMs !== undefined;
     const order = [...known.filter(hasReplied), ...known.filter((id) => !hasReplied(id))];
+    const members = order.flatMap((id) => memberOf(state, id) ?? []);
     await Promise.all(
-      order
+      acrossHosts(members, memberOf(state, self))
         .slice(0, LIMITS.metadataPullPeers)
-        .map((id) => this.#tryPull(id, LIMITS.metadataPullMs)),
+        .map(({ nodeId }) => this.#tryPull(nodeId, LIMITS.metadataPullMs)),
     );
   }
 

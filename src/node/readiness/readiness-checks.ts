@@ -1,5 +1,6 @@
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { RecoveryReport } from '../../core/repair/repair-views.js';
+import { hostsOf, sharesHosts } from '../../core/views/locations.js';
 import type { LivenessService } from '../services.js';
 
 /**
@@ -35,7 +36,11 @@ export function missingPeers(
   const present = members.filter(({ state }) => state !== 'removed');
   const dc = present.find((one) => one.name === name)?.dc;
   const local = present.filter((one) => one.dc === dc);
-  const reached = local.filter(({ nodeId }) => liveness.stateOf(nodeId) === 'up').length;
-  if (2 * reached >= local.length) return undefined;
-  return `the node reaches only ${reached} of the ${local.length} nodes in ${dc ?? ''}, counting itself`;
+  const up = local.filter(({ nodeId }) => liveness.stateOf(nodeId) === 'up');
+  // The nodes of one machine reach each other even when it is cut off.
+  const [what, reached, all] = sharesHosts(local)
+    ? ['hosts', hostsOf(up).length, hostsOf(local).length]
+    : ['nodes', up.length, local.length];
+  if (2 * reached >= all) return undefined;
+  return `the node reaches only ${reached} of the ${all} ${what} in ${dc ?? ''}, counting itself`;
 }

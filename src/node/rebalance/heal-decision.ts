@@ -1,13 +1,14 @@
 import { LIMITS } from '../../core/limits.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import { ringMembers } from '../../core/metadata/replication.js';
 import { restartRecordOf, stepKey } from '../../core/metadata/restart-lease.js';
 import { majority } from '../../core/metadata/voters.js';
 import type { HealingView } from '../../core/rebalance/healing-view.js';
 import { changeHealing, type HealingChange } from '../../core/rebalance/healing.js';
 import { healingPlan, jobOf } from '../../core/rebalance/topology-plan.js';
-import { hostsOf } from '../../core/views/locations.js';
+import { hostsOf, machineOf } from '../../core/views/locations.js';
 import type { NodeReport, PeerLivenessView } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { memoizePair } from '../../stdx/memoize-pair.js';
@@ -104,15 +105,18 @@ export function downMsOf(peer: PeerLivenessView | undefined): number {
 }
 
 /**
- * Returns the length of outage that most live nodes have witnessed, and that none contradicts. A node
- * that started during the outage knows only a part of it, which is no contradiction.
+ * Returns the length of outage that most live machines have witnessed, and that no node
+ * contradicts. A node that started during the outage knows only a part of it, which is no contradiction.
  */
-function agreedDownMs({ down }: HealFacts, reports: PlanInputs['reports']): number {
-  const seen = [...reports.values()].map(({ sightings, uptimeMs }) => {
+function agreedDownMs({ view, down }: HealFacts, reports: PlanInputs['reports']): number {
+  const seen = [...reports].map(([reporter, { sightings, uptimeMs }]) => {
     const all = down.map(({ nodeId }) => downMsOf(sightings.find((one) => one.nodeId === nodeId)));
-    return { ms: Math.min(...all), uptimeMs };
+    return { ms: Math.min(...all), uptimeMs, member: memberOf(view.metadata, reporter) };
   });
-  const witnessedMs = seen.toSorted((a, b) => b.ms - a.ms)[majority(seen.length) - 1]?.ms ?? 0;
+  const longest = new Map<string | undefined, number>();
+  for (const { member, ms } of seen.toSorted((a, b) => a.ms - b.ms))
+    longest.set(member && machineOf(member), ms);
+  const witnessedMs = [...longest.values()].sort((a, b) => b - a)[majority(longest.size) - 1] ?? 0;
   const sawItAlive = seen.filter(({ ms, uptimeMs }) => uptimeMs - ms > STARTING_MS);
   return Math.min(witnessedMs, ...sawItAlive.map(({ ms }) => ms));
 }
@@ -140,6 +144,11 @@ function outageObstacle({ view: { metadata }, down, refuses }: HealFacts): Obsta
       : ['rack', `all of rack ${rack} is unreachable, and ${machines} machines are down`];
   const running = near.filter((one) => one.host === host);
   if (running.length > 0) return ['alive', `host ${host} still runs ${namesOf(running)}`];
+  if (hostsOf(left).length === 1)
+    return [
+      'minority',
+      'only one other machine is in reach, and it may be the one that is cut off',
+    ];
   return [...ids].some(refuses)
     ? ['alive', `host ${host} still runs, but its connections are refused`]
     : undefined;

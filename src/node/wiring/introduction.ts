@@ -4,6 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { ControlRequest, Hello } from '../../core/messages.js';
 import type { Member, NodeAddresses } from '../../core/metadata/cluster-metadata.js';
 import { entryAt, epochOf } from '../../core/metadata/metadata-log.js';
+import { acrossHosts } from '../../core/views/locations.js';
 import type { PeerAddress, PeerLink } from '../../env/transport.js';
 import { cloneError } from '../identity/hello-validation.js';
 import type { Membership } from '../membership/membership.js';
@@ -38,11 +39,11 @@ export class Introduction {
     const { directory, readiness } = this.#resources;
     const { members = [], voters = [] } = directory.stored.log.state ?? {};
     const present = members.filter(({ state }) => state !== 'removed');
-    const rank = ({ nodeId }: Member): number =>
-      nodeId === directory.nodeId ? 0 : voters.includes(nodeId) ? 1 : 2;
+    const self = present.filter(({ nodeId }) => nodeId === directory.nodeId);
+    const rank = ({ nodeId }: Member): number => (voters.includes(nodeId) ? 0 : 1);
+    const others = present.filter((one) => one !== self[0]).sort((a, b) => rank(a) - rank(b));
     // A copy of a whole cluster of one node disturbs nobody.
-    const greeted = (present.length > 1 ? present : [])
-      .toSorted((a, b) => rank(a) - rank(b))
+    const greeted = (others.length > 0 ? [...self, ...acrossHosts(others, self[0])] : [])
       .slice(0, LIMITS.metadataPullPeers + 1)
       .map(({ nodeId, addresses: { host, peerPort: port } }) => ({
         nodeId,

@@ -85,7 +85,7 @@ export async function openNode(
       settings: () => services()?.metadata.current()?.metadata.settings ?? DEFAULT_SETTINGS,
       clockOffsetMs: () => membership()?.clockOffsetMs(),
       commonWallMs: () => membership()?.commonWallMs(),
-      hasPeers: () => membership()?.hasOthers() ?? true,
+      hasPeers: () => membership()?.hasWitnesses() ?? true,
     };
     const hlc = new DurableHlc({ onTick: () => lead.tick(), ...clocks });
     const expiry = new ExpiryClock({ hlc, ...clocks });

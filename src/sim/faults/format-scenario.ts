@@ -18,6 +18,7 @@ const MIB = 1024 * 1024;
 export function formatScenario(scenario: Scenario): string {
   const { name, description, nodes, minutes, clients, graceMs, faults } = scenario;
   const settings = [`name ${name}`, `nodes ${nodes}`, `minutes ${minutes}`, `clients ${clients}`];
+  if (scenario.hosts !== undefined) settings.push(`hosts ${scenario.hosts}`);
   if (scenario.racks !== undefined) settings.push(`racks ${scenario.racks}`);
   if (scenario.dcs !== undefined) settings.push(`dcs ${scenario.dcs}`);
   if (graceMs !== undefined) settings.push(`grace ${exact(graceMs)}`);

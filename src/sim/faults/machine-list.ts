@@ -4,6 +4,7 @@ import type { ScenarioLine } from './scenario-line.js';
 export interface MachineCounts {
   readonly nodes: number;
   readonly clients: number;
+  readonly hosts?: number | undefined;
   readonly racks?: number | undefined;
   readonly dcs?: number | undefined;
 }
@@ -12,12 +13,18 @@ export interface MachineCounts {
 export type MachineSort = 'node' | 'machine' | 'side';
 
 const NAME = /^([nc])([1-9]\d{0,5})$/;
+const HOST = /^h([1-9]\d{0,5})$/;
 const RACK = /^r([1-9]\d{0,5})$/;
 const DC = /^dc([1-9]\d{0,5})$/;
 
 /** The number of a node's rack, from 1. A clone is in the rack of its original. */
 export function rackOf(node: string, racks = 1): number {
   return ((Number(/\d+/.exec(node)?.[0] ?? 1) - 1) % racks) + 1;
+}
+
+/** A node's host. Nodes go to the hosts in turn; by default each has its own. */
+export function hostOf(node: string, hosts: number | undefined): string {
+  return hosts === undefined ? node : `h${rackOf(node, hosts)}`;
 }
 
 /** A machine's data centre. Nodes go to them in turn, and so do clients. */
@@ -35,7 +42,7 @@ export function namesOf(letter: 'n' | 'c' | 'r' | 'dc', count: number): readonly
   return Array.from({ length: count }, (_, i) => `${letter}${i + 1}`);
 }
 
-/** Parses a list such as `n1,n2`, `r1`, `nodes` or `c1`. Rejects unknown and repeated machines. */
+/** Parses a list such as `n1,n2`, `h1`, `r1`, `nodes` or `c1`. Rejects unknown and repeated machines. */
 export function readMachines(
   line: ScenarioLine,
   counts: MachineCounts,
@@ -49,6 +56,8 @@ export function readMachines(
     const expanded = isDc(word) && sort === 'side' ? [word] : expand(word, counts);
     if (RACK.test(word) && expanded.length === 0)
       throw line.wrong(word, `a rack up to r${Math.min(counts.racks ?? 1, counts.nodes)}`);
+    if (HOST.test(word) && expanded.length === 0)
+      throw line.wrong(word, 'a host with nodes: set their number with a line such as "hosts 3"');
     for (const name of expanded) {
       const refusal =
         refuse(name, counts, sort) ?? (names.includes(name) ? 'each machine once' : '');
@@ -79,7 +88,9 @@ export function readLinks(
   return links;
 }
 
-function expand(word: string, { nodes, clients, racks, dcs }: MachineCounts): readonly string[] {
+function expand(word: string, counts: MachineCounts): readonly string[] {
+  const { nodes, clients, hosts, racks, dcs } = counts;
+  if (HOST.test(word)) return namesOf('n', nodes).filter((name) => hostOf(name, hosts) === word);
   if (isDc(word)) return namesOf('n', nodes).filter((name) => dcOf(name, dcs) === word);
   if (RACK.test(word))
     return namesOf('n', nodes).filter((name) => `r${rackOf(name, racks)}` === word);

@@ -22,7 +22,7 @@ const ABOUT = /^\s*about(?:\s|$)/;
 const COUNT = /^\d{1,6}$/;
 const MINUTES = /^\d{1,4}(?:\.\d{1,2})?$/;
 const LINE_START =
-  'a setting (name, about, nodes, racks, dcs, minutes, clients, grace), or at, or every';
+  'a setting (name, about, nodes, hosts, racks, dcs, minutes, clients, grace), or at, or every';
 
 /**
  * Parses a scenario file: settings, then one fault per line. See `docs/scenarios.md` for the
@@ -55,6 +55,8 @@ function readSetting(line: ScenarioLine, draft: ScenarioDraft, given: Set<string
   if (setting === 'name') draft.name = readName(line);
   else if (setting === 'nodes')
     draft.nodes = readCount(line, { min: 1, max: SCENARIO_LIMITS.nodes });
+  else if (setting === 'hosts')
+    draft.hosts = readCount(line, { min: 1, max: SCENARIO_LIMITS.nodes });
   else if (setting === 'racks')
     draft.racks = readCount(line, { min: 1, max: SCENARIO_LIMITS.racks });
   else if (setting === 'dcs') draft.dcs = readCount(line, { min: 1, max: SCENARIO_LIMITS.dcs });

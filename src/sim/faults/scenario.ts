@@ -6,6 +6,8 @@ export interface Scenario {
   /** One line, possibly empty. */
   readonly description: string;
   readonly nodes: number;
+  /** Nodes go to the hosts in turn. Undefined means a host for each node. */
+  readonly hosts?: number | undefined;
   /** Nodes go to the racks in turn. Undefined means one rack. */
   readonly racks?: number | undefined;
   /** Nodes and clients go to the data centres in turn. */

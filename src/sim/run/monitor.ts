@@ -19,6 +19,8 @@ const LATE_MS = 3_000;
 /** Loss and latency up to these levels do not excuse a false death. */
 const HARMLESS_LOSS = 0.05;
 const HARMLESS_LATENCY = 5;
+/** More than the error of a node's estimate of its peers' clocks, even of drifting ones. */
+const LONE_CLOCK_MS = 60_000;
 
 /** Checks, once per virtual second, the invariants that must hold even during faults. */
 export class Monitor {
@@ -68,6 +70,7 @@ export class Monitor {
     const running = this.#world.cluster.running();
     for (const run of running) this.#checkQueues(run);
     for (const client of this.#clients) this.#checkClient(client);
+    this.#checkClocks(running);
     const faultFree = running.filter((run) => this.#isFaultFree(run.machine.name));
     // A removed node exits as soon as it learns of its removal, which its peers may learn later.
     const members = newestViewOf(this.#world.cluster)?.metadata.members ?? [];
@@ -75,6 +78,18 @@ export class Monitor {
     const expected = members.filter(({ name, state }) => state !== 'removed' && names.has(name));
     const ids = new Set(expected.map(({ nodeId }) => nodeId));
     for (const run of faultFree) this.#checkLiveness(run, ids);
+  }
+
+  /** Checks that no node takes a time for the cluster's that only one host has ever shown. */
+  #checkClocks(running: readonly NodeRun[]): void {
+    const [, secondMs] = this.#world.clocks.peaksOfHosts();
+    if (secondMs === undefined) return;
+    for (const { node, machine } of running) {
+      const aheadMs = (node.commonWallMs() ?? 0) - secondMs;
+      if (aheadMs <= LONE_CLOCK_MS) continue;
+      const message = `${machine.name} follows a time that is ${Math.round(aheadMs)} ms ahead of every host but one`;
+      this.#findings.add('lone-clock-followed', message);
+    }
   }
 
   #checkQueues({ machine, metrics }: NodeRun): void {

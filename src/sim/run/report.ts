@@ -12,6 +12,7 @@ import type { Forgotten } from './watermark-watch.js';
 export interface SimReport {
   readonly seed: number;
   readonly nodes: number;
+  readonly hosts?: number | undefined;
   readonly racks: number | undefined;
   readonly dcs: number | undefined;
   readonly clients: number;

@@ -10,6 +10,8 @@ type SimMode = 'serial' | 'siblings' | 'redis';
 export interface SimOptions {
   readonly seed: number;
   readonly nodes: number;
+  /** Nodes go to the hosts in turn. Undefined means a host for each node. */
+  readonly hosts?: number | undefined;
   /** Nodes go to the racks in turn. Undefined means one rack. */
   readonly racks?: number | undefined;
   /** Nodes and clients go to the data centres in turn. Undefined means one, except in `serial` mode. */

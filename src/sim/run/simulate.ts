@@ -6,7 +6,7 @@ import { LevelWatch } from '../data-centres/level-watch.js';
 import { destroysRecords } from '../faults/fault-parts.js';
 import type { ScheduledFault } from '../faults/fault.js';
 import { FaultInjector } from '../faults/injector.js';
-import { dcOf, rackOf } from '../faults/machine-list.js';
+import { dcOf, hostOf, rackOf } from '../faults/machine-list.js';
 import { randomSchedule } from '../faults/random-schedule.js';
 import type { DiskStep } from '../memory-storage.js';
 import type { NetworkOptions } from '../network.js';
@@ -387,11 +387,12 @@ class Simulation {
   }
 
   #report(linearized: SimReport['linearized']): SimReport {
-    const { seed, nodes, racks, dcs, clients, minutes } = this.#options;
+    const { seed, nodes, hosts, racks, dcs, clients, minutes } = this.#options;
     const history = this.#recorder.operations();
     return {
       seed,
       nodes,
+      hosts,
       racks,
       dcs,
       clients,
@@ -421,14 +422,14 @@ class Simulation {
 }
 
 function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster {
-  const { seed, graceMs, racks, dcs = 1 } = options;
+  const { seed, graceMs, hosts, racks, dcs = 1 } = options;
   const cluster = new SimCluster(scheduler, chanceOf(seed, 'cluster').nextU32());
   cluster.hasRecordLog = true;
   cluster.startOptions = { cacheBytes: options.cacheBytes ?? cacheBytesOf(seed) };
   cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
   cluster.network.options = networkOf(chanceOf(seed, 'network'));
   cluster.locationOf = (name) => ({
-    host: name,
+    host: hostOf(name, hosts),
     rack: `rack${rackOf(name, racks)}`,
     dc: dcOf(name, dcs),
   });

@@ -28,6 +28,8 @@ export interface WatchedClocks {
   readonly monotonicMs: () => number;
   /** All node machines, including those that are down. */
   readonly nodes: () => readonly number[];
+  /** The host of each of those machines. */
+  readonly hosts?: () => readonly string[];
   /** All machines, including clients. */
   readonly all: () => readonly number[];
   /**
@@ -52,6 +54,8 @@ export class ClockWatch {
   readonly #clocks: WatchedClocks;
   readonly #followed: Followed[] = [];
   readonly #versionTime = new VersionTime();
+  /** By host, the furthest that its wall clock has been ahead of the monotonic one. */
+  readonly #peaks = new Map<string, number>();
   #highestMs = 0;
   #setBackMs = 0;
   #expiryMs = 0;
@@ -66,6 +70,7 @@ export class ClockWatch {
     const clocks = Float64Array.from(this.#clocks.all()).sort();
     const nodes = Float64Array.from(this.#clocks.nodes()).sort();
     const monoMs = this.#clocks.monotonicMs();
+    this.#notePeaks();
     const middleMs = Math.max(clocks[clocks.length >> 1] ?? 0, nodes[nodes.length >> 1] ?? 0);
     const followedMs = clocks.findLast((wallMs) => wallMs - middleMs <= FOLLOWED_MS) ?? 0;
     this.#highestMs = this.#versionTime.advance(
@@ -81,6 +86,19 @@ export class ClockWatch {
     if (lowestMs < this.#lowestMs)
       for (const put of this.#followed) put.lowestWallMs = Math.min(put.lowestWallMs, lowestMs);
     this.#lowestMs = lowestMs;
+  }
+
+  /** For each host, the time that its clock would show had it never gone back; latest first. */
+  peaksOfHosts(): readonly number[] {
+    this.#notePeaks();
+    const monoMs = this.#clocks.monotonicMs();
+    return [...this.#peaks.values()].map((ms) => ms + monoMs).sort((a, b) => b - a);
+  }
+
+  #notePeaks(): void {
+    const [times, monoMs] = [this.#clocks.nodes(), this.#clocks.monotonicMs()];
+    for (const [i, host] of (this.#clocks.hosts?.() ?? []).entries())
+      this.#peaks.set(host, Math.max(this.#peaks.get(host) ?? 0, times[i]! - monoMs));
   }
 
   wereSetBack(): boolean {
@@ -122,6 +140,7 @@ export function watchClocks(
     monotonicMs: () => cluster.scheduler.nowMs(),
     believed: () => cluster.running().map(({ node }) => node.commonWallMs() ?? 0),
     nodes: () => cluster.machines().map(({ clock }) => clock.wallMs()),
+    hosts: () => cluster.machines().map(({ name }) => cluster.locationOf(name).host),
     all: () => [...cluster.machines(), ...clients.values()].map(({ clock }) => clock.wallMs()),
     uncompared: () =>
       cluster

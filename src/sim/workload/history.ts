@@ -119,6 +119,7 @@ export type RuleName =
   | 'false-death'
   | 'healed-wrongly'
   | 'clock-stuck'
+  | 'lone-clock-followed'
   | 'status-unreadable'
   | 'queue-over-bound'
   | 'waits-for-ever'

@@ -28,6 +28,7 @@ describe('the named scenarios', () => {
       'cut-data-centres',
       'flapping-node',
       'full-disk',
+      'host-boots-with-wrong-clock',
       'hung-disk',
       'isolated-coordinator',
       'long-pause',

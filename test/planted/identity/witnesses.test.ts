@@ -1,0 +1,24 @@
+import { readFileSync } from 'node:fs';
+import { describe, it } from 'vitest';
+import { MemberList } from '../../../src/node/membership/member-list.js';
+import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
+import type { Scenario } from '../../../src/sim/faults/scenario.js';
+import { expectCaught, inMethod } from '../../support/sim/find-violation.js';
+
+function scenario(name: string): Omit<Scenario, 'graceMs'> {
+  const file = new URL(`../../scenarios/${name}.txt`, import.meta.url);
+  const { graceMs: _, ...rest } = parseScenario(readFileSync(file, 'utf8'));
+  return rest;
+}
+
+describe('the simulator detects it when', { timeout: 120_000 }, () => {
+  it('the nodes of one host confirm their clock to each other', async () => {
+    await expectCaught({
+      ...scenario('host-boots-with-wrong-clock'),
+      plant: inMethod(MemberList.prototype, 'witnessOf', () => (nodeId) => nodeId),
+      rule: 'lone-clock-followed',
+      seeds: 1,
+      minutes: 0.6,
+    });
+  });
+});
