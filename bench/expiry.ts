@@ -7,6 +7,7 @@ import { LIMITS } from '../src/core/limits.js';
 import { DEFAULT_SETTINGS } from '../src/core/settings.js';
 import { encodeDataKey, type DataKey } from '../src/core/version/data-key.js';
 import { encodeRecord } from '../src/core/version/record-codec.js';
+import { TaskGroup } from '../src/env/task-group.js';
 import { tuneHeap } from '../src/server/process/heap.js';
 import { MetricsRecorder } from '../src/sim/recorders.js';
 import { eachAtOnce } from '../src/stdx/at-once.js';
@@ -111,7 +112,9 @@ const readiness = {
 };
 const { store, hashTree } = await openStore({ env, readiness });
 let ownMs = (): number => 0;
+const tasks = new TaskGroup(env.clock);
 const sweeper = new Sweeper({
+  tasks,
   env,
   store,
   hlc: { leadMs: () => 0, ownMs: () => ownMs() },
@@ -149,7 +152,7 @@ try {
   const title = `${KEYS} keys expire together: swept in ${tookS.toFixed(0)} s, p99 of other traffic x${p99}`;
   printReport(title, rows, { json: flags.includes('--json') });
 } finally {
-  await sweeper.stop();
+  await tasks.stop();
   await hashTree.stop();
   await store.close();
   await rm(path, { recursive: true, force: true });

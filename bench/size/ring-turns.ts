@@ -10,6 +10,7 @@ import type { TopologyChange } from '../../src/core/rebalance/topology-views.js'
 import type { NodeReport } from '../../src/core/views/node-views.js';
 import type { Clock } from '../../src/env/clock.js';
 import { inTurns } from '../../src/env/incremental.js';
+import { TaskGroup } from '../../src/env/task-group.js';
 import { admitMember } from '../../src/node/metadata/admit-member.js';
 import type { Decide } from '../../src/node/metadata/change-driver.js';
 import { LogReplica, type LogReplicaOptions } from '../../src/node/metadata/log-replica.js';
@@ -192,9 +193,10 @@ class ChangingNode {
 
   async #join(): Promise<void> {
     const plan = (await this.#commit({ kind: 'begin-plan' })).metadata.epoch;
+    const tasks = new TaskGroup(this.#cluster.parts.clock);
     const follower = new PlanFollower({
       ...{ ...this.#cluster.parts, ownId: this.#joiner.nodeId, epochOf: () => Infinity },
-      ...{ clear: () => nextTurn(), stopping: new AbortController().signal },
+      ...{ clear: () => nextTurn(), tasks },
       metadata: { current: () => this.#log.view(), subscribe: this.#log.subscribe.bind(this.#log) },
       liveness: { ...this.#cluster.parts.liveness, hasFailedLog: () => false },
       repairs: { run: () => nextTurn(), pace: { slowestOfAll: () => undefined } },
@@ -211,7 +213,7 @@ class ChangingNode {
       await this.#commit({ kind: 'step-plan', plan, to });
     }
     await this.#serve();
-    await follower.idle();
+    await tasks.stop();
   }
 
   /** Plans a request in each namespace, and then reports as the node does to its peers. */

@@ -5,8 +5,8 @@ import type { ClusterMetadata, NodeDescriptor } from '../core/metadata/cluster-m
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
-import type { Timer } from '../env/clock.js';
 import { pause } from '../env/pause.js';
+import type { TaskGroup } from '../env/task-group.js';
 import { within } from '../env/within.js';
 import { namesText } from '../stdx/wording.js';
 import type { HashTree } from '../store/api/access.js';
@@ -31,7 +31,7 @@ import type { NodeOptions } from './wiring/node-options.js';
 import { wireServices, type NodeServices } from './wiring/node-services.js';
 import { openNode, type OpenedNode } from './wiring/open-node.js';
 
-const HOUSEKEEPING_MS = 1_000;
+const REFRESH_MS = 1_000;
 /** Timeout for announcing shutdown to peers. */
 const ANNOUNCE_MS = 1_000;
 const DRAIN_STEP_MS = 10;
@@ -45,6 +45,8 @@ export class KvNode {
   readonly name: string;
   readonly readiness: NodeReadiness;
   readonly events: EventLog;
+  /** The node's background work. */
+  readonly tasks: TaskGroup;
   readonly #options: NodeOptions;
   readonly #opened: OpenedNode;
   readonly #services: NodeServices;
@@ -53,14 +55,9 @@ export class KvNode {
   readonly #sweeper: Sweeper;
   readonly #dropped: DroppedCleaner;
   #clusterId: string;
-  #housekeeping: Timer | undefined;
   #left: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
   #ended = false;
-  #notingRefusal: Promise<void> | undefined;
-  #abstaining: Promise<void> | undefined;
-  #counting: Promise<void> | undefined;
-  readonly #stopping = new AbortController();
 
   private constructor(given: NodeOptions, opened: OpenedNode) {
     this.#peerSecurity = new PeerSecurity({
@@ -76,6 +73,7 @@ export class KvNode {
     this.nodeId = opened.directory.nodeId;
     this.name = opened.directory.name;
     this.events = opened.events;
+    this.tasks = opened.tasks;
     this.readiness = opened.readiness;
     this.#services = wireServices({
       ...opened,
@@ -92,7 +90,6 @@ export class KvNode {
           : await (options.handleAdmin ?? refuseAdminCall)(call, remainingMs),
       backupFiles: options.backupFiles,
       measurePinned: options.measurePinned,
-      stopping: this.#stopping.signal,
       repairCycleMs: options.repairCycleMs,
       scrubCycleMs: options.scrubCycleMs,
       gossipIntervalMs: options.gossipIntervalMs,
@@ -110,11 +107,13 @@ export class KvNode {
     });
     this.#dropped = new DroppedCleaner({
       env: options.env,
+      tasks: opened.tasks,
       store: opened.store,
       view: () => this.#services.metadata.current(),
     });
     this.#sweeper = new Sweeper({
       env: options.env,
+      tasks: opened.tasks,
       store: opened.store,
       hlc: opened.hlc,
       expiry: opened.expiry,
@@ -334,6 +333,10 @@ export class KvNode {
       isLower && directory.plan.kind === 'join' ? undefined : initialNodes,
     );
     this.#refreshFacts();
+    this.tasks.every(
+      () => this.#refreshMs(),
+      () => this.#refreshFacts(),
+    );
     await this.#startClock(view.metadata.settings);
     this.#services.clients.start();
     this.#sweeper.start();
@@ -346,19 +349,21 @@ export class KvNode {
     this.#services.storage.scrubber.start();
     const { store } = this.#opened;
     if (this.#options.countsKeys === true)
-      this.#counting = store.counts.count(store, env, this.#stopping.signal);
+      this.tasks.spawn('key count', () => store.counts.count(store, env, this.tasks.signal));
     this.#services.backups?.start();
     this.#checkPeersAccept();
     this.readiness.ready();
     metadata.resume();
     if (directory.starts.abstains())
-      this.#abstaining = this.#regainVote().catch((error: unknown) => this.#end(asKvError(error)));
+      this.tasks.spawn('regain vote', () =>
+        this.#regainVote().catch((error: unknown) => this.#end(asKvError(error))),
+      );
   }
 
   /** The operator may stop the next node as soon as this one is ready. */
   async #announce(): Promise<void> {
     this.readiness.setAnnouncing(true);
-    const failed = await this.#services.membership.announceStart(this.#stopping.signal);
+    const failed = await this.#services.membership.announceStart(this.tasks.signal);
     this.readiness.setAnnouncing(false);
     const failure = this.readiness.failure();
     if (this.#ended && failure !== undefined) throw failure;
@@ -369,7 +374,7 @@ export class KvNode {
   }
 
   async #regainVote(): Promise<void> {
-    const { signal } = this.#stopping;
+    const { signal } = this.tasks;
     await this.#services.metadata.regainVote(signal);
     if (signal.aborted) return;
     await this.#opened.directory.starts.endAbstention();
@@ -406,22 +411,16 @@ export class KvNode {
     return { nodeId, name, ...location, addresses, release: env.facts.release };
   }
 
-  /**
-   * Periodically refreshes the facts that this node gossips. Every member merges and stores each
-   * change, so a large cluster does this less often.
-   */
   #refreshFacts(): void {
-    const { clock } = this.#options.env;
-    const members = this.#services.metadata.current()?.metadata.members.length ?? 1;
     this.#publishSequence();
     this.#checkPeersAccept();
     this.#services.membership.setFull(this.#opened.disk.fullness() !== undefined);
-    this.#housekeeping = clock.after(
-      HOUSEKEEPING_MS * Math.ceil(members / GOSSIP_LIMITS.membersPerSequenceSecond),
-      () => {
-        this.#refreshFacts();
-      },
-    );
+  }
+
+  /** Every member merges and stores each changed fact, so a large cluster refreshes less often. */
+  #refreshMs(): number {
+    const members = this.#services.metadata.current()?.metadata.members.length ?? 1;
+    return REFRESH_MS * Math.ceil(members / GOSSIP_LIMITS.membersPerSequenceSecond);
   }
 
   #checkPeersAccept(): void {
@@ -444,11 +443,13 @@ export class KvNode {
     const { env } = this.#options;
     if (note === undefined) env.fatal(why);
     else
-      this.#notingRefusal = within(env.clock, LIMITS.drainMs, note())
-        .catch((cause: unknown) =>
-          env.log.error('could not record the refusal on disk', { error: cause }),
-        )
-        .then(() => env.fatal(why));
+      this.tasks.spawn('refusal note', () =>
+        within(env.clock, LIMITS.drainMs, note())
+          .catch((cause: unknown) =>
+            env.log.error('could not record the refusal on disk', { error: cause }),
+          )
+          .then(() => env.fatal(why)),
+      );
   }
 
   #note(metadata: ClusterMetadata): void {
@@ -459,35 +460,39 @@ export class KvNode {
     this.readiness.setNotice('leaving', isLastStep && this.#services.departure.isLeaving);
   }
 
+  /** Shuts down in four phases. Each uses what a later one closes, which fixes their order. */
   async #close(): Promise<void> {
-    const services = this.#services;
-    const { membership, metadata, coordinator, hints, repair, storage, topology } = services;
-    this.#housekeeping?.cancel();
-    services.clients.stop();
-    this.#opened.disk.stop();
-    this.#stopping.abort();
-    // Before the transport closes, so that the peers hear of a backup that cannot go on.
-    if (services.backups !== undefined) await services.backups.stop();
-    hints.stop();
+    await this.#endWork();
+    await this.#disconnect();
+    await this.#awaitWork();
+    await this.#closeStore();
+  }
+
+  /** First, while the links still work, so that the peers hear of a backup that cannot go on. */
+  async #endWork(): Promise<void> {
+    this.tasks.abort();
+    await this.#services.backups?.stop();
+  }
+
+  /** Before the wait: closing the links fails the calls in flight, so no task waits for a peer. */
+  async #disconnect(): Promise<void> {
+    const { membership, metadata, serial, coordinator } = this.#services;
     membership.stop();
     metadata.stop();
-    services.serial.close();
+    serial.close();
     coordinator.close();
     await this.#options.env.transport.close();
-    await services.peerMemory.close();
-    await membership.idle();
-    await hints.idle();
-    await services.serial.idle();
-    await topology.idle();
-    await repair.idle();
-    await this.#sweeper.stop();
-    await this.#dropped.stop();
-    await storage.clearing.stop();
-    await storage.scrubber.stop();
-    await storage.jobs.stop();
-    await this.#counting;
-    await this.#abstaining;
-    await this.#notingRefusal;
+  }
+
+  /** While the store is open, because tasks save their positions and what they know of peers. */
+  async #awaitWork(): Promise<void> {
+    await this.#services.peerMemory.close();
+    await this.#services.membership.idle();
+    await this.tasks.idle();
+  }
+
+  /** Last, because the clock's final ceiling must lie above every timestamp that a task took. */
+  async #closeStore(): Promise<void> {
     // The ceiling cannot be lowered after a failed write. The only effect is that the clock starts
     // slightly ahead on the next boot.
     if (this.readiness.failure() === undefined) await this.#opened.hlc.close();

@@ -8,6 +8,7 @@ import { clustersText, type EndpointCluster } from '../core/views/describe-views
 import type { RouterReport, RouterReported } from '../core/views/router-views.js';
 import type { Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
+import type { TaskGroup } from '../env/task-group.js';
 import { formatAddress } from '../stdx/address.js';
 import { utf8Encode } from '../stdx/bytes.js';
 import { murmur3_x86_32 } from '../stdx/murmur3.js';
@@ -15,6 +16,7 @@ import { ROUTER_LIMITS } from './router-limits.js';
 
 export interface HeartbeatParts {
   readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly dispatcher: Dispatcher;
   readonly endpoints: readonly Endpoint[];
   /** The only cluster to serve. By default it is the one that all endpoints belong to. */
@@ -29,7 +31,6 @@ export interface HeartbeatParts {
 export class Heartbeat {
   readonly #parts: HeartbeatParts;
   #waking = new AbortController();
-  #hasStopped = false;
   #hasReported = false;
   #clusterId: string | undefined;
   #dials = 0;
@@ -38,33 +39,28 @@ export class Heartbeat {
     this.#parts = parts;
   }
 
-  /** Resolves after `stop`. */
-  async run(): Promise<void> {
-    const { clock, ended } = this.#parts;
-    for (;;) {
+  start(): void {
+    const { tasks } = this.#parts;
+    tasks.onStop(() => this.wake());
+    tasks.spawn('heartbeat', () => this.#run());
+  }
+
+  async #run(): Promise<void> {
+    const { clock, tasks, ended } = this.#parts;
+    while (!tasks.isStopping()) {
       const { signal } = (this.#waking = new AbortController());
       const result = await this.#beat().catch(expected);
-      if (this.#isStopped()) return;
+      if (tasks.isStopping()) return;
       if (result instanceof KvError) this.#dialOthers();
       ended(result instanceof KvError ? (mismatchIn(result) ?? result) : result);
       const { heartbeatMs, unreadyHeartbeatMs } = ROUTER_LIMITS;
       await pause(clock, result instanceof KvError ? unreadyHeartbeatMs : heartbeatMs, signal);
-      if (this.#isStopped()) return;
     }
   }
 
   /** Skips the pause before the next heartbeat. */
   wake(): void {
     this.#waking.abort();
-  }
-
-  stop(): void {
-    this.#hasStopped = true;
-    this.wake();
-  }
-
-  #isStopped(): boolean {
-    return this.#hasStopped;
   }
 
   async #beat(): Promise<RouterReported> {

@@ -16,6 +16,7 @@ import type { Logger } from '../env/log.js';
 import type { Metrics } from '../env/metrics.js';
 import type { SendWindow } from '../env/operation-window.js';
 import { pause } from '../env/pause.js';
+import { TaskGroup } from '../env/task-group.js';
 import { formatAddress } from '../stdx/address.js';
 import { shortened } from '../stdx/nearest.js';
 import { Heartbeat } from './heartbeat.js';
@@ -77,7 +78,7 @@ export class Router {
   readonly #heartbeat: Heartbeat;
   readonly #metrics: RouterMetrics;
   readonly #lookups: SharedViews<DescribeView>;
-  readonly #closing = new AbortController();
+  readonly #tasks: TaskGroup;
   #phase: 'serving' | 'draining' | 'stopping' = 'serving';
   #clusterId = '';
   #epoch = 0;
@@ -100,8 +101,10 @@ export class Router {
     this.dispatcher = new Dispatcher(client, this.#openWindow());
     this.#metrics = new RouterMetrics(options.metrics, this.dispatcher);
     this.#lookups = new SharedViews(clock);
+    this.#tasks = new TaskGroup(clock);
     this.#heartbeat = new Heartbeat({
       clock,
+      tasks: this.#tasks,
       dispatcher: this.dispatcher,
       endpoints,
       clusterId,
@@ -131,7 +134,7 @@ export class Router {
 
   /** Starts to look for the cluster. It keeps trying until `close`. */
   start(): void {
-    void this.#heartbeat.run();
+    this.#heartbeat.start();
   }
 
   /** Returns why health checks fail, or undefined if they pass. */
@@ -266,7 +269,7 @@ export class Router {
     this.#phase = 'draining';
     changed?.();
     this.reportNow();
-    if (wasReady) await pause(clock, delayMs, this.#closing.signal);
+    if (wasReady) await pause(clock, delayMs, this.#tasks.signal);
     clients.leave();
     const { leaveGraceMs, drainMs, drainDelayMs } = ROUTER_LIMITS;
     await this.#waitWhile(() => clients.areConnected(), leaveGraceMs);
@@ -278,14 +281,13 @@ export class Router {
   /** Closes the connections to the nodes. Operations in flight fail. */
   close(): void {
     this.#phase = 'stopping';
-    this.#closing.abort();
-    this.#heartbeat.stop();
+    this.#tasks.abort();
     this.dispatcher.calls.close();
   }
 
   async #waitWhile(holds: () => boolean, maxMs: number): Promise<void> {
     const { clock } = this.#options;
-    const { signal } = this.#closing;
+    const { signal } = this.#tasks;
     const endMs = clock.monotonicMs() + maxMs;
     while (holds() && clock.monotonicMs() < endMs && !signal.aborted)
       await pause(clock, DRAIN_STEP_MS, signal);

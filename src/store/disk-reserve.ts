@@ -1,10 +1,10 @@
 import { KvError } from '../core/errors.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
 import type { EventSink } from '../core/views/event-views.js';
-import type { Timer } from '../env/clock.js';
 import type { NodeEnv } from '../env/env.js';
 import type { Counter } from '../env/metrics.js';
 import { SHORTAGES, type Disk, type Storage } from '../env/storage.js';
+import type { TaskGroup } from '../env/task-group.js';
 import { formatSize } from '../stdx/size.js';
 import type { PinnedSpaceWatch } from './pinned-space.js';
 
@@ -25,10 +25,11 @@ const UNCHECKED = { share: 1 / 4, minBytes: 64 * 1024 };
 type Engine = Pick<Storage, 'logFigures' | 'logUpkeep'>;
 
 export interface DiskReserveParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'> & {
+  readonly env: Pick<NodeEnv, 'log' | 'metrics'> & {
     readonly disk: Pick<Disk, 'freeBytes' | 'shortage'>;
   };
   readonly events: EventSink;
+  readonly tasks: TaskGroup;
   /** Records are rejected below this many free bytes. Zero lets the disk fill completely. */
   readonly reserveBytes: number;
 }
@@ -45,13 +46,11 @@ export class DiskReserve {
   #isLow = false;
   #lacksInodes = false;
   #isChecking = false;
-  #timer: Timer | undefined;
-  #isStopped = false;
   #engine: Engine | undefined;
   #pinned: Pick<PinnedSpaceWatch, 'refresh' | 'backupBytes'> | undefined;
   /** Bytes that may be admitted before the next check. */
   #uncheckedBytes = Infinity;
-  #reclaiming: AbortController | undefined;
+  #isReclaiming = false;
 
   constructor(parts: DiskReserveParts) {
     const { metrics } = parts.env;
@@ -147,22 +146,12 @@ export class DiskReserve {
   /** Checks free space now, then every few seconds. */
   async start(): Promise<void> {
     await this.#checkFreeSpace();
-    this.#tick();
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-    this.#reclaiming?.abort();
-  }
-
-  #tick(): void {
-    if (this.#isStopped) return;
-    this.#timer = this.#parts.env.clock.after(STORE_LIMITS.diskPollMs, () => {
+    const { tasks } = this.#parts;
+    tasks.every(STORE_LIMITS.diskPollMs, () => {
+      // A call to a hung disk cannot be cancelled, so the group does not wait for these two.
       void this.#checkFreeSpace();
       void this.#pinned?.refresh();
-      if (this.#isLow) void this.#reclaim();
-      this.#tick();
+      if (this.#isLow && !this.#isReclaiming) tasks.spawn('reclaim', () => this.#reclaim());
     });
   }
 
@@ -193,15 +182,14 @@ export class DiskReserve {
   }
 
   async #reclaim(): Promise<void> {
-    if (this.#reclaiming !== undefined) return;
-    this.#reclaiming = new AbortController();
+    this.#isReclaiming = true;
     await this.#engine
       ?.logUpkeep()
-      ?.reclaim(this.#reclaiming.signal)
+      ?.reclaim(this.#parts.tasks.signal)
       .catch((error: unknown) => {
         this.#parts.env.log.warn('the disk is full, and garbage collection failed', { error });
       });
-    this.#reclaiming = undefined;
+    this.#isReclaiming = false;
   }
 
   #borrowedBytes(): number {
@@ -226,6 +214,7 @@ export class DiskReserve {
   }
 
   #emitEvent(severity: 'info' | 'bad', message: string): void {
-    if (!this.#isStopped) this.#parts.events.emit({ kind: 'store', severity, message });
+    if (!this.#parts.tasks.isStopping())
+      this.#parts.events.emit({ kind: 'store', severity, message });
   }
 }

@@ -14,7 +14,7 @@ import type { Clock } from '../env/clock.js';
 import type { NodeEnv } from '../env/env.js';
 import type { Counter, Metrics } from '../env/metrics.js';
 import { Pacer } from '../env/pacer.js';
-import { BackgroundLoop } from './background-loop.js';
+import type { TaskGroup } from '../env/task-group.js';
 import {
   backgroundDeadline,
   dropEntry,
@@ -33,6 +33,7 @@ import type { ApplyOutcome } from './mutation.js';
 
 export interface SweeperParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
+  readonly tasks: TaskGroup;
   readonly store: BackgroundStore;
   readonly hlc: Pick<HlcService, 'ownMs' | 'leadMs'>;
   /** Whether the local clock has been compared with a peer's, or the node has no peers. */
@@ -52,7 +53,7 @@ export interface SweeperParts {
  * restarts. The sweeper is throttled by time and bytes, and its changes use the writer's background
  * lane, behind client writes.
  */
-export class Sweeper extends BackgroundLoop {
+export class Sweeper {
   readonly #parts: SweeperParts;
   readonly #metrics: SweepMetrics;
   readonly #pace: Pacer;
@@ -64,7 +65,6 @@ export class Sweeper extends BackgroundLoop {
   #isIndexed = false;
 
   constructor(parts: SweeperParts) {
-    super(parts.env, 'could not sweep expired values; will retry');
     this.#parts = parts;
     this.#metrics = sweepMetrics(parts.env.metrics);
     const { sweepBehindMs, sweepUrgentMs } = STORE_LIMITS;
@@ -78,28 +78,29 @@ export class Sweeper extends BackgroundLoop {
     }));
   }
 
-  protected run(): Promise<void> {
-    return this.repeat(
-      () => this.#walk(),
-      (outcome) => {
-        if (!(outcome instanceof KvError)) return STORE_LIMITS.sweepEveryMs;
+  start(): void {
+    const { sweepEveryMs, sweepAfterFailureMs } = STORE_LIMITS;
+    this.#parts.tasks.repeat('expiry sweep', {
+      turn: () => this.#walk(),
+      restMs: (outcome) => (outcome instanceof KvError ? sweepAfterFailureMs : sweepEveryMs),
+      onError: (error) => {
         this.#metrics.failures.inc();
-        return STORE_LIMITS.sweepAfterFailureMs;
+        this.#parts.env.log.warn('could not sweep expired values; will retry', { error });
       },
-    );
+    });
   }
 
   async #index(): Promise<void> {
     const { store, env } = this.#parts;
     const pace = new Pacer(env, PACE.indexing);
-    await buildIndexes({ store, clock: env.clock, pace }, this.stopping);
+    await buildIndexes({ store, clock: env.clock, pace }, this.#parts.tasks.signal);
   }
 
   async #walk(): Promise<void> {
     if (!this.#isIndexed) await this.#index();
     this.#isIndexed = true;
     const { store, env } = this.#parts;
-    const signal = this.stopping;
+    const { signal } = this.#parts.tasks;
     const parts = {
       store,
       clock: env.clock,

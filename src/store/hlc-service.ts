@@ -5,7 +5,8 @@ import { Hlc, LOGICAL_MAX, type HlcService } from '../core/version/hlc.js';
 import { VersionTime } from '../core/version/version-time.js';
 import type { Stamp, Version } from '../core/version/version.js';
 import type { Buggify } from '../env/buggify.js';
-import type { Clock, Timer } from '../env/clock.js';
+import type { Clock } from '../env/clock.js';
+import { TaskGroup } from '../env/task-group.js';
 import type { WriterId } from './shard-recovery.js';
 
 /** Persists the clock ceiling and supplies the writer id. Implemented by `Store`. */
@@ -70,11 +71,11 @@ export class DurableHlc implements HlcService {
   #follows = false;
   #started = false;
   #compared = false;
-  #closed = false;
-  #timer: Timer | undefined;
+  readonly #tasks: TaskGroup;
 
   constructor(parts: HlcParts) {
     this.#parts = parts;
+    this.#tasks = new TaskGroup(parts.clock);
     this.#writer = parts.store.writerId();
     this.#ceilingMs = this.#startMs = parts.store.ceilingMs();
     this.#hlc = new Hlc({ ms: this.#ceilingMs, logical: 0 });
@@ -90,10 +91,11 @@ export class DurableHlc implements HlcService {
     if (this.leadMs() > 0) this.follow(this.#peekMs());
     const ceilingMs = this.isCompared() ? Math.max(this.#ceilingMs, this.#wantedMs()) : 0;
     if (ceilingMs > this.#ceilingMs) await this.#parts.store.reserveCeiling(ceilingMs);
-    if (this.#closed) return;
+    if (this.#tasks.isStopping()) return;
     this.#ceilingMs = Math.max(this.#ceilingMs, ceilingMs);
     this.#started = true;
     this.#tick();
+    this.#tasks.every(LIMITS.hlcTickMs, () => this.#tick());
   }
 
   /**
@@ -169,7 +171,7 @@ export class DurableHlc implements HlcService {
 
   /** Whether an observed timestamp is below every ceiling that a restart could find. */
   isReserved({ ms }: Stamp): boolean {
-    return !this.#closed && ms < this.#ceilingMs;
+    return !this.#tasks.isStopping() && ms < this.#ceilingMs;
   }
 
   /** Whether time is about to reach the ceiling, because the disk has not stored a higher one. */
@@ -179,8 +181,7 @@ export class DurableHlc implements HlcService {
 
   /** Stops issuing timestamps and raising the ceiling. Idempotent. */
   stop(): void {
-    this.#closed = true;
-    this.#timer?.cancel();
+    this.#tasks.abort();
   }
 
   /**
@@ -226,7 +227,8 @@ export class DurableHlc implements HlcService {
   }
 
   #refuseSkew(): void {
-    if (this.#closed) throw new KvError('KV_NOT_READY', "this node's clock has stopped");
+    if (this.#tasks.isStopping())
+      throw new KvError('KV_NOT_READY', "this node's clock has stopped");
     if (this.#failed !== undefined) throw this.#failed;
     if (!this.#started || !this.isCompared()) throw uncompared();
     const { clockSkewMaxMs } = this.#parts.settings();
@@ -239,13 +241,9 @@ export class DurableHlc implements HlcService {
   }
 
   #tick(): void {
-    if (this.isCompared()) {
-      this.#keepReserve();
-      this.#parts.onTick?.();
-    }
-    this.#timer = this.#parts.clock.after(LIMITS.hlcTickMs, () => {
-      this.#tick();
-    });
+    if (!this.isCompared()) return;
+    this.#keepReserve();
+    this.#parts.onTick?.();
   }
 
   #keepReserve(): void {
@@ -290,12 +288,12 @@ export class DurableHlc implements HlcService {
   }
 
   #reserve(ceilingMs: number): void {
-    if (this.#reserving || this.#closed) return;
+    if (this.#reserving || this.#tasks.isStopping()) return;
     this.#reserving = true;
     this.#parts.store.reserveCeiling(ceilingMs).then(
       () => {
         this.#reserving = false;
-        if (!this.#closed) this.#ceilingMs = ceilingMs;
+        if (!this.#tasks.isStopping()) this.#ceilingMs = ceilingMs;
       },
       (cause: unknown) => {
         const message = 'cannot issue versions: this node could not save its clock; check its disk';

@@ -1,8 +1,8 @@
 import { LIMITS } from '../core/limits.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
-import type { Timer } from '../env/clock.js';
 import type { NodeEnv } from '../env/env.js';
 import { SHORTAGES, type Disk } from '../env/storage.js';
+import type { TaskGroup } from '../env/task-group.js';
 import { errorMessage } from '../stdx/as-error.js';
 import { formatDuration } from '../stdx/duration.js';
 
@@ -15,15 +15,16 @@ interface StallListener {
 
 /** Probes the disk, and reports while it hangs or fails, even if the node is idle. */
 export class StallWatch {
-  readonly #env: Pick<NodeEnv, 'clock' | 'disk'>;
+  readonly #env: Pick<NodeEnv, 'disk'>;
   readonly #listener: StallListener;
-  #timer: Timer | undefined;
+  readonly #tasks: TaskGroup;
   /** The age of the pending probe. It grows with each tick, so a pause of the process is no stall. */
   #waitedMs: number | undefined;
 
-  constructor(env: Pick<NodeEnv, 'clock' | 'disk' | 'metrics'>, listener: StallListener) {
+  constructor(env: Pick<NodeEnv, 'disk' | 'metrics'>, listener: StallListener, tasks: TaskGroup) {
     this.#env = env;
     this.#listener = listener;
+    this.#tasks = tasks;
     env.metrics.gaugeFrom(
       {
         name: 'kv_disk_stall_seconds',
@@ -34,19 +35,13 @@ export class StallWatch {
   }
 
   start(): void {
-    this.#timer = this.#env.clock.after(diskPollMs, () => {
-      this.start();
+    this.#tasks.every(diskPollMs, () => {
       if (this.#waitedMs === undefined) void this.#probe();
       else if ((this.#waitedMs += diskPollMs) >= diskStallMs)
         this.#listener.setStalled(stallText(this.#env.disk));
       else if (this.#waitedMs >= diskStallMs - LIMITS.balancerNoticeMs)
         this.#listener.setNotice('stalling', true);
     });
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
   }
 
   async #probe(): Promise<void> {
@@ -56,7 +51,7 @@ export class StallWatch {
       (error: unknown) => `the data disk fails a test write: ${errorMessage(error)}`,
     );
     // Only a probe that is in time ends a stall.
-    if (this.#timer !== undefined && this.#waitedMs < diskStallMs)
+    if (!this.#tasks.isStopping() && this.#waitedMs < diskStallMs)
       this.#listener.setStalled(failure);
     this.#listener.setNotice('stalling', false);
     this.#waitedMs = undefined;

@@ -1,11 +1,11 @@
 import { LIMITS } from '../../core/limits.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
-import type { Clock, Timer } from '../../env/clock.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { ClientPressure, type ClientPressureParts } from './client-pressure.js';
 
-export interface ClientWatchParts extends ClientPressureParts {
-  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
+export interface ClientLoadMonitorParts extends ClientPressureParts {
+  readonly tasks: TaskGroup;
   readonly facts: Pick<ProcessFacts, 'recentLoopDelayMs' | 'loopBusyMs'>;
 }
 
@@ -17,7 +17,7 @@ export interface ClientWatchParts extends ClientPressureParts {
  * would need many samples.
  */
 export class ClientLoadMonitor implements ClientLoad {
-  readonly #parts: ClientWatchParts;
+  readonly #parts: ClientLoadMonitorParts;
   readonly #pressure: ClientPressure;
   #sampledMs: number;
   #served = 0;
@@ -30,9 +30,8 @@ export class ClientLoadMonitor implements ClientLoad {
   #delaysMs: readonly number[] = [];
   #state: ClientLoad['state'] = 'none';
   #isQueried = false;
-  #timer: Timer | undefined;
 
-  constructor(parts: ClientWatchParts) {
+  constructor(parts: ClientLoadMonitorParts) {
     this.#parts = parts;
     this.#pressure = new ClientPressure(parts);
     this.#sampledMs = parts.clock.monotonicMs();
@@ -40,19 +39,14 @@ export class ClientLoadMonitor implements ClientLoad {
 
   /** Starts sampling the baseline periodically. */
   start(): void {
-    this.#timer = this.#parts.clock.after(LIMITS.clientQuietMs, () => {
+    this.#parts.tasks.every(LIMITS.clientQuietMs, () => {
       if (!this.#isQueried) {
         this.#baselineMs = this.#sample().delayMs;
         [this.#state, this.#delaysMs] = ['none', []];
       }
       this.#pressure.sample();
       this.#isQueried = false;
-      this.start();
     });
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
   }
 
   load(): ClientLoad {

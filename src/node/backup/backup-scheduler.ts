@@ -11,7 +11,7 @@ import type { BackupFiles } from '../../env/backup-files.js';
 import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Logger } from '../../env/log.js';
-import { pause } from '../../env/pause.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { asError } from '../../stdx/as-error.js';
 import type { LivenessService, MetadataService } from '../services.js';
 import type { BackupJob } from './backup-job.js';
@@ -36,7 +36,7 @@ export interface SchedulerEnv {
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   /** Why this node cannot drive a backup. */
   readonly refusal: () => KvError | undefined;
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
   /** Whether this node drives or takes part in a backup. */
   readonly isBusy: () => boolean;
   readonly begin: (id: string, spec: BackupSpec) => Promise<BackupJob>;
@@ -52,7 +52,7 @@ export interface SchedulerEnv {
  */
 export class BackupScheduler {
   readonly #env: SchedulerEnv;
-  #watching: Promise<void> | undefined;
+  #isWatching = false;
 
   constructor(env: SchedulerEnv) {
     this.#env = env;
@@ -60,39 +60,37 @@ export class BackupScheduler {
 
   start(): void {
     const follow = (): void => {
-      if (this.#isWanted()) this.#watching ??= this.#watch();
+      if (this.#isWanted() && !this.#isWatching)
+        this.#env.tasks.spawn('backup schedule', () => this.#watch());
     };
     this.#env.metadata.subscribe(follow);
     follow();
   }
 
-  async idle(): Promise<void> {
-    await this.#watching;
-  }
-
   #isWanted(): boolean {
-    const { metadata, stopping } = this.#env;
-    return !stopping.aborted && metadata.current()?.metadata.backup !== undefined;
+    const { metadata, tasks } = this.#env;
+    return !tasks.isStopping() && metadata.current()?.metadata.backup !== undefined;
   }
 
   async #watch(): Promise<void> {
-    const { clock, log, stopping } = this.#env;
-    await pause(clock, 0, stopping);
+    const { clock, log, tasks } = this.#env;
+    this.#isWatching = true;
+    await tasks.pause(0);
     let originMs = clock.wallMs() - clock.monotonicMs();
     while (this.#isWanted()) {
       try {
         const stepMs = clock.wallMs() - clock.monotonicMs() - originMs;
         originMs += stepMs;
         if (Math.abs(stepMs) < CLOCK_STEP.minMs) await this.#check();
-        else await pause(clock, CLOCK_STEP.waitMs, stopping);
-        await pause(clock, POLL_MS, stopping);
+        else await tasks.pause(CLOCK_STEP.waitMs);
+        await tasks.pause(POLL_MS);
       } catch (error) {
-        if (!stopping.aborted)
+        if (!tasks.isStopping())
           log.warn('could not record a scheduled backup; will retry', { error });
-        await pause(clock, AFTER_ERROR_MS, stopping);
+        await tasks.pause(AFTER_ERROR_MS);
       }
     }
-    this.#watching = undefined;
+    this.#isWatching = false;
   }
 
   async #check(): Promise<void> {

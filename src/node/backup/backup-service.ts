@@ -8,6 +8,7 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Disk } from '../../env/storage.js';
+import { TaskGroup } from '../../env/task-group.js';
 import { withinOrFail } from '../../env/within.js';
 import { assert } from '../../stdx/assert.js';
 import { joinedView } from '../joined-view.js';
@@ -38,9 +39,12 @@ const POLL_MS = 5000;
 const STOP_MS = 5000;
 const JOBS_KEPT = 8;
 
-export type BackupEnv = Omit<PartServerEnv, 'call' | 'records' | 'isDriving' | 'takeOver'> &
+export type BackupEnv = Omit<
+  PartServerEnv,
+  'call' | 'records' | 'isDriving' | 'takeOver' | 'tasks'
+> &
   Omit<JobEnv, 'call'> &
-  Omit<SchedulerEnv, 'begin' | 'isBusy' | 'jobOf' | 'isContinued'> & {
+  Omit<SchedulerEnv, 'begin' | 'isBusy' | 'jobOf' | 'isContinued' | 'tasks'> & {
     readonly dataDisk: Pick<Disk, 'readFile' | 'replaceFile'>;
     readonly peers: PeerDirectory;
     readonly forwarder: Pick<AdminForwarder, 'forward'>;
@@ -50,6 +54,8 @@ export type BackupEnv = Omit<PartServerEnv, 'call' | 'records' | 'isDriving' | '
 export class BackupService {
   readonly #env: BackupEnv & JobEnv;
   readonly #parts: PartServer;
+  /** Not part of the node's group, because a hung backup directory must not block a shutdown. */
+  readonly #tasks: TaskGroup;
   readonly #scheduler: BackupScheduler;
   /** The backups that this node drove since it started, oldest first. */
   #jobs: readonly BackupJob[] = [];
@@ -57,14 +63,17 @@ export class BackupService {
 
   constructor(env: BackupEnv) {
     this.#env = { ...env, call: (node, request) => this.#send(node, request) };
+    const tasks = (this.#tasks = new TaskGroup(env.clock));
     this.#parts = new PartServer({
       ...this.#env,
+      tasks,
       records: new PartRecordFile(env.dataDisk),
       isDriving: () => this.#jobOf(undefined)?.isRunning === true,
       takeOver: (part, driverTerm) => this.#takeOver(part, driverTerm),
     });
     this.#scheduler = new BackupScheduler({
       ...env,
+      tasks,
       isBusy: () => this.#jobOf(undefined)?.isRunning === true || this.#parts.running !== undefined,
       begin: (id, spec) => this.#begin(id, spec, true),
       jobOf: (id) => this.#jobOf(id),
@@ -76,18 +85,17 @@ export class BackupService {
     this.#started = this.#parts.start().then(() => this.#scheduler.start());
   }
 
-  /** Suspends this node's work on a running backup. Abort `stopping` first. */
+  /** Suspends this node's work on a running backup. */
   async stop(): Promise<void> {
     const job = this.#jobs.at(-1);
+    this.#tasks.abort();
     job?.suspend();
-    const idle = Promise.all([
-      this.#started,
-      job?.ended,
-      this.#parts.stop(),
-      this.#scheduler.idle(),
-    ]);
+    const idle = Promise.all([this.#started, job?.ended, this.#parts.stop(), this.#tasks.idle()]);
     await this.#within(STOP_MS, idle).catch((error: unknown) => {
-      this.#env.log.warn('stopping without waiting for the backup to clean up', { error });
+      this.#env.log.warn('stopping without waiting for the backup to clean up', {
+        error,
+        tasks: this.#tasks.running(),
+      });
     });
   }
 

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { pause } from '../../env/pause.js';
 import type { SegmentHold } from '../../env/storage.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { within } from '../../env/within.js';
 import { BackupPart, type PartEnv } from './backup-part.js';
 import { standingOf, type StandingEnv } from './backup-standing.js';
@@ -22,7 +22,7 @@ const POLL_MS = 2000;
 const REPLY_MS = 3000;
 
 export interface PartServerEnv extends PartEnv, StandingEnv {
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
   /** Why this node's log is not a full copy of its ranges, worded to follow its name. */
   readonly unfit: () => string | undefined;
   readonly persistedHold: () => SegmentHold | undefined;
@@ -55,13 +55,13 @@ export class PartServer {
 
   /** Continues the part that the node had when it stopped. */
   async start(): Promise<void> {
-    const { records, log, clock, persistedHold, stopping } = this.#env;
+    const { records, log, clock, persistedHold, tasks } = this.#env;
     const warn = (error: unknown): undefined => {
       log.warn('could not continue the latest backup', { error });
     };
     const record = await records.read().catch(warn);
-    if (record === undefined || stopping.aborted) {
-      if (!stopping.aborted) await persistedHold()?.release().catch(warn);
+    if (record === undefined || tasks.isStopping()) {
+      if (!tasks.isStopping()) await persistedHold()?.release().catch(warn);
     } else {
       const { id, order: spec, lead: driverTerm } = record;
       const part = (this.#part = new BackupPart(this.#env, { id, spec, driverTerm }));
@@ -69,14 +69,14 @@ export class PartServer {
       this.#lastStepMs = clock.monotonicMs();
       part.resume(record, persistedHold());
       if (!part.isOver) log.info('continuing a backup', { id: part.id });
-      void this.#watch(part);
+      this.#env.tasks.spawn('backup part', () => this.#watch(part));
     }
     this.#isStarted = true;
   }
 
   /** @throws KvError */
   async handle(request: PartRequest): Promise<PartReply> {
-    if (!this.#isStarted || this.#env.stopping.aborted)
+    if (!this.#isStarted || this.#env.tasks.isStopping())
       throw new KvError('KV_NOT_READY', 'the node is starting or stopping');
     if (request.step === 'prepare') return await this.#prepare(request);
     const part = this.#part?.id === request.id ? this.#part : undefined;
@@ -126,7 +126,7 @@ export class PartServer {
     this.#part = part;
     this.#commitTerm = undefined;
     this.#recordStep(driver);
-    void this.#watch(part);
+    this.#env.tasks.spawn('backup part', () => this.#watch(part));
     await part.prepare(previous);
     return part.reply(true);
   }
@@ -177,10 +177,10 @@ export class PartServer {
 
   /** Gives up a part that has no driver, or takes its backup over. */
   async #watch(part: BackupPart): Promise<void> {
-    const { clock, stopping, log } = this.#env;
+    const { tasks, log } = this.#env;
     for (;;) {
-      await pause(clock, POLL_MS, stopping);
-      if (part.isOver || stopping.aborted) return;
+      await tasks.pause(POLL_MS);
+      if (part.isOver || tasks.isStopping()) return;
       if (this.#isDriven()) continue;
       await this.#findDriver(part).catch((error: unknown) => {
         log.warn('could not take over a backup; will retry', { id: part.id, error });
@@ -189,7 +189,7 @@ export class PartServer {
   }
 
   async #findDriver(part: BackupPart): Promise<void> {
-    const { ownId, isDriving, takeOver, stopping } = this.#env;
+    const { ownId, isDriving, takeOver, tasks } = this.#env;
     if (part.driverTerm === undefined || part.summary === undefined) {
       const isLoading = part.driverTerm !== undefined && part.stage === 'loading';
       if (this.#silenceMs() > (isLoading ? LOADING_MS : LEASE_MS))
@@ -197,7 +197,7 @@ export class PartServer {
       return;
     }
     const standing = await standingOf(part, this.#env);
-    if (part.isOver || stopping.aborted || this.#isDriven() || isDriving()) return;
+    if (part.isOver || tasks.isStopping() || this.#isDriven() || isDriving()) return;
     if (standing.kind === 'over') void part.abort('the backup has ended without this node');
     // A node that has just started may not have reached the others yet.
     else if (

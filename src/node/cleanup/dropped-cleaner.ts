@@ -7,18 +7,14 @@ import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter } from '../../env/metrics.js';
 import { Pacer } from '../../env/pacer.js';
-import {
-  BackgroundLoop,
-  dataBound,
-  removeData,
-  takeHeads,
-  type BackgroundStore,
-} from '../../store/api/access.js';
+import type { TaskGroup } from '../../env/task-group.js';
+import { dataBound, removeData, takeHeads, type BackgroundStore } from '../../store/api/access.js';
 
 const WHOLE_RING = { from: 0, to: SLOT_COUNT };
 
 export interface DroppedCleanerParts {
   readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
+  readonly tasks: TaskGroup;
   readonly store: BackgroundStore;
   /** This node's current view of the cluster. */
   readonly view: () => ClusterView | undefined;
@@ -31,13 +27,12 @@ export interface DroppedCleanerParts {
  * A namespace counts as dropped when its id is an epoch that this node has applied and no current
  * namespace has that id. A higher id belongs to a namespace that this node has not learned of yet.
  */
-export class DroppedCleaner extends BackgroundLoop {
+export class DroppedCleaner {
   readonly #parts: DroppedCleanerParts;
   readonly #pace: Pacer;
   readonly #removed: Counter;
 
   constructor(parts: DroppedCleanerParts) {
-    super(parts.env, 'could not remove the records of a dropped namespace; will retry');
     this.#parts = parts;
     this.#pace = new Pacer(parts.env, PACE.cleanup);
     this.#removed = parts.env.metrics.counter({
@@ -46,13 +41,16 @@ export class DroppedCleaner extends BackgroundLoop {
     });
   }
 
-  protected run(): Promise<void> {
+  start(): void {
     const { droppedEveryMs, droppedIdleRatio } = STORE_LIMITS;
-    return this.repeat(
-      () => this.#search(),
-      (searchMs) =>
+    const { env, tasks } = this.#parts;
+    tasks.repeat('dropped namespaces', {
+      turn: () => this.#search(),
+      restMs: (searchMs) =>
         Math.max(droppedEveryMs, searchMs instanceof KvError ? 0 : searchMs * droppedIdleRatio),
-    );
+      onError: (error) =>
+        env.log.warn('could not remove the records of a dropped namespace; will retry', { error }),
+    });
   }
 
   /** Returns how long the search took, in ms. */
@@ -80,7 +78,7 @@ export class DroppedCleaner extends BackgroundLoop {
     };
     const parts = { store, clock: env.clock, pace: this.#pace, onRemoved };
     env.log.info('removing the records of a dropped namespace', { namespace });
-    await removeData(parts, { namespace, runs: [WHOLE_RING] }, this.stopping);
+    await removeData(parts, { namespace, runs: [WHOLE_RING] }, this.#parts.tasks.signal);
   }
 }
 

@@ -8,6 +8,7 @@ import type { NodeEnv } from '../../env/env.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import {
   endWhenCutOff,
@@ -23,6 +24,7 @@ import { findUnownedRanges } from './find-unowned-ranges.js';
 
 export interface UnownedRangeCleanerParts {
   readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
+  readonly tasks: TaskGroup;
   readonly ownId: NodeId;
   readonly store: RangeClearParts['store'];
   readonly metadata: Pick<MetadataService, 'current' | 'subscribe'>;
@@ -62,7 +64,6 @@ export class UnownedRangeCleaner {
   readonly #requested: RangeClearParts;
   readonly #automatic: RangeClearParts;
   readonly #turn = new Semaphore({ permits: 1, maxWaiting: WAITING });
-  readonly #stopping = new AbortController();
   /** Interrupts the pause between automatic cleanups. */
   #rest = new AbortController();
   /** Interrupts the automatic cleanup in progress. */
@@ -70,8 +71,6 @@ export class UnownedRangeCleaner {
   #placementEpoch: number | undefined;
   /** Number of unowned ranges known to hold records. */
   #left = 0;
-  #running: Promise<void> | undefined;
-  #idle: Promise<void> | undefined;
 
   constructor(parts: UnownedRangeCleanerParts) {
     const { store, forgetTimes } = parts;
@@ -85,22 +84,15 @@ export class UnownedRangeCleaner {
     // A plan waits for the cleanup that it requests, so that one does not yield to clients.
     this.#requested = { pace: new Pacer({ clock }, PACE.cleanup), ...shared };
     this.#automatic = { pace: new Pacer(parts.env, PACE.cleanup), ...shared };
+    parts.tasks.onStop(() => {
+      this.#rest.abort();
+      this.#automaticAbort.abort();
+    });
   }
 
   /** Starts automatic cleanup. */
   start(): void {
-    this.#running ??= this.#run();
-  }
-
-  /** Resolves when all work in progress has stopped. */
-  async stop(): Promise<void> {
-    this.#stopping.abort();
-    this.#rest.abort();
-    this.#automaticAbort.abort();
-    await this.#running;
-    // Wait for the aborted cleanup to release the permit, then keep it.
-    this.#idle ??= this.#turn.acquire();
-    await this.#idle;
+    this.#parts.tasks.spawn('unowned ranges', () => this.#run());
   }
 
   /**
@@ -111,20 +103,20 @@ export class UnownedRangeCleaner {
    */
   async clear(namespace: number, runs: readonly SlotRun[], signal: AbortSignal): Promise<number> {
     this.#automaticAbort.abort();
-    const either = AbortSignal.any([signal, this.#stopping.signal]);
-    return await this.#inTurn(either, () =>
-      clearRanges(this.#requested, this.#requestOf(namespace, runs), either),
-    );
+    const { tasks } = this.#parts;
+    const either = AbortSignal.any([signal, tasks.signal]);
+    const work = () => clearRanges(this.#requested, this.#requestOf(namespace, runs), either);
+    return await tasks.track('requested cleanup', this.#inTurn(either, work));
   }
 
   async #run(): Promise<void> {
-    const { env, metadata } = this.#parts;
+    const { env, metadata, tasks } = this.#parts;
     this.#placementEpoch = metadata.current()?.metadata.placementEpoch;
     const unsubscribe = metadata.subscribe((view) => {
       this.#notice(view);
     });
     let restMs: number = STORE_LIMITS.leftoverAfterMs;
-    while (!this.#stopping.signal.aborted) {
+    while (!tasks.isStopping()) {
       this.#rest = new AbortController();
       const { signal } = this.#rest;
       await pause(env.clock, restMs, signal);

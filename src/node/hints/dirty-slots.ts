@@ -1,8 +1,8 @@
 import { LIMITS } from '../../core/limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
-import type { Clock, Timer } from '../../env/clock.js';
 import type { BatchOperation } from '../../env/storage.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { assert } from '../../stdx/assert.js';
 import { readU32be, writeU32be } from '../../stdx/bytes.js';
 import { sealU48 } from '../../store/api/format.js';
@@ -10,7 +10,7 @@ import type { SystemStore } from './system-store.js';
 
 export interface DirtySlotsParts {
   readonly store: Pick<SystemStore, 'writeSystem' | 'scan'>;
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   /** Wall-clock time stored in each marker. */
   readonly nowMs: () => number;
 }
@@ -31,8 +31,6 @@ export class DirtySlots {
   #recovered = false;
   #count = 0;
   #writing = false;
-  #timer: Timer | undefined;
-  #stopped = false;
 
   constructor(parts: DirtySlotsParts) {
     this.#parts = parts;
@@ -122,12 +120,6 @@ export class DirtySlots {
     for (const slot of slots) this.#note(slot);
   }
 
-  /** Stops retrying failed marker writes. */
-  stop(): void {
-    this.#stopped = true;
-    this.#timer?.cancel();
-  }
-
   #write(): void {
     if (this.#writing || this.#unwritten.size === 0) return;
     this.#writing = true;
@@ -140,17 +132,10 @@ export class DirtySlots {
     this.#parts.store.writeSystem({ operations, priority: 'background' }, ({ kind }) => {
       this.#writing = false;
       if (kind !== 'written') {
-        this.#writeLater();
+        this.#parts.tasks.after(LIMITS.hintAgainMs, () => this.#write());
         return;
       }
       for (const number of numbers) this.#note(slotOfNumber(number));
-      this.#write();
-    });
-  }
-
-  #writeLater(): void {
-    if (this.#stopped) return;
-    this.#timer = this.#parts.clock.after(LIMITS.hintAgainMs, () => {
       this.#write();
     });
   }

@@ -10,6 +10,7 @@ import type { Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
 import type { PacerEnv } from '../../env/pacer.js';
+import { TaskGroup } from '../../env/task-group.js';
 import { assert } from '../../stdx/assert.js';
 import type {
   HintSink,
@@ -30,6 +31,7 @@ import { TargetReplay } from './target-replay.js';
 
 export interface HintServiceParts extends PacerEnv {
   readonly ownId: NodeId;
+  readonly tasks: TaskGroup;
   readonly buggify: Buggify;
   readonly log: Logger;
   readonly metrics: Metrics;
@@ -68,17 +70,18 @@ export class HintService implements HintSink {
   readonly #events: HintEvents;
   readonly #replays = new Map<NodeId, TargetReplay>();
   readonly #paused = new Set<NodeId>();
-  readonly #working = new Set<Promise<void>>();
+  /** A group of its own, because hints stop as soon as the node begins to drain. */
+  readonly #tasks: TaskGroup;
   #timer: Timer | undefined;
   #recovering = false;
   #started = false;
-  #stopped = false;
 
   constructor(parts: HintServiceParts) {
     const { store, clock, hlc, boot, isDiskFull, events, peers } = parts;
     const nowMs = (): number => hlc.versionMs();
     this.#parts = parts;
-    this.marks = new DirtySlots({ store, clock, nowMs });
+    this.#tasks = new TaskGroup(clock, parts.tasks);
+    this.marks = new DirtySlots({ store, tasks: this.#tasks, nowMs });
     const bounds = (): HintBounds => boundsOf(this.#settings(), parts.hintBytes);
     this.#hints = new HintStore({ store, marks: this.marks, nowMs, boot, bounds, isDiskFull });
     this.#delivery = new HintDelivery(parts);
@@ -121,15 +124,7 @@ export class HintService implements HintSink {
 
   /** Stops after the current batches and leaves stored hints in place. Idempotent. */
   stop(): void {
-    this.#stopped = true;
-    this.#timer?.cancel();
-    this.marks.stop();
-    for (const replay of this.#replays.values()) replay.stop();
-  }
-
-  /** Resolves when all work in progress has finished. Call after `stop`. */
-  async idle(): Promise<void> {
-    while (this.#working.size > 0) await Promise.all(this.#working);
+    this.#tasks.abort();
   }
 
   keep({ targets, ...missed }: MissedWrite, done?: (kept: boolean) => void): void {
@@ -184,10 +179,7 @@ export class HintService implements HintSink {
         'KV_OVERLOADED',
         'the hints are being replayed; pause them first, or retry',
       );
-    let gone = 0;
-    await this.#track(async () => {
-      gone = await replay.purge();
-    });
+    const gone = await this.#tasks.track('hint purge', replay.purge());
     if (gone > 0) this.#events.purged(target, gone);
     return gone;
   }
@@ -221,15 +213,15 @@ export class HintService implements HintSink {
   }
 
   #schedule(): void {
-    if (this.#timer !== undefined || this.#stopped || !this.#started) return;
-    this.#timer = this.#parts.clock.after(LIMITS.hintTickMs, () => {
+    if (this.#timer !== undefined || !this.#started) return;
+    this.#timer = this.#tasks.after(LIMITS.hintTickMs, () => {
       this.#timer = undefined;
       this.#tick();
     });
   }
 
   #tick(): void {
-    if (this.#stopped || !this.#started) return;
+    if (this.#tasks.isStopping() || !this.#started) return;
     if (!this.#hints.recovered) this.#recover();
     else
       for (const [target, tally] of this.#hints.tallies.all()) this.#check(target, tally.oldestMs);
@@ -288,6 +280,7 @@ export class HintService implements HintSink {
     const replay = new TargetReplay({
       ...this.#parts,
       target,
+      stopping: this.#tasks.signal,
       hints: this.#hints,
       delivery: this.#delivery,
       remote: this.#remote,
@@ -307,16 +300,10 @@ export class HintService implements HintSink {
 
   /** Runs work in the background. A disk error aborts it, and a later tick retries. */
   #work(work: () => Promise<void>): void {
-    void this.#track(work).catch((error: unknown) => {
+    void this.#tasks.track('hints', work()).catch((error: unknown) => {
       if (!(error instanceof KvError)) throw error;
       this.#parts.log.warn('could not read or write hints', { error });
     });
-  }
-
-  async #track(work: () => Promise<void>): Promise<void> {
-    const tracked = work().finally(() => this.#working.delete(tracked));
-    this.#working.add(tracked);
-    await tracked;
   }
 
   #named(target: NodeId | undefined): readonly NodeId[] {

@@ -13,6 +13,7 @@ import type { DeliverHints, RemoteHints } from './remote-hints.js';
 
 export interface TargetReplayParts extends PacerEnv {
   readonly target: NodeId;
+  readonly stopping: AbortSignal;
   readonly hints: HintStore;
   readonly delivery: HintDelivery;
   readonly remote: RemoteHints;
@@ -57,7 +58,6 @@ export class TargetReplay {
   readonly #parts: TargetReplayParts;
   readonly #rate: Rate;
   readonly #pacer: Pacer;
-  readonly #stopped = new AbortController();
   #limit: number = PACE.hintRate.first;
   #busy = false;
   #replaying = false;
@@ -116,11 +116,6 @@ export class TargetReplay {
   /** Clears the delay before the next replay. */
   clearDelay(): void {
     this.#notBeforeMs = 0;
-  }
-
-  /** Stops after the current batch. */
-  stop(): void {
-    this.#stopped.abort();
   }
 
   /** Sends hints, oldest first, until none remain or the target stops accepting them. */
@@ -189,7 +184,7 @@ export class TargetReplay {
   }
 
   async #runExclusively(work: () => Promise<void>): Promise<void> {
-    if (this.#busy || this.#stopped.signal.aborted) return;
+    if (this.#busy || this.#parts.stopping.aborted) return;
     this.#busy = true;
     try {
       await work();
@@ -219,7 +214,7 @@ export class TargetReplay {
       this.#scannedUpTo = undefined;
       refusals = sent.end === 'refused' ? refusals + 1 : 0;
       this.#limit = NEXT_RATE[sent.end](this.#limit);
-      await this.#pacer.rest({ sizeBytes: sent.sizeBytes, startMs }, this.#stopped.signal);
+      await this.#pacer.rest({ sizeBytes: sent.sizeBytes, startMs }, this.#parts.stopping);
     }
   }
 
@@ -236,7 +231,7 @@ export class TargetReplay {
       if (sent.end !== 'taken' && sent.end !== 'later') break;
       this.#scannedUpTo = page.at(-1);
       const readBytes = (bytesOf(page) * this.#limit) / PACE.hintRate.max;
-      await this.#pacer.pass(readBytes + bytesOf(deletes), this.#stopped.signal);
+      await this.#pacer.pass(readBytes + bytesOf(deletes), this.#parts.stopping);
     }
   }
 
@@ -279,7 +274,7 @@ export class TargetReplay {
   }
 
   #mayContinue(): boolean {
-    return !this.#stopped.signal.aborted && this.#parts.mayReplay();
+    return !this.#parts.stopping.aborted && this.#parts.mayReplay();
   }
 }
 

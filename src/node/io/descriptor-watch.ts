@@ -1,7 +1,6 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { NodeEnv } from '../../env/env.js';
-import { pause } from '../../env/pause.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { descriptorShortages } from '../../host/descriptors.js';
 import { descriptorLimit } from '../../host/machine-limits.js';
 import { LOG_FOLDER, SHARD_FOLDER } from '../../store/api/format.js';
@@ -14,24 +13,26 @@ const COUNT_MS = 3_600_000;
 const SUGGESTED_MIN = 8192;
 
 export interface DescriptorWatchParts {
-  readonly clock: NodeEnv['clock'];
+  readonly tasks: TaskGroup;
   readonly events: Pick<EventLog, 'emit'>;
   readonly dataDir: string;
   readonly members: () => number;
 }
 
 /** Warns while the limit on open files is too low for the data, the members or the clients. */
-export async function watchDescriptors(
-  { clock, events, dataDir, members }: DescriptorWatchParts,
-  signal: AbortSignal,
-): Promise<void> {
+export async function watchDescriptors({
+  tasks,
+  events,
+  dataDir,
+  members,
+}: DescriptorWatchParts): Promise<void> {
   const limit = descriptorLimit();
   let shortages = 0;
-  while (!signal.aborted) {
+  while (!tasks.isStopping()) {
     const segments = await countFiles(join(dataDir, LOG_FOLDER), '.seg');
     const tables = await countFiles(join(dataDir, SHARD_FOLDER), '.ldb');
     let loggedUrgency = 0;
-    for (let ms = 0; ms < COUNT_MS && !isOver(signal); ms += POLL_MS) {
+    for (let ms = 0; ms < COUNT_MS && !tasks.isStopping(); ms += POLL_MS) {
       const load = { segments, tables, members: members() };
       const wanted = descriptorsFor(load, limit);
       const isShort = descriptorShortages() > shortages;
@@ -45,13 +46,9 @@ export async function watchDescriptors(
         const message = `this node's limit of ${limit} open files ${why}: raise \`ulimit -n\` or LimitNOFILE to ${Math.max(wanted, 2 * limit, SUGGESTED_MIN)}`;
         events.emit({ kind: 'store', severity: 'warn', message });
       }
-      await pause(clock, POLL_MS, signal);
+      await tasks.pause(POLL_MS);
     }
   }
-}
-
-function isOver(signal: AbortSignal): boolean {
-  return signal.aborted;
 }
 
 /** A folder that cannot be listed counts as empty until the next count. The store reports why. */

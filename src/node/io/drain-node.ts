@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { within } from '../../env/within.js';
 import { awaitedShortage } from '../../host/descriptors.js';
 import { SystemClock } from '../../host/system-clock.js';
@@ -7,15 +8,14 @@ import type { PinoLogger } from '../../server/process/pino-logger.js';
 import { stallText, type LogDisk } from '../../store/api/open.js';
 import type { KvNode } from '../node.js';
 import { closeListeners, type Listeners } from './listeners.js';
-import type { PeerFinder } from './peer-finder.js';
 
 const CLIENT_DRAIN_MS = 10_000;
 
 interface DrainParts {
   readonly node: KvNode;
   readonly listeners: Listeners;
-  readonly finder: PeerFinder;
-  readonly filled: Promise<void>;
+  /** The work of the process around the node, such as filling the ballast. */
+  readonly tasks: TaskGroup;
   readonly disk: LogDisk;
   readonly log: PinoLogger;
 }
@@ -25,18 +25,14 @@ interface DrainParts {
  * @throws KvError KV_STORE_FAILED if the disk stalls, so that the store cannot be closed
  */
 export async function drainNode(parts: DrainParts): Promise<void> {
-  const { node, listeners, finder, filled, log } = parts;
+  const { node, listeners, tasks, log } = parts;
+  tasks.abort();
   const drain = async (): Promise<void> => {
     // A Redis command may need several operations, and its client cannot retry them elsewhere.
     node.readiness.setNotice('stopping', true);
     await listeners.redis?.drain();
     // Redirect clients and deliver their pending replies before closing their sessions.
-    await Promise.all([
-      filled,
-      node.leave(),
-      finder.stop(),
-      listeners.client.drain(CLIENT_DRAIN_MS),
-    ]);
+    await Promise.all([node.leave(), tasks.idle(), listeners.client.drain(CLIENT_DRAIN_MS)]);
     await node.drain();
   };
   const stall = await unlessStalled(parts.disk, drain());

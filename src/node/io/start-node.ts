@@ -5,6 +5,7 @@ import { openNotice, stepsText } from '../../core/security/security-summary.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import type { NodeEnv } from '../../env/env.js';
 import { StoreDamage } from '../../env/store-damage.js';
+import { TaskGroup } from '../../env/task-group.js';
 import type { HostPort } from '../../host/host-port.js';
 import { readKeyFile } from '../../host/objects/key-file.js';
 import { SystemClock } from '../../host/system-clock.js';
@@ -35,7 +36,7 @@ import { watchDescriptors } from './descriptor-watch.js';
 import { drainNode } from './drain-node.js';
 import { beginOrJoin, foundersOf, waitsToBegin } from './first-start.js';
 import { closeListeners, openListeners, seedEnv, type Listeners } from './listeners.js';
-import { PeerFinder } from './peer-finder.js';
+import { findPeers } from './peer-finder.js';
 import { readyFacts, type ReadyFacts } from './ready-facts.js';
 import { advertisedListener, ListenerGossip } from './redis/listener-gossip.js';
 import { checkJoin, findCluster } from './seeds.js';
@@ -132,9 +133,10 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   }
   try {
     logSizes(given, sized, log);
-    const finder = new PeerFinder({ env: seedEnv(base, listeners.tls), node, join: config.join });
-    const running = serve({ config, log, listeners, node, fatal, finder, ballast, disk });
-    finder.start();
+    const tasks = new TaskGroup(base.clock);
+    const running = serve({ config, log, listeners, node, fatal, tasks, ballast, disk });
+    const search = { env: seedEnv(base, listeners.tls), node, join: config.join, tasks };
+    tasks.spawn('peer search', () => findPeers(search));
     return running;
   } catch (error) {
     await node.stop();
@@ -173,11 +175,11 @@ function serve(parts: {
   readonly listeners: Listeners;
   readonly node: KvNode;
   readonly fatal: Deferred<KvError>;
-  readonly finder: PeerFinder;
+  readonly tasks: TaskGroup;
   readonly ballast: Ballast;
   readonly disk: LogDisk;
 }): RunningNode {
-  const { config, log, listeners, node, fatal, finder, ballast } = parts;
+  const { config, log, listeners, node, fatal, tasks, ballast, disk } = parts;
   announceRedis(node, listeners, config);
   const follow = (): void => {
     listeners.client.setServing(node.readiness.refusesClients() === undefined);
@@ -201,22 +203,18 @@ function serve(parts: {
   if (ready.redis !== undefined) log.info(`serving Redis clients on ${ready.redis}`);
   if (config.readyFile !== undefined) writeReadyFile(config.readyFile, ready);
   whenReplica(node, () => notifySystemd(log));
-  const draining = new AbortController();
   keepMetadataPrivate(node.metadata, config.dataDir, log);
-  serveRecoveries({ dataDir: config.dataDir, users: node.admin.users, log }, draining.signal);
+  serveRecoveries({ dataDir: config.dataDir, users: node.admin.users, log }, tasks);
   const members = (): number => node.metadata.current()?.metadata.members.length ?? 1;
-  const watched = { clock: new SystemClock(), events: node.events, dataDir: config.dataDir };
-  void watchDescriptors({ members, ...watched }, draining.signal);
-  const filled = ballast.fill(draining.signal);
+  const watched = { tasks, members, events: node.events, dataDir: config.dataDir };
+  tasks.spawn('descriptor watch', () => watchDescriptors(watched));
+  tasks.spawn('ballast', () => ballast.fill(tasks.signal));
   return {
     facts: ready,
     failed: fatal.promise,
     reloadTls: () => listeners.tls.reload(),
     reportWaiting: (how) => reportWaiting(node, ready.listen, how),
-    drain: () => {
-      draining.abort();
-      return drainNode({ node, listeners, finder, filled, disk: parts.disk, log });
-    },
+    drain: () => drainNode({ node, listeners, tasks, disk, log }),
   };
 }
 

@@ -3,7 +3,8 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { EventSink, EventView } from '../../core/views/event-views.js';
 import type { LivenessState } from '../../core/views/node-views.js';
 import type { Buggify } from '../../env/buggify.js';
-import type { Clock, Timer } from '../../env/clock.js';
+import type { Clock } from '../../env/clock.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import {
   FailureDetector,
   type Diagnosis,
@@ -18,6 +19,7 @@ import type { Leaving } from './suspicion.js';
 const EARLY_PROBES = 12;
 
 export interface LivenessWatchOptions {
+  readonly tasks: TaskGroup;
   readonly clock: Clock;
   readonly intervalMs: number;
   readonly buggify: Buggify;
@@ -35,9 +37,7 @@ export class LivenessWatch {
   readonly #options: LivenessWatchOptions;
   readonly #detector: FailureDetector;
   #probing = 0;
-  #timer: Timer | undefined;
   #tickDueMs: number;
-  #stopped = false;
 
   constructor(options: LivenessWatchOptions) {
     this.#options = options;
@@ -49,11 +49,6 @@ export class LivenessWatch {
 
   start(): void {
     this.#schedule();
-  }
-
-  stop(): void {
-    this.#stopped = true;
-    this.#timer?.cancel();
   }
 
   watchOnly(nodeIds: ReadonlySet<NodeId>): void {
@@ -112,9 +107,7 @@ export class LivenessWatch {
   #schedule(): void {
     const tickMs = scaledMs('suspicionTickMs', this.#options.intervalMs);
     this.#tickDueMs = this.#now() + tickMs;
-    this.#timer = this.#options.clock.after(tickMs, () => {
-      this.#tick();
-    });
+    this.#options.tasks.after(tickMs, () => this.#tick());
   }
 
   #tick(): void {
@@ -136,7 +129,7 @@ export class LivenessWatch {
     this.#probing += 1;
     try {
       const result = await this.#options.prober.probe(ticket.nodeId);
-      if (this.#stopped) return;
+      if (this.#options.tasks.isStopping()) return;
       const nowMs = this.#observedNow();
       this.#publish(
         result.alive

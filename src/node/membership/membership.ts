@@ -9,8 +9,8 @@ import type {
 import type { EventSink } from '../../core/views/event-views.js';
 import type { GossipActivity } from '../../core/views/gossip-views.js';
 import type { LivenessState, PeerLivenessView } from '../../core/views/node-views.js';
-import type { Timer } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
+import { TaskGroup } from '../../env/task-group.js';
 import type { PeerAddress, PeerLink } from '../../env/transport.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { LivenessService, PeerDirectory, PeerLinkFailure } from '../services.js';
@@ -83,8 +83,7 @@ export class Membership implements LivenessService, PeerDirectory {
   readonly #gossipEvents: GossipEvents;
   readonly #gossiper: Gossiper;
   readonly #search: PeerSearch;
-  #roundTimer: Timer | undefined;
-  #stopped = false;
+  readonly #tasks: TaskGroup;
 
   constructor(options: MembershipOptions) {
     const { env, self, events, onEpochSeen, onPeerSeen } = options;
@@ -95,6 +94,7 @@ export class Membership implements LivenessService, PeerDirectory {
     const nameOf = (nodeId: NodeId): string => this.nameOf(nodeId);
     this.#options = options;
     this.#clocks = new ClockOffsets(options.lead, (id) => this.#memberList.witnessOf(id));
+    this.#tasks = new TaskGroup(clock);
     this.#table = new EndpointTable(newEndpoint(self));
     this.#links = new PeerLinks(env.transport);
     this.#addressBook = new AddressBook(options.addresses);
@@ -108,6 +108,7 @@ export class Membership implements LivenessService, PeerDirectory {
     const contacts = (this.#contacts = new ContactLog(clock));
     this.#prober = new Prober({ clock, draw, linkTo, helpers, contacts, clocks: this.#clocks });
     const watching = {
+      tasks: this.#tasks,
       intervalMs: this.intervalMs(),
       clock,
       buggify,
@@ -159,9 +160,7 @@ export class Membership implements LivenessService, PeerDirectory {
 
   /** Stops gossip and failure detection and closes all links. Later requests are refused. */
   stop(): void {
-    this.#stopped = true;
-    this.#roundTimer?.cancel();
-    this.#watch.stop();
+    this.#tasks.abort();
     this.#gossiper.stop();
     this.#search.stop();
     this.#links.close();
@@ -174,7 +173,8 @@ export class Membership implements LivenessService, PeerDirectory {
 
   /** Adopts the members of a newer epoch and gossips that epoch. Ignores older epochs. */
   setMembers(metadata: ClusterMetadata): void {
-    if (this.#stopped || !this.#memberList.update(metadata, this.#gossiper.round())) return;
+    if (this.#tasks.isStopping() || !this.#memberList.update(metadata, this.#gossiper.round()))
+      return;
     const others = this.#memberList.others();
     this.#watch.watchOnly(others);
     this.#clocks.keepOnly(others);
@@ -224,12 +224,12 @@ export class Membership implements LivenessService, PeerDirectory {
 
   /** Whether this node has peers but has not heard from any of them since it started. */
   isAlone(): boolean {
-    return !this.#stopped && this.#memberList.isAlone();
+    return !this.#tasks.isStopping() && this.#memberList.isAlone();
   }
 
   /** Sets the address to use for a node until the node gossips one. */
   setAddress(nodeId: NodeId, address: PeerAddress): void {
-    if (!this.#stopped) this.#memberList.setAddress(nodeId, address);
+    if (!this.#tasks.isStopping()) this.#memberList.setAddress(nodeId, address);
   }
 
   /** Handles a peer's control request. @throws KvError KV_NOT_READY after `stop`, KV_OVERLOADED */
@@ -238,7 +238,7 @@ export class Membership implements LivenessService, PeerDirectory {
     request: ControlRequest,
     remainingMs: number,
   ): Promise<ControlReply> {
-    if (this.#stopped) throw new KvError('KV_NOT_READY', 'the node has stopped');
+    if (this.#tasks.isStopping()) throw new KvError('KV_NOT_READY', 'the node has stopped');
     switch (request.kind) {
       case 'gossip-digests':
         return this.#gossiper.replyToDigests({ from: from.nodeId, ...request });
@@ -263,7 +263,7 @@ export class Membership implements LivenessService, PeerDirectory {
   }
 
   linkTo(nodeId: NodeId): PeerLink | undefined {
-    return this.#stopped ? undefined : this.#links.linkTo(nodeId);
+    return this.#tasks.isStopping() ? undefined : this.#links.linkTo(nodeId);
   }
 
   nameOf(nodeId: NodeId): string {
@@ -375,7 +375,7 @@ export class Membership implements LivenessService, PeerDirectory {
   /** After a start of either node, a peer waits neither for heartbeats nor for a link's backoff. */
   #useAtOnce(nodeId: NodeId): void {
     const state = this.#table.get(nodeId);
-    if (this.#stopped || !this.#memberList.isOther(nodeId)) return;
+    if (this.#tasks.isStopping() || !this.#memberList.isOther(nodeId)) return;
     if (state !== undefined && factOf(state, FACT.status) === STOPPING) return;
     this.#links.renew(nodeId, state?.boot ?? 0);
     this.#watch.started(nodeId);
@@ -397,7 +397,7 @@ export class Membership implements LivenessService, PeerDirectory {
   }
 
   #scheduleRound(delayMs: number): void {
-    this.#roundTimer = this.#options.env.clock.after(delayMs, () => {
+    this.#tasks.after(delayMs, () => {
       // Schedule the next round first to keep a steady rate. Jitter of 5 % either way stops nodes
       // from synchronising.
       const jitter = 0.95 + this.#options.env.random.nextFloat() / 10;

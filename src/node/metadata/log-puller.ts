@@ -8,6 +8,7 @@ import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import type { Random } from '../../env/random.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import type { PeerLink } from '../../env/transport.js';
 import { backoffMs } from '../../stdx/backoff.js';
 import { Deferred } from '../../stdx/deferred.js';
@@ -20,6 +21,7 @@ const FIRST_PULLS = { baseMs: LIMITS.metadataPullMs, maxMs: 16 * LIMITS.metadata
 const RETRY_MS = 100;
 
 export interface LogPullerOptions {
+  readonly tasks: TaskGroup;
   readonly self: NodeId;
   readonly logReplica: LogReplica;
   readonly clock: Clock;
@@ -45,7 +47,6 @@ export class LogPuller {
   #firstPulls = 0;
   #holder: NodeId | undefined;
   #running = false;
-  #stopped = false;
   #retry: Timer | undefined;
 
   constructor(options: LogPullerOptions) {
@@ -61,7 +62,7 @@ export class LogPuller {
 
   /** Starts pulling if this node is behind `epoch`, trying `holder` first. */
   observe(epoch: number, holder?: NodeId): void {
-    if (this.#stopped || epoch <= this.#options.logReplica.epoch()) return;
+    if (this.#options.tasks.isStopping() || epoch <= this.#options.logReplica.epoch()) return;
     this.#wanted = Math.max(this.#wanted, epoch);
     this.#holder = holder ?? this.#holder;
     if (!this.#running) void this.#run();
@@ -123,11 +124,6 @@ export class LogPuller {
       });
   }
 
-  stop(): void {
-    this.#stopped = true;
-    this.#retry?.cancel();
-  }
-
   /**
    * Returns enough time to transfer a snapshot. A new node does not know the cluster's size yet, so
    * it doubles the time with each attempt.
@@ -143,7 +139,7 @@ export class LogPuller {
     const { logReplica } = this.#options;
     this.#running = true;
     const useless = new Set<NodeId>();
-    while (!this.#stopped && logReplica.epoch() < this.#wanted) {
+    while (!this.#options.tasks.isStopping() && logReplica.epoch() < this.#wanted) {
       const source = this.#nextSource(useless);
       if (source === undefined || useless.size >= LIMITS.metadataPullPeers) break;
       const before = logReplica.epoch();
@@ -153,7 +149,8 @@ export class LogPuller {
     this.#running = false;
     this.#wanted = 0;
     this.#holder = undefined;
-    if (!this.#stopped && logReplica.awaited() > logReplica.epoch()) this.#retryLater();
+    if (!this.#options.tasks.isStopping() && logReplica.awaited() > logReplica.epoch())
+      this.#retryLater();
   }
 
   /** Returns whether the peer replied. */
@@ -204,9 +201,9 @@ export class LogPuller {
   }
 
   #retryLater(): void {
-    const { clock, random, logReplica } = this.#options;
+    const { tasks, random, logReplica } = this.#options;
     this.#retry?.cancel();
-    this.#retry = clock.after(RETRY_MS * (0.5 + random.nextFloat() / 2), () => {
+    this.#retry = tasks.after(RETRY_MS * (0.5 + random.nextFloat() / 2), () => {
       this.observe(logReplica.awaited());
     });
   }

@@ -13,9 +13,10 @@ import { refuseRetired, sameLocation } from '../../core/metadata/member-changes.
 import { memberOf, descriptorOf } from '../../core/metadata/member-of.js';
 import { nextVoters } from '../../core/metadata/voters.js';
 import type { Buggify } from '../../env/buggify.js';
-import type { Clock, Timer } from '../../env/clock.js';
+import type { Timer, Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Random } from '../../env/random.js';
+import { TaskGroup } from '../../env/task-group.js';
 import type { LivenessService, Readiness } from '../services.js';
 import type { ChangeDriver } from './change-driver.js';
 import type { LogReplica } from './log-replica.js';
@@ -23,6 +24,7 @@ import type { LogReplica } from './log-replica.js';
 export interface LogUpkeepOptions {
   readonly self: NodeId;
   readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly buggify: Buggify;
   readonly random: Random;
   readonly log: Logger;
@@ -48,20 +50,19 @@ const UNTIL_UP_MS = 1_000;
  */
 export class LogUpkeep {
   readonly #options: LogUpkeepOptions;
-  readonly #unsubscribe: () => void;
+  /** A group of its own, because the upkeep also ends when the node is removed. */
+  readonly #tasks: TaskGroup;
   #descriptor: NodeDescriptor | undefined;
   /** This node's setting, until the log has agreed with it once. Later nodes may change it. */
   #initialNodes: number | undefined;
   #timer: Timer | undefined;
   #running = false;
-  #stopped = false;
   #warned = false;
 
   constructor(options: LogUpkeepOptions) {
     this.#options = options;
-    this.#unsubscribe = options.logReplica.subscribe(() => {
-      this.#plan();
-    });
+    this.#tasks = new TaskGroup(options.clock, options.tasks);
+    options.logReplica.subscribe(() => this.#plan());
   }
 
   /** Starts the upkeep with this node's descriptor and setting for the current boot. */
@@ -84,15 +85,9 @@ export class LogUpkeep {
     this.#plan();
   }
 
-  stop(): void {
-    this.#stopped = true;
-    this.#timer?.cancel();
-    this.#unsubscribe();
-  }
-
   #plan(): void {
     const view = this.#options.logReplica.view();
-    if (this.#stopped || this.#running || view === undefined) return;
+    if (this.#tasks.isStopping() || this.#running || view === undefined) return;
     if (this.#isRemoved(view.metadata)) return;
     if (this.#options.readiness.refusesToVote() !== undefined) return;
     this.#timer?.cancel();
@@ -103,9 +98,7 @@ export class LogUpkeep {
   }
 
   #after(delayMs: number): void {
-    this.#timer = this.#options.clock.after(delayMs, () => {
-      void this.#run();
-    });
+    this.#timer = this.#tasks.after(delayMs, () => void this.#run());
   }
 
   /**
@@ -137,7 +130,6 @@ export class LogUpkeep {
     } finally {
       this.#running = false;
     }
-    if (this.#stopped) return;
     if (againMs === undefined) this.#plan();
     else this.#after(againMs * (0.5 + random.nextFloat() / 2));
   }
@@ -204,7 +196,7 @@ export class LogUpkeep {
     const reason =
       member === undefined ? this.#discarded(metadata) : refuseRetired(metadata, member);
     if (reason === undefined) return false;
-    this.stop();
+    this.#tasks.abort();
     this.#options.onFatal(reason);
     return true;
   }

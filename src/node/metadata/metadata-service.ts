@@ -17,6 +17,7 @@ import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { inTurns } from '../../env/incremental.js';
 import type { Storage } from '../../env/storage.js';
+import { TaskGroup } from '../../env/task-group.js';
 import type { PeerLink } from '../../env/transport.js';
 import { withinOrFail } from '../../env/within.js';
 import { unreachable } from '../../stdx/unreachable.js';
@@ -69,6 +70,7 @@ export class LogService implements MetadataService {
   readonly #driver: ChangeDriver;
   readonly #upkeep: LogUpkeep;
   readonly #recovery: LogRecoveryParts;
+  readonly #tasks: TaskGroup;
   #opening: Promise<ClusterView> | undefined;
   #ended = false;
 
@@ -81,7 +83,8 @@ export class LogService implements MetadataService {
     this.claims = new NameClaims(env.clock, directory);
     this.#logReplica = new LogReplica({ ...options, ...env, onFailed, onFatal });
     const logReplica = this.#logReplica;
-    const parts = { ...env, log, self, directory, liveness, readiness, logReplica, onFatal };
+    const tasks = (this.#tasks = new TaskGroup(env.clock));
+    const parts = { ...env, log, tasks, self, directory, liveness, readiness, logReplica, onFatal };
     this.#puller = new LogPuller(parts);
     const caller = new VoterCaller(parts);
     const broadcaster = new CommitBroadcaster(parts);
@@ -119,8 +122,7 @@ export class LogService implements MetadataService {
   }
 
   stop(): void {
-    this.#upkeep.stop();
-    this.#puller.stop();
+    this.#tasks.abort();
     this.#logReplica.stop();
   }
 

@@ -1,4 +1,3 @@
-import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { ringMembers } from '../../core/metadata/replication.js';
@@ -8,7 +7,7 @@ import type { EventSink } from '../../core/views/event-views.js';
 import { isRefusal } from '../../core/views/link-failures.js';
 import type { NodeEnv } from '../../env/env.js';
 import { inTurns } from '../../env/incremental.js';
-import { pause } from '../../env/pause.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { reportsIn, type ClusterReports } from '../reports/cluster-reports.js';
 import type { LivenessService, MetadataService } from '../services.js';
 import { driverOf } from './driver-choice.js';
@@ -20,7 +19,7 @@ export interface HealerParts extends Pick<NodeEnv, 'clock' | 'log'> {
   readonly liveness: LivenessService;
   readonly events: EventSink;
   readonly reports: Pick<ClusterReports, 'fetch'>;
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
 }
 
 /** An unchanged set of down nodes, and the last verdict on it that used reports. */
@@ -48,22 +47,17 @@ export class Healer {
     return shown?.state === 'waiting' ? (this.#outage?.checked ?? shown) : shown;
   }
 
-  /** Runs until the node stops. */
-  async run(): Promise<void> {
-    const { clock, log, stopping } = this.#parts;
-    while (!stopping.aborted) {
-      try {
-        await this.#turn();
-      } catch (error) {
-        if (!(error instanceof KvError)) throw error;
-        log.warn('healing could not change the metadata; retrying', { error });
-      }
-      await pause(clock, LIMITS.planPollMs, stopping);
-    }
+  start(): void {
+    const { log, tasks } = this.#parts;
+    tasks.repeat('healer', {
+      turn: () => this.#turn(),
+      restMs: LIMITS.planPollMs,
+      onError: (error) => log.warn('healing could not change the metadata; retrying', { error }),
+    });
   }
 
   async #turn(): Promise<void> {
-    const { clock, metadata, reports, stopping } = this.#parts;
+    const { clock, metadata, reports, tasks } = this.#parts;
     const facts = this.#facts();
     const outage = this.#outage;
     if (facts === undefined || outage === undefined) return;
@@ -80,7 +74,7 @@ export class Healer {
     }
     const { shown, entry } = decision;
     this.#announce(shown);
-    if (entry === undefined || stopping.aborted) return;
+    if (entry === undefined || tasks.isStopping()) return;
     const holds = (): boolean => this.#facts()?.view === facts.view && this.#outage === outage;
     await metadata.change(
       (view) => (view.metadata.epoch === facts.view.metadata.epoch && holds() ? entry : undefined),

@@ -8,9 +8,10 @@ import { movingRanges } from '../../core/rebalance/owner-ranges.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import type { Clock, Timer } from '../../env/clock.js';
+import type { Clock } from '../../env/clock.js';
 import { inTurns } from '../../env/incremental.js';
 import type { Logger } from '../../env/log.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import type { MetadataService, PeerDirectory } from '../services.js';
@@ -45,7 +46,7 @@ export interface PlanDriverParts {
   readonly fetch: FetchReports;
   /** Whether this node has finished the driver's share of the current step, and that of `absent`. */
   readonly hasDriven: (plan: TopologyPlan, absent?: NodeId) => boolean;
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
 }
 
 /** An automatic pause or resume of a plan. */
@@ -73,8 +74,6 @@ type NextStep = Extract<MetadataChange, { kind: 'step-plan' | 'forget' | 'revise
  */
 export class PlanDriver {
   readonly #parts: PlanDriverParts;
-  #timer: Timer | undefined;
-  #running: Promise<void> = Promise.resolve();
   readonly #poll = new ProgressPoll();
   #waitsFor = '';
   /** Each node's last reported progress in the step, and when any node last advanced. */
@@ -86,19 +85,8 @@ export class PlanDriver {
   }
 
   start(): void {
-    const { clock, stopping } = this.#parts;
-    if (stopping.aborted) return;
-    this.#timer = clock.after(LIMITS.planPollMs, () => {
-      this.#running = this.#turn().then(() => {
-        this.start();
-      });
-    });
-  }
-
-  /** Resolves when in-flight work has finished. Abort `stopping` first. */
-  async idle(): Promise<void> {
-    this.#timer?.cancel();
-    await this.#running;
+    const { planPollMs: restMs } = LIMITS;
+    this.#parts.tasks.repeat('plan driver', { firstMs: restMs, restMs, turn: () => this.#turn() });
   }
 
   /**
@@ -118,7 +106,7 @@ export class PlanDriver {
   }
 
   async #turn(): Promise<void> {
-    const { metadata, liveness, ownId, log, stopping } = this.#parts;
+    const { metadata, liveness, ownId, log, tasks } = this.#parts;
     const view = metadata.current();
     const plan = view?.metadata.plan;
     this.#waitsFor = '';
@@ -141,7 +129,7 @@ export class PlanDriver {
         return;
       }
       const next = await this.#next(view, plan);
-      if (next !== undefined && !stopping.aborted) await this.#step(plan, next);
+      if (next !== undefined && !tasks.isStopping()) await this.#step(plan, next);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       this.#waitsFor = error.message;

@@ -11,11 +11,11 @@ import type { Owners } from '../../core/rebalance/owners.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { EventSink } from '../../core/views/event-views.js';
-import type { Timer } from '../../env/clock.js';
 import { inTurns, nextTurn } from '../../env/incremental.js';
 import type { Logger } from '../../env/log.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
@@ -47,7 +47,7 @@ export interface PlanFollowerParts extends PacerEnv {
   /** Durably deletes this node's stale data in the given slots. */
   readonly clear: (slots: GainedSlots, signal: AbortSignal) => Promise<unknown>;
   readonly tracker: Pick<PlanTracker, 'add' | 'report'>;
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
 }
 
 /**
@@ -58,33 +58,22 @@ export interface PlanFollowerParts extends PacerEnv {
 export class PlanFollower {
   readonly #parts: PlanFollowerParts;
   #state: PlanState | undefined;
-  #timer: Timer | undefined;
-  #running: Promise<void> = Promise.resolve();
-  readonly #unsubscribe: () => void;
 
   constructor(parts: PlanFollowerParts) {
     this.#parts = parts;
-    this.#unsubscribe = parts.metadata.subscribe((view) => {
+    parts.metadata.subscribe((view) => {
       if (this.#state?.isOf(view.metadata.plan) !== true) this.#state?.end();
     });
+    parts.tasks.onStop(() => this.#state?.end());
   }
 
   start(): void {
-    const { clock, stopping } = this.#parts;
-    if (stopping.aborted) return;
-    this.#timer = clock.after(LIMITS.planPollMs, () => {
-      this.#running = this.#turn().then(() => {
-        this.start();
-      });
+    const { planPollMs: restMs } = LIMITS;
+    this.#parts.tasks.repeat('plan follower', {
+      firstMs: restMs,
+      restMs,
+      turn: () => this.#turn(),
     });
-  }
-
-  /** Resolves when in-flight work has finished. Abort `stopping` first. */
-  async idle(): Promise<void> {
-    this.#timer?.cancel();
-    this.#unsubscribe();
-    this.#state?.end();
-    await this.#running;
   }
 
   /** Returns this node's progress, or undefined if no plan is running. */

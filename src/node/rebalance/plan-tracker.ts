@@ -1,4 +1,3 @@
-import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId, Member } from '../../core/metadata/cluster-metadata.js';
 import { ringMembers } from '../../core/metadata/replication.js';
@@ -7,7 +6,7 @@ import type { PlanProgress, PlanReport } from '../../core/rebalance/plan-views.j
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
-import { pause } from '../../env/pause.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { safeSum } from '../../stdx/size.js';
 import { allSteps } from '../../stdx/steps.js';
@@ -25,7 +24,7 @@ export interface PlanTrackerParts {
   readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;
   /** Collects the reports of those of the nodes that respond. */
   readonly fetch: (nodeIds: readonly NodeId[]) => Promise<PlanInputs['reports']>;
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
 }
 
 /** What a node knows of one plan. */
@@ -99,18 +98,14 @@ export class PlanTracker {
     return tally.progress;
   }
 
-  /** Runs until the node stops. */
-  async run(): Promise<void> {
-    const { clock, log, stopping } = this.#parts;
-    for (let turn = 0; !stopping.aborted; turn++) {
-      try {
-        await this.#turn(turn);
-      } catch (error) {
-        if (!(error instanceof KvError)) throw error;
-        log.debug('could not store the progress of the plan', { error });
-      }
-      await pause(clock, LIMITS.planPollMs, stopping);
-    }
+  start(): void {
+    const { log, tasks } = this.#parts;
+    let turns = 0;
+    tasks.repeat('plan tracker', {
+      turn: () => this.#turn(turns++),
+      restMs: LIMITS.planPollMs,
+      onError: (error) => log.debug('could not store the progress of the plan', { error }),
+    });
   }
 
   async #turn(turn: number): Promise<void> {

@@ -5,8 +5,9 @@ import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { MonotonicTime } from '../../core/repair/repair-messages.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../core/ring/token.js';
 import type { EventSink } from '../../core/views/event-views.js';
-import type { Clock, Timer } from '../../env/clock.js';
+import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { slotNumber, type MarkedSlot } from '../hints/dirty-slots.js';
 import type { MetadataService } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
@@ -29,7 +30,7 @@ export interface DirtySlotRepairParts {
   readonly events: EventSink;
   readonly repairs: GroupRepairs;
   readonly marks: () => MarkedSlots;
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
 }
 
 /** An outstanding repair request to one owner. `since` is measured on that owner's clock. */
@@ -58,27 +59,14 @@ export class DirtySlotRepair {
   /** The slot number at which the next search starts. */
   #turn = 0;
   #hasReported = false;
-  #timer: Timer | undefined;
-  #running: Promise<void> = Promise.resolve();
 
   constructor(parts: DirtySlotRepairParts) {
     this.#parts = parts;
   }
 
   start(): void {
-    const { clock, stopping } = this.#parts;
-    if (stopping.aborted) return;
-    this.#timer = clock.after(REPAIR_LIMITS.markPollMs, () => {
-      this.#running = this.#check().then(() => {
-        this.start();
-      });
-    });
-  }
-
-  /** Resolves when work in progress has finished. Abort `stopping` first. */
-  async idle(): Promise<void> {
-    this.#timer?.cancel();
-    await this.#running;
+    const { markPollMs: restMs } = REPAIR_LIMITS;
+    this.#parts.tasks.repeat('dirty slots', { firstMs: restMs, restMs, turn: () => this.#check() });
   }
 
   async #check(): Promise<void> {
@@ -101,9 +89,9 @@ export class DirtySlotRepair {
 
   /** Clears the dirty slots of dropped namespaces. A failed write is retried on the next poll. */
   async #forgetDropped(): Promise<void> {
-    const { marks, metadata, stopping } = this.#parts;
+    const { marks, metadata, tasks } = this.#parts;
     let from = 0;
-    while (!stopping.aborted) {
+    while (!tasks.isStopping()) {
       const page = marks().from(from, REPAIR_LIMITS.marksAtOnce);
       const [first] = page;
       if (first === undefined) return;

@@ -7,9 +7,9 @@ import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import type { EventSink } from '../../core/views/event-views.js';
-import type { Timer } from '../../env/clock.js';
 import { inBatches, inTurns } from '../../env/incremental.js';
 import type { Logger } from '../../env/log.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { allSteps, each, Lazy, type Steps } from '../../stdx/steps.js';
 import type { MetadataService, PeerDirectory } from '../services.js';
 import type { GroupRepairEnd } from './group-repair.js';
@@ -28,7 +28,7 @@ export interface RepairCycleParts extends RepairSchedulerParts {
   /** During recovery, only repairs made after the data loss count. */
   readonly recovery: Recovery;
   readonly metrics: RepairMetrics;
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
 }
 
 /** Consecutive failures after which a warning event is emitted. */
@@ -50,8 +50,6 @@ export class RepairCycle {
     | undefined;
   /** The groups whose slots all have a repair time. */
   #timed: readonly RepairProgress[] | undefined;
-  #timer: Timer | undefined;
-  #running: Promise<void> = Promise.resolve();
 
   constructor(parts: RepairCycleParts) {
     this.#parts = parts;
@@ -59,13 +57,11 @@ export class RepairCycle {
   }
 
   start(): void {
-    this.#schedule();
-  }
-
-  /** Resolves when work in progress has finished. Abort `stopping` first. */
-  async idle(): Promise<void> {
-    this.#timer?.cancel();
-    await this.#running;
+    this.#parts.tasks.repeat('repair cycle', {
+      turn: () => this.#turn(),
+      firstMs: this.#restMs(false),
+      restMs: (hasMoved) => this.#restMs(hasMoved === true),
+    });
   }
 
   /**
@@ -118,21 +114,12 @@ export class RepairCycle {
     return { nowMs, beganMs };
   }
 
-  /**
-   * `isCatchingUp` means the last repair transferred records, so the next range probably lacks some
-   * too.
-   */
-  #schedule(isCatchingUp = false): void {
-    const { clock, cycleMs, stopping, recovery } = this.#parts;
-    if (stopping.aborted) return;
+  /** After a repair that transferred records, the next range probably lacks some too: rest less. */
+  #restMs(hasMoved: boolean): number {
+    const { cycleMs, recovery } = this.#parts;
+    const { catchUpPollMs, pollMs } = REPAIR_LIMITS;
     const turnMs = cycleMs / Math.max(1, this.#known.length);
-    const pollMs =
-      isCatchingUp || !recovery.isOver() ? REPAIR_LIMITS.catchUpPollMs : REPAIR_LIMITS.pollMs;
-    this.#timer = clock.after(Math.min(pollMs, turnMs), () => {
-      this.#running = this.#turn().then((hasMoved) => {
-        this.#schedule(hasMoved);
-      });
-    });
+    return Math.min(hasMoved || !recovery.isOver() ? catchUpPollMs : pollMs, turnMs);
   }
 
   /** Runs the next repair that is due. Returns whether it transferred records. */
@@ -146,7 +133,7 @@ export class RepairCycle {
       const known = this.#known;
       next = await inBatches(this.#parts.clock, this.#turns.next(known));
       await inTurns(this.#parts.clock, this.#learn());
-      if (known !== this.#known || this.#parts.stopping.aborted) return false;
+      if (known !== this.#known || this.#parts.tasks.isStopping()) return false;
       return next !== undefined && (await this.#repair(next));
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
@@ -156,11 +143,11 @@ export class RepairCycle {
   }
 
   async #repair(next: RepairProgress): Promise<boolean> {
-    const { clock, repairs, stopping } = this.#parts;
+    const { clock, repairs, tasks } = this.#parts;
     const startMs = clock.monotonicMs();
     next.triedMs = startMs;
     const boots = this.#turns.bootsOf(next);
-    const options = { signal: stopping, bytesPerSecond: PACE.repair.max };
+    const options = { signal: tasks.signal, bytesPerSecond: PACE.repair.max };
     const end = await repairs.run(next.group, { without: this.#leftToPlan(next), ...options });
     next.doneMs = startMs;
     if (end === 'alone') return false;
@@ -206,8 +193,8 @@ export class RepairCycle {
   }
 
   #failed(progress: RepairProgress | undefined, error: KvError): void {
-    const { clock, metrics, log, stopping } = this.#parts;
-    if (stopping.aborted) return;
+    const { clock, metrics, log, tasks } = this.#parts;
+    if (tasks.isStopping()) return;
     metrics.failures.inc();
     log.debug('a repair failed and will be retried', { error });
     if (progress === undefined) return;

@@ -7,7 +7,9 @@ import { SLOT_SIZE } from '../../core/ring/token.js';
 import type { EventSink } from '../../core/views/event-views.js';
 import { nextTurn } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { hex32 } from '../../stdx/bytes.js';
+import { onAbort } from '../../stdx/on-abort.js';
 import { joinedView } from '../joined-view.js';
 import type { MetadataService, PeerDirectory } from '../services.js';
 import {
@@ -34,7 +36,7 @@ export interface RepairJobParts extends JobSaverParts {
   readonly events: EventSink;
   readonly repairs: GroupRepairs;
   readonly metrics: RepairMetrics;
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
 }
 
 /** Maximum attempts per group. */
@@ -60,7 +62,6 @@ export class RepairJob {
   #groups: readonly RepairGroup[] = [];
   /** Owners of the current group. */
   #owners: readonly NodeId[] = [];
-  #running: Promise<void> = Promise.resolve();
 
   constructor(parts: RepairJobParts, { number, record }: KeptRepairJob) {
     this.id = record.id;
@@ -82,12 +83,14 @@ export class RepairJob {
     this.#groups = groups;
     const kept = this.#saver.now(forgotten);
     const text = `repair ${this.id} of ${this.#progress.scope} started`;
-    this.#running = kept.then(
-      async () => {
-        this.#emitEvent('info', text);
-        await this.#run(async () => undefined);
-      },
-      () => undefined,
+    this.#spawn(
+      kept.then(
+        async () => {
+          this.#emitEvent('info', text);
+          await this.#run(async () => undefined);
+        },
+        () => undefined,
+      ),
     );
     await kept;
   }
@@ -95,12 +98,12 @@ export class RepairJob {
   /** Resumes after a restart, with the groups now in scope. @param plan may throw KvError */
   resume(plan: () => Promise<readonly RepairGroup[]>): void {
     // Persist the restart count first, so that a job that crashes the process cannot do so forever.
-    this.#running = this.#saver.tryNow().then(() => this.#run(() => this.#plan(plan)));
+    this.#spawn(this.#saver.tryNow().then(() => this.#run(() => this.#plan(plan))));
   }
 
   /** Marks the job as interrupted instead of resuming it. */
   interrupt(blocker: string): void {
-    this.#running = this.#end(blocker);
+    this.#spawn(this.#end(blocker));
   }
 
   /**
@@ -121,10 +124,6 @@ export class RepairJob {
     }
   }
 
-  async idle(): Promise<void> {
-    await this.#running;
-  }
-
   /** Stores the progress that it returns, so that a restart does not take it back. */
   async savedView(): Promise<RepairJobView> {
     const view = this.view();
@@ -142,20 +141,21 @@ export class RepairJob {
     };
   }
 
+  #spawn(work: Promise<void>): void {
+    this.#parts.tasks.spawn(`repair ${this.id}`, () => work);
+  }
+
   /** @param prepare returns a reason if the job cannot continue */
   async #run(prepare: () => Promise<string | undefined>): Promise<void> {
-    const { stopping } = this.#parts;
-    const stop = (): void => {
-      this.#abort.abort();
-    };
-    stopping.addEventListener('abort', stop, { once: true });
-    if (stopping.aborted) stop();
+    const { tasks } = this.#parts;
+    const forget = onAbort(tasks.signal, () => this.#abort.abort());
+    if (tasks.isStopping()) this.#abort.abort();
     try {
       const blocker = await prepare();
       if (blocker === undefined) await this.#goOver();
       await this.#end(blocker);
     } finally {
-      stopping.removeEventListener('abort', stop);
+      forget();
     }
   }
 

@@ -96,19 +96,12 @@ export class RepairJobs {
     return await this.list(id);
   }
 
-  /** Resolves when work in progress has finished. Abort `stopping` first. */
-  async idle(): Promise<void> {
-    // A load error was already reported to the caller that triggered the load.
-    await this.#recovered?.catch(() => undefined);
-    for (const job of this.#jobs.values()) await job.idle();
-  }
-
   /**
    * Loads the stored jobs once.
    * @throws KvError KV_STORE_FAILED, after which the next call retries
    */
   async #ready(): Promise<void> {
-    this.#recovered ??= this.#recover();
+    this.#recovered ??= this.#parts.tasks.track('repair job list', this.#recover());
     try {
       await this.#recovered;
     } catch (error) {
@@ -119,7 +112,7 @@ export class RepairJobs {
 
   async #recover(): Promise<void> {
     const all = await this.#parts.kept.read();
-    if (this.#parts.stopping.aborted) return;
+    if (this.#parts.tasks.isStopping()) return;
     for (const one of all)
       if (one.record.state === 'running') this.#goOn(one);
       else this.#add(one);

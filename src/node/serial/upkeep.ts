@@ -11,8 +11,8 @@ import {
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { Pacer } from '../../env/pacer.js';
-import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { RECEIPT_KEYS, ReceiptSweep, type ReceiptSweepParts } from './receipt-sweep.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
@@ -24,7 +24,7 @@ export interface UpkeepParts extends ReceiptSweepParts {
   readonly random: Random;
   readonly log: Logger;
   readonly coordinator: Pick<SerialCoordinator, 'settle'>;
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
 }
 
 interface Sweep {
@@ -37,7 +37,7 @@ interface Sweep {
 /** Finishes abandoned proposals, and removes expired receipts, purged heads and unowned state. */
 export class Upkeep {
   readonly #parts: UpkeepParts;
-  #running: Promise<unknown> | undefined;
+  #isStarted = false;
 
   constructor(parts: UpkeepParts) {
     this.#parts = parts;
@@ -45,34 +45,25 @@ export class Upkeep {
 
   /** Idempotent. */
   start(): void {
+    if (this.#isStarted) return;
+    this.#isStarted = true;
     const { graceMs } = this.#parts.settings();
-    this.#running ??= Promise.all([
-      this.#repeat(SERIAL_LIMITS.openPollMs, () => this.#finishAbandoned()),
-      this.#repeat(Math.min(SERIAL_LIMITS.receiptSweepMs, graceMs), () => this.#sweepReceipts()),
-      this.#repeat(Math.min(SERIAL_LIMITS.headSweepMs, graceMs), () => this.#sweepHeads()),
-    ]);
+    const { openPollMs, receiptSweepMs, headSweepMs } = SERIAL_LIMITS;
+    this.#repeat('open proposals', openPollMs, () => this.#finishAbandoned());
+    this.#repeat('receipt sweep', Math.min(receiptSweepMs, graceMs), () => this.#sweepReceipts());
+    this.#repeat('head sweep', Math.min(headSweepMs, graceMs), () => this.#sweepHeads());
   }
 
-  /** Resolves when work in progress has finished. Abort `stopping` first. */
-  async idle(): Promise<void> {
-    await this.#running;
-  }
-
-  async #repeat(everyMs: number, work: () => Promise<unknown>): Promise<void> {
-    const { clock, random, acceptor, log, stopping } = this.#parts;
-    const isStopped = (): boolean => stopping.aborted;
-    for (;;) {
-      // Jitter keeps the owners of a partition from competing to finish it.
-      await pause(clock, (everyMs * (1 + random.nextFloat())) / 2, stopping);
-      if (isStopped()) return;
-      try {
-        await acceptor.open();
-        await work();
-      } catch (error) {
-        if (!(error instanceof KvError)) throw error;
-        if (!isStopped()) log.warn('could not maintain the Paxos state; will retry', { error });
-      }
-    }
+  #repeat(name: string, everyMs: number, work: () => Promise<unknown>): void {
+    const { random, acceptor, log, tasks } = this.#parts;
+    // Jitter keeps the owners of a partition from competing to finish it.
+    const restMs = (): number => (everyMs * (1 + random.nextFloat())) / 2;
+    tasks.repeat(name, {
+      turn: () => acceptor.open().then(work),
+      firstMs: restMs(),
+      restMs,
+      onError: (error) => log.warn('could not maintain the Paxos state; will retry', { error }),
+    });
   }
 
   async #finishAbandoned(): Promise<void> {
@@ -110,7 +101,7 @@ export class Upkeep {
 
   /** Returns whether it reached the end of the range. */
   async #sweep(range: KeyRange, { pace, pages, step }: Sweep): Promise<boolean> {
-    const { state, clock, hlc, stopping } = this.#parts;
+    const { state, clock, hlc, tasks } = this.#parts;
     if (!hlc.isCompared()) return false;
     const pacer = new Pacer({ clock }, pace);
     let after: Uint8Array | undefined;
@@ -119,8 +110,8 @@ export class Upkeep {
       await step(page.entries);
       return page;
     };
-    do after = (await pacer.work(stopping, sweepPage)).until;
-    while (after !== undefined && !stopping.aborted);
+    do after = (await pacer.work(tasks.signal, sweepPage)).until;
+    while (after !== undefined && !tasks.isStopping());
     return after === undefined;
   }
 

@@ -63,7 +63,7 @@ function skewOf(name: string, { liveness, metadata }: BackupParts): KvError | un
 
 /** Settles as a repair does before a purge: without fencing ballots or copying state. */
 function lazySettle(
-  { env, stopping }: NodeResources,
+  { tasks }: NodeResources,
   { serial, metadata }: BackupParts,
 ): BackupEnv['settle'] {
   return (namespace: Namespace, partners: readonly NodeId[]) =>
@@ -76,8 +76,8 @@ function lazySettle(
         isWhole: false,
         isTransfer: false,
         isPurge: true,
-        checkpoint: () => stopping.throwIfAborted(),
-        pause: (delayMs) => pause(env.clock, delayMs, stopping),
+        checkpoint: () => tasks.signal.throwIfAborted(),
+        pause: (delayMs) => tasks.pause(delayMs),
         pace: () => Promise.resolve(),
       })
       .finishOpen([]);

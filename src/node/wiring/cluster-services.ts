@@ -97,7 +97,7 @@ export function wireCluster(resources: NodeResources): ClusterServices {
   const introduction: Introduction = new Introduction(resources, membership);
   const departure = new Departure(directory);
   const known = { ...shared, others: othersOf(resources) };
-  const { stopping } = resources;
+  const stopping = resources.tasks.signal;
   const security = new SecurityAdmin({ ...env, ...shared, ownId: nodeId, metadata, stopping });
   const identity = { peerMemory, admission, introduction, departure, hello };
   return { shared: known, membership, metadata, security, ...identity };

@@ -4,6 +4,7 @@ import type { ClientReport, RedisReport } from '../../core/views/node-views.js';
 import type { BackupFiles } from '../../env/backup-files.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { MeasurePinnedFiles } from '../../env/pinned-files.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import type {
   DiskReserve,
   DurableHlc,
@@ -40,8 +41,7 @@ export interface NodeResources {
   readonly securityReport: () => SecurityReport | undefined;
   readonly handleAdmin: HandleAdminCall;
   readonly disk: DiskReserve;
-  /** Aborted at shutdown to stop background work. */
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
   readonly repairCycleMs?: number | undefined;
   readonly scrubCycleMs?: number | undefined;
   readonly gossipIntervalMs?: number | undefined;

@@ -83,11 +83,26 @@ export function wireServices(resources: NodeResources): NodeServices {
   const cluster = wireCluster(resources);
   const budget = budgetOf(resources);
   const { shared, metadata, peerMemory } = cluster;
-  const parts = { ...env, ownId: nodeId, name, metadata, hlc, expiry, store, readiness, ...shared };
+  const parts = {
+    ...env,
+    tasks: resources.tasks,
+    ownId: nodeId,
+    name,
+    metadata,
+    hlc,
+    expiry,
+    store,
+    readiness,
+    ...shared,
+  };
   const recovery = (): RepairServices['recovery'] => repair.recovery;
   const data = wireData(resources, { ...parts, recovery, peerMemory: peerMemory.memory }, budget);
   const { replica, coordinator, hints, serial, heal, hot } = data;
-  const watch = new ClientLoadMonitor({ ...env, served: () => replica.served() });
+  const watch = new ClientLoadMonitor({
+    ...env,
+    tasks: resources.tasks,
+    served: () => replica.served(),
+  });
   const common = { ...parts, ...resources, serial, recovery, heal, clients: () => watch.load() };
   const scans = new ScanReplica(common);
   const repair = wireRepair({ ...common, ...repairingOf(data), ...boot, scans });
@@ -136,7 +151,12 @@ export function wireServices(resources: NodeResources): NodeServices {
     budget,
     clients: watch,
     repair,
-    scans: new ScanCoordinator({ ...common, context: coordinator.context, local: repair.replica }),
+    scans: new ScanCoordinator({
+      ...common,
+      stopping: resources.tasks.signal,
+      context: coordinator.context,
+      local: repair.replica,
+    }),
     storage: keeping,
     topology,
     admin,

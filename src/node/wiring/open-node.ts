@@ -1,4 +1,5 @@
 import { compressedIds } from '../../core/metadata/namespaces.js';
+import { TaskGroup } from '../../env/task-group.js';
 import { DROPPED_FRAME_TEXT } from '../../wording/recovery-text.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
@@ -24,7 +25,16 @@ import { openDirectory } from './open-directory.js';
 /** The directory, store and clock, opened before the node services are created. */
 export interface OpenedNode extends Pick<
   NodeResources,
-  'directory' | 'store' | 'disk' | 'hashTree' | 'hlc' | 'expiry' | 'lead' | 'events' | 'readiness'
+  | 'directory'
+  | 'store'
+  | 'disk'
+  | 'hashTree'
+  | 'hlc'
+  | 'expiry'
+  | 'lead'
+  | 'events'
+  | 'readiness'
+  | 'tasks'
 > {
   /**
    * Closes the store and unlocks the directory. A caller that started the clock must stop it first.
@@ -49,9 +59,11 @@ export async function openNode(
   const events = new EventLog(env.clock, env.log.child('events'), () => directory.name);
   const readiness = new NodeReadiness(events);
   const reserveBytes = options.diskReserveBytes ?? STORE_LIMITS.diskReserveBytes;
-  const disk = new DiskReserve({ env, events, reserveBytes });
-  const stalls = new StallWatch(env, readiness);
-  stalls.start();
+  const tasks = new TaskGroup(env.clock);
+  const disk = new DiskReserve({ env, events, tasks, reserveBytes });
+  // A stall must still be reported while the node waits for its tasks to end.
+  const stallTasks = new TaskGroup(env.clock);
+  new StallWatch(env, readiness, stallTasks).start();
   try {
     await disk.start();
     const compressedNamespaces = (): ReadonlySet<number> | undefined => {
@@ -91,16 +103,16 @@ export async function openNode(
     const expiry = new ExpiryClock({ hlc, ...clocks });
     const lead: ClockLead = new ClockLead({ env, events, hlc, expiry, store });
     const close = async (): Promise<void> => {
-      stalls.stop();
-      disk.stop();
+      stallTasks.abort();
+      tasks.abort();
       await hashTree.stop();
       await store.close();
       await directory.close();
     };
-    return { directory, store, disk, hashTree, hlc, expiry, lead, events, readiness, close };
+    return { directory, store, disk, hashTree, hlc, expiry, lead, events, readiness, tasks, close };
   } catch (error) {
-    stalls.stop();
-    disk.stop();
+    stallTasks.abort();
+    tasks.abort();
     throw await noteLateDamage(env.disk, error).finally(() => directory.close());
   }
 }

@@ -3,6 +3,7 @@ import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeEnv } from '../../env/env.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { DirtySlotRepair, type MarkedSlots } from '../repair/dirty-slot-repair.js';
 import { GroupRepairs, type GroupRepairParts } from '../repair/group-repair.js';
 import { HintWait, type HintTraffic } from '../repair/hint-wait.js';
@@ -32,7 +33,7 @@ export interface RepairResources {
   /** Slots that are dirty because their hints were dropped. */
   readonly marks: () => MarkedSlots;
   readonly hintTraffic: HintTraffic;
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
   /** Starts healing an unreadable record from a quorum of the other owners. */
   readonly heal: RepairReplicaParts['heal'];
   /** Whether this node is serving clients, and whether they are delayed. */
@@ -56,13 +57,11 @@ export interface RepairServices {
   readonly jobs: RepairJobs;
   /** Starts background repair and resumes unfinished jobs. */
   start(): void;
-  /** Resolves when work in progress has finished. Abort `stopping` first. */
-  idle(): Promise<void>;
 }
 
 /** Builds a node's repair services without starting them. */
 export function wireRepair(resources: RepairResources): RepairServices {
-  const { env, store, stopping, repairCycleMs: cycleMs = REPAIR_LIMITS.cycleMs } = resources;
+  const { env, store, tasks, repairCycleMs: cycleMs = REPAIR_LIMITS.cycleMs } = resources;
   const { clock, random } = env;
   const log = env.log.child('repair');
   const times = new RepairTimes({ store, clock, log });
@@ -72,7 +71,7 @@ export function wireRepair(resources: RepairResources): RepairServices {
     ...resources,
     clock,
     times,
-    purge: purgeOf({ store, clock, limit }, stopping),
+    purge: purgeOf({ store, clock, limit }, tasks.signal),
     hasHints: (namespace, runs) => hintWait.hasHints(namespace, runs),
     hasLost: (namespace, runs) => recovery.hasLost(namespace, runs),
     requestRepair: (namespace, runs, sinceMs) => cycle.requestRepair(namespace, runs, sinceMs),
@@ -114,11 +113,6 @@ export function wireRepair(resources: RepairResources): RepairServices {
       cycle.start();
       marked.start();
       jobs.resume();
-    },
-    idle: async () => {
-      await cycle.idle();
-      await marked.idle();
-      await jobs.idle();
     },
   };
 }

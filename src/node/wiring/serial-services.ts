@@ -41,10 +41,8 @@ export interface SerialServices {
   /** Returns the partitions with an open proposal or damaged state. @throws KvError */
   unsettled(): Promise<Iterable<Lane>>;
   start(): void;
-  /** Fails operations in progress at shutdown. Abort `stopping` first. */
+  /** Fails operations in progress at shutdown. Abort the tasks first. */
   close(): void;
-  /** Resolves when background work has finished. */
-  idle(): Promise<void>;
 }
 
 /** A cluster below this metadata format has never had a serial namespace. */
@@ -65,6 +63,7 @@ export function wireSerial(resources: NodeResources, parts: SerialParts): Serial
     metadata,
     settings,
     lanes,
+    stopping: resources.tasks.signal,
     log: env.log.child('serial'),
     commits: new CommitQueue(env.clock),
     filter: new ReceiptFilter(),
@@ -108,7 +107,6 @@ export function wireSerial(resources: NodeResources, parts: SerialParts): Serial
       coordinator.close();
       shared.commits.flush();
     },
-    idle: () => upkeep.idle(),
   };
 }
 

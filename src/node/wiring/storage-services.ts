@@ -4,6 +4,7 @@ import { decodeDataKey } from '../../core/version/data-key.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
 import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeEnv } from '../../env/env.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import type { DiskReserve, HashTree, Store } from '../../store/api/access.js';
 import {
   PinnedSpaceWatch,
@@ -20,6 +21,7 @@ import type { RepairServices } from './repair-services.js';
 
 export interface StorageServiceParts {
   readonly env: NodeEnv;
+  readonly tasks: TaskGroup;
   readonly ownId: NodeId;
   readonly name: string;
   readonly store: Store;

@@ -3,6 +3,7 @@ import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { NodeEnv } from '../../env/env.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { clearOnce, type ClearedSlotsParts } from '../rebalance/cleared-slots.js';
 import { Healer } from '../rebalance/healer.js';
 import { PlanDriver, type PlanDriverParts } from '../rebalance/plan-driver.js';
@@ -29,7 +30,7 @@ export interface TopologyResources {
   readonly recover: TopologyAdminParts['recover'];
   /** Builds this node's report. */
   readonly report: () => NodeReport;
-  readonly stopping: AbortSignal;
+  readonly tasks: TaskGroup;
 }
 
 /** The services that execute plans. */
@@ -46,8 +47,6 @@ export interface TopologyServices {
   };
   readonly admin: TopologyAdmin;
   start(): void;
-  /** Resolves when in-flight work has finished. Abort `stopping` first. */
-  idle(): Promise<void>;
 }
 
 /** Creates the plan follower and driver without starting them. */
@@ -67,7 +66,6 @@ export function wireTopology(resources: TopologyResources): TopologyServices {
     reportsIn(await reports.fetch(nodeIds));
   const tracker = new PlanTracker({ ...resources, clock, log, fetch });
   const healer = new Healer({ ...resources, clock, log, reports });
-  let loops: Promise<unknown> | undefined;
   const follower = new PlanFollower({
     tracker,
     ...resources,
@@ -103,12 +101,8 @@ export function wireTopology(resources: TopologyResources): TopologyServices {
     start: () => {
       follower.start();
       driver.start();
-      loops = Promise.all([tracker.run(), healer.run()]);
-    },
-    idle: async () => {
-      await follower.idle();
-      await driver.idle();
-      await loops;
+      tracker.start();
+      healer.start();
     },
   };
 }

@@ -12,7 +12,7 @@ import {
 import { permits, type Rights } from '../../core/security/rights.js';
 import type { AnonymousClient } from '../../core/security/security-views.js';
 import type { Clock } from '../../env/clock.js';
-import { pause } from '../../env/pause.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { ROUTER_LIMITS } from '../router-limits.js';
 import { askNodes } from './login-nodes.js';
 
@@ -25,6 +25,7 @@ export interface ProofRights {
 
 export interface ClientRightsParts {
   readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly dispatcher: Dispatcher;
   /** Differs between workers, so that they spread over the nodes. */
   readonly workerId: string;
@@ -45,7 +46,6 @@ export class ClientRights {
   readonly #parts: ClientRightsParts;
   /** The accepted proofs. An entry goes with the last connection that used it. */
   readonly #known = new Map<string, WeakRef<ProofRights>>();
-  readonly #stopping = new AbortController();
   #cluster: Omit<RecheckedLogins, 'rights'> = { epoch: 0, stage: 'off', auditsData: false };
   #recheckedMs = Number.NEGATIVE_INFINITY;
   #refusal: KvError | undefined;
@@ -66,21 +66,17 @@ export class ClientRights {
     return this.#refusal;
   }
 
-  /** Rechecks every second, until `stop`. */
-  async run(): Promise<void> {
-    const { signal } = this.#stopping;
-    const isStopped = (): boolean => signal.aborted;
-    while (!isStopped()) {
-      const hasMore = await this.#recheck();
-      if (isStopped()) return;
-      if (this.#hasEnded) this.#parts.ended();
-      this.#hasEnded = false;
-      if (!hasMore) await pause(this.#parts.clock, ROUTER_LIMITS.heartbeatMs, signal);
-    }
-  }
-
-  stop(): void {
-    this.#stopping.abort();
+  /** Rechecks every second, until the group stops. */
+  start(): void {
+    const { tasks, ended } = this.#parts;
+    tasks.spawn('login recheck', async () => {
+      while (!tasks.isStopping()) {
+        const hasMore = await this.#recheck();
+        if (this.#hasEnded && !tasks.isStopping()) ended();
+        this.#hasEnded = false;
+        if (!hasMore) await tasks.pause(ROUTER_LIMITS.heartbeatMs);
+      }
+    });
   }
 
   observeEpoch(epoch: number): void {

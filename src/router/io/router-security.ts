@@ -7,9 +7,10 @@ import type { KvError } from '../../core/errors.js';
 import { CERTIFICATE_FAULTS } from '../../core/security/certificate-times.js';
 import { mergeClients } from '../../core/security/security-summary.js';
 import type { AnonymousClient } from '../../core/security/security-views.js';
-import type { Clock, Timer } from '../../env/clock.js';
+import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
+import { TaskGroup } from '../../env/task-group.js';
 import type { AccessGate } from '../../server/grpc/access-gate.js';
 import type { ListenerEnv } from '../../server/grpc/grpc-listener.js';
 import { RELOAD_MS, reportExpiries, TlsDirectory } from '../../server/tls/tls-directory.js';
@@ -50,7 +51,7 @@ export class RouterSecurity {
   #transport: GrpcClientTransport | undefined;
   #running: SecuredParts | undefined;
   #rights: ClientRights | undefined;
-  #reloadTimer: Timer | undefined;
+  readonly #tasks: TaskGroup;
 
   /** @throws KvError KV_CONFIG_INVALID if the files are missing, unusable or not a router's */
   constructor(parts: RouterSecurityParts) {
@@ -64,6 +65,7 @@ export class RouterSecurity {
     const cluster = (): string | undefined =>
       this.problem() === undefined ? this.#directory?.current()?.own.cluster : undefined;
     this.#parts = parts;
+    this.#tasks = new TaskGroup(clock);
     this.#directory =
       path === undefined
         ? undefined
@@ -109,20 +111,24 @@ export class RouterSecurity {
     this.#running = running;
     this.#rights = new ClientRights({
       clock: this.#parts.clock,
+      tasks: this.#tasks,
       dispatcher: running.dispatcher,
       workerId: toHex(running.dispatcher.context.random.bytes(8)),
       hasCertificate: this.#directory !== undefined,
       anonymousClients: () => this.#anonymousClients(),
       ended: () => this.#review(),
     });
-    void this.#rights.run();
-    this.#reloadLater();
+    this.#rights.start();
+    if (this.#directory === undefined) return;
+    this.#tasks.every(RELOAD_MS, () => {
+      this.#directory?.whenReadable(() => {
+        if (!this.#tasks.isStopping()) this.reload();
+      });
+    });
   }
 
   stop(): void {
-    this.#rights?.stop();
-    this.#reloadTimer?.cancel();
-    this.#reloadTimer = undefined;
+    this.#tasks.abort();
     this.#running?.gate.admitted.stop();
   }
 
@@ -154,16 +160,6 @@ export class RouterSecurity {
     for (const inbound of running.listener.connections())
       if (inbound.certificate && directory.hasLapsed(inbound.certificate)) inbound.end();
     if (directory.generation() !== before) void this.#transport?.reloadTls();
-  }
-
-  #reloadLater(): void {
-    if (this.#directory === undefined) return;
-    this.#reloadTimer = this.#parts.clock.after(RELOAD_MS, () => {
-      this.#directory?.whenReadable(() => {
-        if (this.#reloadTimer !== undefined) this.reload();
-      });
-      this.#reloadLater();
-    });
   }
 
   #review(): void {

@@ -1,7 +1,8 @@
 import cluster, { type Worker } from 'node:cluster';
 import { AggregatorRegistry } from 'prom-client';
 import { KvError } from '../../core/errors.js';
-import type { Clock, Timer } from '../../env/clock.js';
+import type { Clock } from '../../env/clock.js';
+import { TaskGroup } from '../../env/task-group.js';
 import { within } from '../../env/within.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
@@ -63,19 +64,20 @@ export class WorkerPool implements Workers {
   /** The counters of workers that have ended, so that the sums never fall. */
   #retired: Promise<MetricValues> = Promise.resolve([]);
   #lastLine = '';
-  #timer: Timer | undefined;
+  readonly #tasks: TaskGroup;
 
   constructor(config: RouterConfig, context: WorkersContext, env: PoolEnv = systemEnv()) {
     this.#config = config;
     this.#context = context;
     this.#clock = env.clock;
+    this.#tasks = new TaskGroup(env.clock);
     this.#forkWorker = env.fork;
     reportDroppedLines(this.#own);
   }
 
   async start(): Promise<void> {
     for (let i = 0; i < this.#config.workers; i++) this.#fork();
-    this.#tickLater();
+    this.#tasks.every(TICK_MS, () => this.#tick());
     const error = await this.#started.promise;
     if (error === undefined) {
       this.#sendReport();
@@ -122,7 +124,7 @@ export class WorkerPool implements Workers {
 
   async #stop(): Promise<void> {
     this.#phase = 'stopping';
-    this.#timer?.cancel();
+    this.#tasks.abort();
     for (const { worker } of this.#members) worker.process.kill('SIGKILL');
     await within(this.#clock, EXIT_MS, this.#allExited());
   }
@@ -224,21 +226,18 @@ export class WorkerPool implements Workers {
     }
     log.error(`${error.message}; starting another worker`);
     this.restarts += 1;
-    this.#clock.after(RESTARTS.delayMs, () => {
+    this.#tasks.after(RESTARTS.delayMs, () => {
       if (this.#phase === 'running') this.#fork();
     });
   }
 
-  #tickLater(): void {
-    this.#timer = this.#clock.after(TICK_MS, () => {
-      for (const member of this.#members) {
-        if (++member.silentTicks <= SILENT_TICKS.killed) continue;
-        member.error = new KvError('KV_INTERNAL', 'a worker did not respond for a minute');
-        member.worker.process.kill('SIGKILL');
-      }
-      this.#sendReport();
-      this.#tickLater();
-    });
+  #tick(): void {
+    for (const member of this.#members) {
+      if (++member.silentTicks <= SILENT_TICKS.killed) continue;
+      member.error = new KvError('KV_INTERNAL', 'a worker did not respond for a minute');
+      member.worker.process.kill('SIGKILL');
+    }
+    this.#sendReport();
   }
 
   #sendReport(): void {

@@ -3,8 +3,8 @@ import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { RedisReport } from '../../core/views/node-views.js';
 import type { LogIn } from '../../env/caller-access.js';
-import type { Timer } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
+import { TaskGroup } from '../../env/task-group.js';
 import { isWildcard, type HostPort } from '../../host/host-port.js';
 import type { Connection } from '../../redis/connection.js';
 import { openScripts } from '../../redis/io/lua-threads.js';
@@ -62,12 +62,13 @@ export class RedisPort {
   readonly #served = new WeakMap<Inbound, Connection>();
   #bound: HostPort;
   #state: 'open' | 'shut' | 'opening' | 'closed' = 'open';
-  #expiryCheck: Timer | undefined;
+  readonly #tasks: TaskGroup;
 
   constructor(parts: RedisPortParts) {
     const { listen } = parts.config;
     assert(listen !== undefined, 'a Redis port has an address');
     this.#parts = parts;
+    this.#tasks = new TaskGroup(parts.clock);
     this.#bound = listen;
     const scripts = openScripts({ ...parts, log: parts.log.child('redis') });
     this.#scripts = scripts;
@@ -152,7 +153,7 @@ export class RedisPort {
   /** Closes all connections at once. */
   close(): void {
     this.#state = 'closed';
-    this.#expiryCheck?.cancel();
+    this.#tasks.abort();
     this.#listening.close();
     this.#server.close();
     this.#acceptor.close();
@@ -185,11 +186,10 @@ export class RedisPort {
 
   #watchExpiry(): void {
     const { clock } = this.#parts;
-    this.#expiryCheck = clock.after(EXPIRY_CHECK_MS, () => {
+    this.#tasks.every(EXPIRY_CHECK_MS, () => {
       for (const inbound of this.connections())
         if ((inbound.certificate?.expiresMs ?? Infinity) < clock.wallMs()) inbound.end();
       this.#followRefusal();
-      this.#watchExpiry();
     });
   }
 }

@@ -1,6 +1,5 @@
 /** Reads and writes an open store. */
 
-export { BackgroundLoop } from '../background-loop.js';
 export {
   checkServed,
   keyAfter,

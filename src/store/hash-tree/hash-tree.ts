@@ -5,6 +5,7 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Metrics } from '../../env/metrics.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
+import { TaskGroup } from '../../env/task-group.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 import { ReadLimit } from '../read-limit.js';
 import type { Derivation, RecordChange } from '../record-change.js';
@@ -57,9 +58,8 @@ export class HashTree implements Derivation {
   readonly #table: SpanTable;
   readonly #search: SpanSearch;
   readonly #reader: TreeReader;
-  readonly #stopping = new AbortController();
+  readonly #tasks: TaskGroup;
   #started: StartedTree | undefined;
-  #running: Promise<unknown> = Promise.resolve();
 
   private constructor(parts: HashTreeParts, { pages, table, search }: OpenedTree) {
     this.#parts = parts;
@@ -67,7 +67,8 @@ export class HashTree implements Derivation {
     this.#table = table;
     this.#search = search;
     this.#reader = new TreeReader(pages);
-    this.readLimit = new ReadLimit(parts.env, this.#stopping.signal);
+    this.#tasks = new TaskGroup(parts.env.clock);
+    this.readLimit = new ReadLimit(parts.env, this.#tasks.signal);
     pages.watch(table);
   }
 
@@ -91,7 +92,7 @@ export class HashTree implements Derivation {
   /** Starts computing unknown pages and splitting large slots in the background. */
   start(store: TreeStore): void {
     const { env, storage } = this.#parts;
-    const { signal } = this.#stopping;
+    const { signal } = this.#tasks;
     const { clock, log } = env;
     const pages = this.#pages;
     const scanner = new PageScanner({ clock, storage, store, pages, signal });
@@ -110,16 +111,13 @@ export class HashTree implements Derivation {
       backgroundSplitter,
       reader: new SpanReader({ splitter, ...shared }),
     };
-    this.#running = Promise.all([
-      new TreeBuilder({ log, signal, ...shared }).run(),
-      backgroundSplitter.run(),
-    ]);
+    this.#tasks.spawn('tree builder', () => new TreeBuilder({ log, signal, ...shared }).run());
+    this.#tasks.spawn('span splitter', () => backgroundSplitter.run());
   }
 
   /** Stops background work. The storage can be closed afterwards. */
   async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#running;
+    await this.#tasks.stop();
     await this.#started?.splitter.idle();
   }
 
@@ -175,7 +173,7 @@ export class HashTree implements Derivation {
   async verify(range?: VerifiedRange): Promise<TreeVerdict> {
     const { env, storage } = this.#parts;
     const { scanner } = this.#require();
-    const { signal } = this.#stopping;
+    const { signal } = this.#tasks;
     const parts = { pages: this.#pages, scanner, storage, clock: env.clock, signal };
     return await new TreeVerifier(parts).verify(range);
   }

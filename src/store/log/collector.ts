@@ -4,8 +4,8 @@ import { isReceiptKey } from '../../core/serial/state-format.js';
 import type { LogFigures } from '../../core/views/log-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { Pacer } from '../../env/pacer.js';
-import { pause } from '../../env/pause.js';
 import type { LogFolder, Storage } from '../../env/storage.js';
+import { TaskGroup } from '../../env/task-group.js';
 import { asError } from '../../stdx/as-error.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { onAbort } from '../../stdx/on-abort.js';
@@ -95,7 +95,7 @@ const CREDIT_PER_PASS = 0.4;
  */
 export class Collector {
   readonly #parts: CollectorParts;
-  readonly #stopped = new AbortController();
+  readonly #tasks: TaskGroup;
   /** Live bytes of the segments that hold a corrupt record. A segment is retried when its count changes. */
   readonly #stuck = new Map<number, number>();
   readonly #figures = { freedSegments: 0, movedBytes: 0, freedBytes: 0 };
@@ -115,10 +115,10 @@ export class Collector {
   /** The share of the latest moves that the heads of large values took. A rewrite does not free them. */
   #headShare = 0;
   #evacuation: Evacuation | undefined;
-  #running: Promise<void> = Promise.resolve();
 
   constructor(parts: CollectorParts) {
     this.#parts = parts;
+    this.#tasks = new TaskGroup(parts.env.clock);
     this.#allowance = new ReceiptAllowance(parts.limits);
     this.#pacer = new Pacer(parts.env, () => this.#pace());
     this.#space = new FreeSpace(parts.table, parts.reserveBytes);
@@ -141,13 +141,12 @@ export class Collector {
   }
 
   start(): void {
-    this.#running = this.#run();
+    this.#tasks.spawn('garbage collection', () => this.#run());
   }
 
   async stop(): Promise<void> {
-    this.#stopped.abort();
     this.#sleeping?.resolve();
-    await this.#running;
+    await this.#tasks.stop();
   }
 
   /** Call for each record key that a frame changes, with its `cacheHash` and previous location. */
@@ -174,7 +173,7 @@ export class Collector {
 
   /** Frees the garbage in the segments below a number, however little the log has in total. @throws KvError */
   async reclaim(below: number, signal: AbortSignal, converts = false): Promise<void> {
-    if (signal.aborted || this.#isStopped()) return;
+    if (signal.aborted || this.#tasks.isStopping()) return;
     const reclaim = { below, converts, done: new Deferred<void>() };
     const forget = onAbort(signal, () => {
       reclaim.done.resolve();
@@ -190,12 +189,12 @@ export class Collector {
   }
 
   async #run(): Promise<void> {
-    const { clock, log } = this.#parts.env;
-    while (!this.#isStopped()) {
+    const { log } = this.#parts.env;
+    while (!this.#tasks.isStopping()) {
       try {
         const fits = await this.#measure();
         const victim = this.#choose((segment) => fits(segment) && !this.#isStuck(segment));
-        if (this.#isStopped()) break;
+        if (this.#tasks.isStopping()) break;
         this.#isCollecting = victim !== undefined;
         const conversion = [...this.#reclaims].find(({ converts }) => converts);
         if (victim !== undefined) await this.#collect(victim);
@@ -205,8 +204,8 @@ export class Collector {
         this.#space.borrowedBytes = 0;
         this.#isCollecting = false;
         for (const { done } of this.#reclaims) done.reject(error);
-        if (!this.#isStopped()) log.warn('garbage collection failed; will retry', { error });
-        await pause(clock, RETRY_MS, this.#stopped.signal);
+        if (!this.#tasks.isStopping()) log.warn('garbage collection failed; will retry', { error });
+        await this.#tasks.pause(RETRY_MS);
       }
     }
     this.#isCollecting = false;
@@ -234,10 +233,6 @@ export class Collector {
     const pinnedRoomBytes = isShort ? 0 : roomBytes;
     return (segment) =>
       segment.liveBytes <= (isPinned(segment) ? pinnedRoomBytes : freeBytes) * FREE_SHARE;
-  }
-
-  #isStopped(): boolean {
-    return this.#stopped.signal.aborted;
   }
 
   async #sleep(): Promise<void> {
@@ -342,7 +337,7 @@ export class Collector {
       this.#evacuation = undefined;
       evacuation.end();
     }
-    if (!this.#isStopped()) await this.#finish(victim, evacuation);
+    if (!this.#tasks.isStopping()) await this.#finish(victim, evacuation);
     return evacuation;
   }
 
@@ -400,7 +395,7 @@ export class Collector {
     };
     let startMs = env.clock.monotonicMs();
     for await (const { moves, operations, movedBytes, scannedBytes } of steps) {
-      if (this.#isStopped()) break;
+      if (this.#tasks.isStopping()) break;
       if (moves.length + operations.length > 0)
         writing.push(write({ moves, operations }).then(() => undefined, asError));
       this.#figures.movedBytes += movedBytes;
@@ -408,7 +403,7 @@ export class Collector {
       this.#throttle.addCredit(scannedBytes * creditPerByte);
       // Queued steps would share a frame, which a client's write then waits for.
       await settleDownTo(this.#pacer.isYielding ? 0 : WRITES_AT_ONCE - 1);
-      await this.#pacer.rest({ sizeBytes: 0, startMs }, this.#stopped.signal);
+      await this.#pacer.rest({ sizeBytes: 0, startMs }, this.#tasks.signal);
       startMs = env.clock.monotonicMs();
     }
     await settleDownTo(0);

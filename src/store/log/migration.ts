@@ -4,6 +4,7 @@ import type { NodeEnv } from '../../env/env.js';
 import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { KeyRange, Storage } from '../../env/storage.js';
+import { TaskGroup } from '../../env/task-group.js';
 import { asError } from '../../stdx/as-error.js';
 import { backoffMs } from '../../stdx/backoff.js';
 import { formatSize } from '../../stdx/size.js';
@@ -56,9 +57,8 @@ type Span = Pick<KeyRange, 'gte' | 'lt'>;
  */
 export class Migration {
   readonly #parts: MigrationParts;
-  readonly #stopped = new AbortController();
+  readonly #tasks: TaskGroup;
   readonly #pace: Pacer;
-  #running: Promise<void> = Promise.resolve();
   #movedBytes = 0;
   #partBytes = PART.maxBytes;
   /** Records that the last full pass could not move. */
@@ -68,6 +68,7 @@ export class Migration {
 
   constructor(parts: MigrationParts) {
     this.#parts = parts;
+    this.#tasks = new TaskGroup(parts.env.clock);
     this.#pace = new Pacer(parts.env, PACE.migration);
   }
 
@@ -77,27 +78,22 @@ export class Migration {
   }
 
   start(): void {
-    this.#running = this.#run().catch((thrown: unknown) => {
-      const error = asError(thrown);
-      if (this.#stopped.signal.aborted) return;
+    const giveUp = (thrown: unknown): void => {
+      if (this.#tasks.isStopping()) return;
       this.#waitFor('a node restart');
-      this.#parts.env.log.warn(
-        'could not move values into the record log; will retry at the next startup',
-        {
-          error,
-        },
-      );
-    });
+      const message = 'could not move values into the record log; will retry at the next startup';
+      this.#parts.env.log.warn(message, { error: asError(thrown) });
+    };
+    this.#tasks.spawn('migration', () => this.#run().catch(giveUp));
   }
 
   async stop(): Promise<void> {
-    this.#stopped.abort();
-    await this.#running;
+    await this.#tasks.stop();
   }
 
   async #run(): Promise<void> {
     const { env, index, write } = this.#parts;
-    const { signal } = this.#stopped;
+    const { signal } = this.#tasks;
     if ((await index.get(WHOLE_KEY)) !== undefined) return;
     env.log.info('moving values into the record log in the background');
     await this.#measure(RECORD_RANGES);
@@ -125,7 +121,7 @@ export class Migration {
    */
   async #checkTables(): Promise<void> {
     const { env, folder, onIndexDamage } = this.#parts;
-    const { signal } = this.#stopped;
+    const { signal } = this.#tasks;
     for await (const table of env.disk.checkTables(folder)) {
       if (!table.isReadable) onIndexDamage(damageText(folder, table));
       await pause(env.clock, (1000 * table.bytes) / PACE.migration.bytesPerSecond, signal);
@@ -135,7 +131,7 @@ export class Migration {
 
   /** Migrates one range. `later` lists the ranges still to come, for the progress estimate. */
   async #moveRange({ gte, lt }: Span, later: readonly Span[]): Promise<void> {
-    const { signal } = this.#stopped;
+    const { signal } = this.#tasks;
     let partFrom = gte;
     let partBytes = 0;
     for (let next: Uint8Array | undefined = gte; next !== undefined && !signal.aborted;) {
@@ -209,7 +205,7 @@ export class Migration {
   }
 
   async #awaitRoom(): Promise<void> {
-    const { signal } = this.#stopped;
+    const { signal } = this.#tasks;
     while (!signal.aborted && !(await this.#hasRoom())) {
       this.#waitFor(`${formatSize(this.#neededBytes())} of free space`);
       await pause(this.#parts.env.clock, AGAIN_MS, signal);

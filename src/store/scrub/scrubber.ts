@@ -17,9 +17,9 @@ import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Disk, LogUpkeep } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
+import { TaskGroup } from '../../env/task-group.js';
 import { toHex } from '../../stdx/bytes.js';
 import { midSentence } from '../../stdx/wording.js';
-import { BackgroundLoop } from '../background-loop.js';
 import { keyAfter, readCopy, writeSystemKeys, type BackgroundStore } from '../background-store.js';
 import { SHARD_FOLDER } from '../format.js';
 import { damageText } from '../loss/check-tables.js';
@@ -31,6 +31,7 @@ import { unreadablePart } from './unreadable-part.js';
 
 export interface ScrubberParts {
   readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
+  readonly tasks: TaskGroup;
   readonly store: BackgroundStore & { readonly watermarks: Pick<PurgeWatermarks, 'resetRun'> };
   /** The store's record log, if it has one. */
   readonly log?: (ScrubbedLog & Pick<LogUpkeep, 'isRebuildable' | 'reportIndexDamage'>) | undefined;
@@ -67,7 +68,7 @@ const CATCH_UP = 2;
  * are sequential. It spreads them over a cycle, pauses less when it falls behind, and resumes after
  * a restart.
  */
-export class Scrubber extends BackgroundLoop {
+export class Scrubber {
   readonly #parts: ScrubberParts;
   readonly #metrics: ScrubMetrics;
   readonly #pace: Pacer;
@@ -84,7 +85,6 @@ export class Scrubber extends BackgroundLoop {
   #checkedMs = 0;
 
   constructor(parts: ScrubberParts) {
-    super(parts.env, 'the scrub was interrupted; will retry');
     const { clock, metrics } = parts.env;
     this.#parts = parts;
     this.#place = placeAtStart(clock.wallMs());
@@ -128,20 +128,32 @@ export class Scrubber extends BackgroundLoop {
     };
   }
 
-  protected async run(): Promise<void> {
-    const { env, cycleMs } = this.#parts;
+  start(): void {
+    this.#parts.tasks.spawn('scrub', () => this.#run());
+  }
+
+  async #run(): Promise<void> {
+    const { env, cycleMs, tasks } = this.#parts;
+    const { scrubFirstMs, scrubAgainMs } = STORE_LIMITS;
+    const onError = (error: unknown): void => {
+      if (!(error instanceof KvError)) throw error;
+      if (!tasks.isStopping()) env.log.warn('the scrub was interrupted; will retry', { error });
+    };
     // Load the positions at once too, so that the status shows them during the delay.
-    await this.#resume().catch((error: unknown) => this.logFailure(error));
-    await pause(env.clock, Math.min(STORE_LIMITS.scrubFirstMs, cycleMs / 100), this.stopping);
-    const records = this.repeat(
-      () => this.#turn(),
-      (restMs) => (restMs instanceof KvError ? STORE_LIMITS.scrubAgainMs : restMs),
-    );
-    const tables = this.repeat(
-      () => this.#checkTables(),
-      (outcome) => (outcome instanceof KvError ? STORE_LIMITS.scrubAgainMs : cycleMs),
-    );
-    await Promise.all([records, tables]);
+    await this.#resume().catch(onError);
+    await tasks.pause(Math.min(scrubFirstMs, cycleMs / 100));
+    const loops = new TaskGroup(env.clock, tasks);
+    loops.repeat('scrub of records', {
+      turn: () => this.#turn(),
+      restMs: (restMs) => (restMs instanceof KvError ? scrubAgainMs : restMs),
+      onError,
+    });
+    loops.repeat('scrub of tables', {
+      turn: () => this.#checkTables(),
+      restMs: (outcome) => (outcome instanceof KvError ? scrubAgainMs : cycleMs),
+      onError,
+    });
+    await loops.idle();
     if (this.#isPlaced) await this.#end();
   }
 
@@ -158,8 +170,8 @@ export class Scrubber extends BackgroundLoop {
         this.#damagedTables.add(table.name);
         onTableDamage?.(damageText(SHARD_FOLDER, table));
       }
-      await this.#pace.rest({ sizeBytes: table.bytes, startMs }, this.stopping);
-      if (this.stopping.aborted) return;
+      await this.#pace.rest({ sizeBytes: table.bytes, startMs }, this.#parts.tasks.signal);
+      if (this.#parts.tasks.isStopping()) return;
       startMs = env.clock.monotonicMs();
     }
   }
@@ -222,11 +234,11 @@ export class Scrubber extends BackgroundLoop {
     // A new object also marks the position in the log as unsaved.
     this.#place = { ...this.#place, ...(this.#isDone() ? end : {}) };
     for (const key of suspects)
-      if (!this.stopping.aborted) await this.#heal(decodeDataKey(key), true);
+      if (!this.#parts.tasks.isStopping()) await this.#heal(decodeDataKey(key), true);
   }
 
   async #readLog(): Promise<readonly Uint8Array[]> {
-    const page = await this.#pace.work(this.stopping, () => this.#logPass.read());
+    const page = await this.#pace.work(this.#parts.tasks.signal, () => this.#logPass.read());
     this.#metrics.bytes.inc(page.sizeBytes);
     return page.suspects;
   }
@@ -235,7 +247,9 @@ export class Scrubber extends BackgroundLoop {
     const { store, log } = this.#parts;
     const limit = this.#pace.step(this.#limit);
     try {
-      const page = await this.#pace.work(this.stopping, () => scrubPage(store, from, limit));
+      const page = await this.#pace.work(this.#parts.tasks.signal, () =>
+        scrubPage(store, from, limit),
+      );
       this.#limit = Math.min(2 * this.#limit, PAGE_RECORDS);
       this.#metrics.records.inc(page.records);
       this.#metrics.bytes.inc(page.sizeBytes);
@@ -280,7 +294,7 @@ export class Scrubber extends BackgroundLoop {
     }
     if (this.#pending.size < STORE_LIMITS.scrubMaxPending) this.#pending.set(name, copy);
     heal(copy);
-    await pause(env.clock, HEAL_STEP_MS, this.stopping);
+    await pause(env.clock, HEAL_STEP_MS, this.#parts.tasks.signal);
   }
 
   async #recheck(): Promise<void> {
@@ -288,7 +302,7 @@ export class Scrubber extends BackgroundLoop {
     if (nowMs - this.#checkedMs < STORE_LIMITS.scrubAgainMs) return;
     this.#checkedMs = nowMs;
     for (const copy of [...this.#pending.values()]) {
-      if (this.stopping.aborted) return;
+      if (this.#parts.tasks.isStopping()) return;
       await this.#heal(copy, false);
     }
   }

@@ -8,6 +8,7 @@ import type {
 } from '../../core/views/storage-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter } from '../../env/metrics.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { countOf } from '../../stdx/wording.js';
 import type { KeyCounts } from '../key-counts.js';
@@ -18,6 +19,7 @@ import { verify, type VerifiedTree } from './verification.js';
 
 export interface StorageJobsParts {
   readonly env: Pick<NodeEnv, 'clock' | 'metrics'>;
+  readonly tasks: TaskGroup;
   readonly node: string;
   readonly engine: StoreEngine;
   readonly counts?: Pick<KeyCounts, 'of'>;
@@ -52,6 +54,7 @@ export class StorageJobs {
       name: 'kv_store_verify_differing_slots_total',
       help: 'Slots whose hash did not match their records in a manual verification.',
     });
+    parts.tasks.onStop(() => this.#jobs.forEach((job) => job.stop()));
     for (const kind of KINDS)
       metrics.gaugeFrom(RUNNING_GAUGES[kind], () =>
         Number(this.#jobs.get(kind)?.isRunning ?? false),
@@ -78,22 +81,14 @@ export class StorageJobs {
     return KINDS.flatMap((kind) => this.#jobs.get(kind)?.view() ?? []);
   }
 
-  /** Stops all jobs and waits for them to finish. */
-  async stop(): Promise<void> {
-    for (const job of this.#jobs.values()) job.stop();
-    await Promise.all([...this.#jobs.values()].map(({ ended }) => ended));
-  }
-
   #start({ kind, range }: StorageJobRequest): void {
-    const { env, node } = this.#parts;
+    const { env, node, tasks } = this.#parts;
     const job = new StorageJob({ node, kind, range }, env.clock, (progress) =>
       this.#work({ kind, range }, progress),
     );
     this.#jobs.set(kind, job);
     this.#emitEvent('info', `${LABELS[kind]} of the store has started`);
-    void job.ended.then(() => {
-      this.#count(job.view());
-    });
+    tasks.spawn(LABELS[kind], () => job.ended.then(() => this.#count(job.view())));
   }
 
   async #work(

@@ -2,6 +2,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { TaskGroup } from '../../../src/env/task-group.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
@@ -65,7 +66,9 @@ it('the scrub finds corrupt records in a table, and repairing them restores the 
 
   const { store, hashTree } = await openSmallWithTree(disk);
   const healed = new Set<string>();
+  const tasks = new TaskGroup(storeEnv(disk).clock);
   const scrubber = new Scrubber({
+    tasks,
     env: storeEnv(disk),
     store,
     events: { emit: () => undefined },
@@ -84,7 +87,7 @@ it('the scrub finds corrupt records in a table, and repairing them restores the 
   await expect.poll(() => scrubber.view().endedRecords, { timeout: 30_000 }).toBe(RECORDS);
   expect(healed.size).toBeGreaterThan(3);
   expect(scrubber.view()).toMatchObject({ rotten: healed.size, unreadable: 0 });
-  await scrubber.stop();
+  await tasks.stop();
   for (let i = 0; i < RECORDS; i++) {
     const { kind } = await new Promise<{ kind: string }>((resolve) =>
       store.read(mutation({ key: `k${i}`, ms: 1 }), resolve),

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { LogFigures } from '../../../src/core/views/log-views.js';
 import type { Disk } from '../../../src/env/storage.js';
+import { TaskGroup } from '../../../src/env/task-group.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
@@ -61,7 +62,8 @@ class SmallDisk {
       buggify: () => false,
     };
     const reserveBytes = this.diskBytes / 25;
-    this.reserve = new DiskReserve({ env, events: { emit: () => undefined }, reserveBytes });
+    const tasks = new TaskGroup(env.clock);
+    this.reserve = new DiskReserve({ tasks, env, events: { emit: () => undefined }, reserveBytes });
     await this.reserve.start();
     const opening = Store.open({
       env: { ...env, disk: new LogDisk(env, LIMITS) },

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import type { CheckedPart, TableCheck } from '../../../src/env/storage.js';
+import { TaskGroup } from '../../../src/env/task-group.js';
 import { Scrubber } from '../../../src/store/scrub/scrubber.js';
 import { StoreUnderTest } from '../../support/store/store-harness.js';
 
@@ -28,6 +29,7 @@ function readFromDisk(bytes: number): Promise<void> {
 }
 
 describe('the scrub of 10 TB', () => {
+  let tasks: TaskGroup;
   let read: number[];
   let checkedTables: number;
 
@@ -47,7 +49,9 @@ describe('the scrub of 10 TB', () => {
       read.push(number);
       yield { sizeBytes: bytes, position: bytes, suspects: [] };
     }
+    tasks = new TaskGroup(clock);
     const scrubber = new Scrubber({
+      tasks,
       env: { clock, metrics, log: under.log.logger('scrub') },
       ...{ store, cycleMs, sizeBytes: () => LOG_BYTES, namespaces: () => [1] },
       log: {
@@ -88,7 +92,7 @@ describe('the scrub of 10 TB', () => {
     diskBytesPerSecond = 2e9;
     const first = start(DAY_MS);
     await under.scheduler.advance(DAY_MS / 2);
-    await under.scheduler.settle(first.stop(), HOUR_MS);
+    await under.scheduler.settle(tasks.stop(), HOUR_MS);
     const reached = read.length;
     expect(first.report().scrubOverdueMs).toBeUndefined();
     await under.scheduler.advance(2 * DAY_MS);

@@ -7,6 +7,7 @@ import type {
 import { clusterViewOf, type ClusterView } from '../../../src/core/metadata/cluster-view.js';
 import type { RepairRequest } from '../../../src/core/repair/repair-messages.js';
 import type { HlcService } from '../../../src/core/version/hlc.js';
+import { TaskGroup } from '../../../src/env/task-group.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { DirtySlots } from '../../../src/node/hints/dirty-slots.js';
 import { DirtySlotRepair } from '../../../src/node/repair/dirty-slot-repair.js';
@@ -59,10 +60,10 @@ export class RepairingNode {
     this.under = under;
     this.#view = clusterViewOf(after(clusterOfSize(nodes), { kind: 'open' }));
     const log = under.log.logger('repair');
-    const stopping = new AbortController().signal;
+    const tasks = new TaskGroup(clock);
     const nowMs = (): number => 100 * DAY_MS + clock.monotonicMs();
     this.times = new RepairTimes({ store, clock, log });
-    this.marks = new DirtySlots({ store, clock, nowMs });
+    this.marks = new DirtySlots({ store, tasks, nowMs });
     const events = { emit: ({ message }: { message: string }) => void this.events.push(message) };
     const hlc: HlcService = {
       observe: () => undefined,
@@ -84,7 +85,7 @@ export class RepairingNode {
         hashTree,
         hlc,
         events,
-        stopping,
+        tasks,
       },
       ...{ metadata: this.#metadata(), liveness: liveness(() => this.upMs), peers: this.#peers() },
       ...{
@@ -96,7 +97,7 @@ export class RepairingNode {
     };
     const replica = new RepairReplica({
       ...shared,
-      purge: purgeOf({ store, clock, limit: hashTree.readLimit }, stopping),
+      purge: purgeOf({ store, clock, limit: hashTree.readLimit }, tasks.signal),
       requestRepair: (namespace, runs, sinceMs) =>
         this.cycle.requestRepair(namespace, runs, sinceMs),
       heal: () => undefined,

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
+import { TaskGroup } from '../../../src/env/task-group.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
@@ -15,6 +16,7 @@ let events: string[];
 let metrics: MetricsRecorder;
 let log: LogRecorder;
 let reserve: DiskReserve;
+let tasks: TaskGroup;
 /** Whether free-space queries succeed. */
 let responses: boolean;
 
@@ -29,7 +31,8 @@ function reserveOf(reserveBytes: number): DiskReserve {
     emit: ({ severity, message }: { severity: string; message: string }) =>
       void events.push(`${severity}: ${message}`),
   };
-  return new DiskReserve({ env, events: sink, reserveBytes });
+  tasks = new TaskGroup(clock);
+  return new DiskReserve({ tasks, env, events: sink, reserveBytes });
 }
 
 beforeEach(() => {
@@ -144,7 +147,7 @@ describe('the disk reserve', () => {
 
   it('is no longer checked once stopped', async () => {
     await reserve.start();
-    reserve.stop();
+    tasks.abort();
     await leave(0);
     expect(reserve.fullness()).toBeUndefined();
     expect(events).toEqual([]);

@@ -200,7 +200,7 @@ describe('the sweeper', () => {
   });
 
   it('stops immediately and sweeps nothing more', async () => {
-    await store.sweeper.stop();
+    await store.tasks.stop();
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() - MARGIN_MS });
     await store.advance(SWEPT_MS);
     expect(store.swept()).toBe(0);

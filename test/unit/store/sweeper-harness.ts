@@ -1,6 +1,7 @@
 import { LIMITS } from '../../../src/core/limits.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
+import { TaskGroup } from '../../../src/env/task-group.js';
 import { Sweeper } from '../../../src/store/expiry-sweeper.js';
 import { DurableHlc } from '../../../src/store/hlc-service.js';
 import { StoreUnderTest } from '../../support/store/store-harness.js';
@@ -15,6 +16,7 @@ export class SweptStore {
   readonly under: StoreUnderTest;
   hlc!: DurableHlc;
   sweeper!: Sweeper;
+  tasks!: TaskGroup;
   /** The local clock's offset from its peers. */
   clockOffsetMs = 0;
   hasComparedClocks = true;
@@ -45,14 +47,15 @@ export class SweptStore {
     });
     const env = { clock, metrics, log: log.logger('sweeper') };
     const isCompared = (): boolean => this.hlc.isCompared();
-    this.sweeper = new Sweeper({ env, store, hlc: this.hlc, isCompared, settings });
+    const tasks = (this.tasks = new TaskGroup(clock));
+    this.sweeper = new Sweeper({ tasks, env, store, hlc: this.hlc, isCompared, settings });
     void this.hlc.start();
     this.sweeper.start();
   }
 
   /** Crashes the process and restarts it from the disk contents. */
   async crash(): Promise<void> {
-    void this.sweeper.stop();
+    this.tasks.abort();
     this.hlc.stop();
     await this.under.crash();
     this.begin();

@@ -2,8 +2,8 @@ import type { Validity } from '../../../core/security/certificate-times.js';
 import { mergeClients, mergeRouters } from '../../../core/security/security-summary.js';
 import type { TlsReport } from '../../../core/security/security-views.js';
 import type { EventSink } from '../../../core/views/event-views.js';
-import type { Timer } from '../../../env/clock.js';
 import type { NodeEnv } from '../../../env/env.js';
+import { TaskGroup } from '../../../env/task-group.js';
 import type { LinkOptions, NodeTls, ReplaceableLink, TlsOwner } from '../../../env/tls.js';
 import type { PeerAddress } from '../../../env/transport.js';
 import { isLoopback, type HostPort } from '../../../host/host-port.js';
@@ -57,7 +57,7 @@ export class PortSecurity implements NodeTls {
   readonly #env: SecurityEnv;
   #owner: TlsOwner | undefined;
   #ports: Ports | undefined;
-  #timer: Timer | undefined;
+  readonly #tasks: TaskGroup;
 
   /** @throws KvError KV_CONFIG_INVALID if the files are unusable */
   constructor(settings: TlsSettings, env: SecurityEnv) {
@@ -71,6 +71,7 @@ export class PortSecurity implements NodeTls {
     const owner = { kind: 'node', name: settings.name } as const;
     const directory = new TlsDirectory({ ...settings, owner, cluster, events, clock: env.clock });
     this.#env = env;
+    this.#tasks = new TaskGroup(env.clock);
     this.directory = directory;
     this.refusals = new Refusals(env, events);
     this.gate = new PeerGate({
@@ -96,16 +97,15 @@ export class PortSecurity implements NodeTls {
   /** Watches the files and the connections of these ports until `stop`. */
   start(ports: Ports): void {
     this.#ports = ports;
-    this.#timer = this.#env.clock.after(RELOAD_MS, () => {
+    this.#tasks.every(RELOAD_MS, () => {
       // Lapsed connections close even while the files cannot be read.
       this.#owner?.filesRead();
       this.directory.whenReadable(() => this.reload());
-      this.start(ports);
     });
   }
 
   stop(): void {
-    this.#timer?.cancel();
+    this.#tasks.abort();
   }
 
   attach(owner: TlsOwner): void {

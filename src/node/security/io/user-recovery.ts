@@ -9,6 +9,7 @@ import { count, JsonReader, text } from '../../../core/metadata/json-reader.js';
 import { readPasswordHash } from '../../../core/security/security-json.js';
 import type { PasswordHash } from '../../../core/security/security-state.js';
 import type { Logger } from '../../../env/log.js';
+import type { TaskGroup } from '../../../env/task-group.js';
 import { writeViaDraft } from '../../../host/draft-file.js';
 import { isMissing, unlessMissing } from '../../../host/file-errors.js';
 import { asError } from '../../../stdx/as-error.js';
@@ -36,24 +37,16 @@ interface RecoveryParts {
   readonly log: Logger;
 }
 
-/** Serves the requests that appear in the data directory, until `signal` aborts. */
-export function serveRecoveries(parts: RecoveryParts, signal: AbortSignal): void {
-  let isServing = false;
+/** Serves the requests that appear in the data directory, until the group stops. */
+export function serveRecoveries(parts: RecoveryParts, tasks: TaskGroup): void {
   let lastProblem = '';
-  const timer = setInterval(() => {
-    if (isServing) return;
-    isServing = true;
-    serveRequest(parts)
-      .catch((error: unknown) => {
-        const problem = `cannot serve ${REQUEST_FILE}: ${asError(error).message}`;
-        if (problem !== lastProblem) parts.log.warn(problem);
-        lastProblem = problem;
-      })
-      .finally(() => {
-        isServing = false;
-      });
-  }, NODE_POLL_MS).unref();
-  signal.addEventListener('abort', () => clearInterval(timer));
+  const report = (error: unknown): void => {
+    const problem = `cannot serve ${REQUEST_FILE}: ${asError(error).message}`;
+    if (problem !== lastProblem) parts.log.warn(problem);
+    lastProblem = problem;
+  };
+  const turn = (): Promise<void> => serveRequest(parts).catch(report);
+  tasks.repeat('password recovery', { firstMs: NODE_POLL_MS, restMs: NODE_POLL_MS, turn });
 }
 
 async function serveRequest({ dataDir, users, log }: RecoveryParts): Promise<void> {

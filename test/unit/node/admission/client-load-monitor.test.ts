@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import { ClientLoadMonitor } from '../../../../src/node/admission/client-load-monitor.js';
 
 let nowMs: number;
@@ -17,13 +18,13 @@ let tick: () => void;
 beforeEach(() => {
   [nowMs, served, delayMs, samples, busyMs] = [0, 0, 0, 0, 0];
   watch = new ClientLoadMonitor({
-    clock: {
-      monotonicMs: () => nowMs,
+    clock: { monotonicMs: () => nowMs },
+    tasks: new TaskGroup({
       after: (_, run) => {
         tick = run;
         return { cancel: () => undefined };
       },
-    },
+    }),
     facts: {
       loopBusyMs: () => busyMs,
       recentLoopDelayMs: () => {

@@ -1,6 +1,7 @@
 import type { ClusterMetadata } from '../../../../src/core/metadata/cluster-metadata.js';
 import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
 import { RING_SIZE, slotOf } from '../../../../src/core/ring/token.js';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import { UnownedRangeCleaner } from '../../../../src/node/cleanup/unowned-range-cleaner.js';
 import type { Store } from '../../../../src/store/store.js';
 import { idOf } from '../../../support/metadata/states.js';
@@ -25,6 +26,7 @@ export class CleanerUnderTest extends ClearUnderTest {
   clients: ClientLoad = { state: 'none', pressure: 0 };
   /** Number of store scans. */
   scans = 0;
+  #tasks!: TaskGroup;
 
   /** Creates the cleaner in a four-node cluster, without starting it. */
   static override async open(): Promise<CleanerUnderTest> {
@@ -38,7 +40,9 @@ export class CleanerUnderTest extends ClearUnderTest {
   enter(metadata: ClusterMetadata | undefined, scan?: Store['scan']): void {
     const { store, clock, metrics, log } = this;
     this.views = new ViewsUnderTest(metadata);
+    this.#tasks = new TaskGroup(clock);
     this.cleaner = new UnownedRangeCleaner({
+      tasks: this.#tasks,
       env: { clients: () => this.clients, clock, metrics, log: log.logger('clear') },
       ownId: idOf(1),
       store: {
@@ -58,7 +62,7 @@ export class CleanerUnderTest extends ClearUnderTest {
   }
 
   async stop(): Promise<void> {
-    await this.scheduler.settle(this.cleaner.stop(), 60_000);
+    await this.scheduler.settle(this.#tasks.stop(), 60_000);
   }
 
   async putAll(tokens: readonly number[] = PARTS, count = 1): Promise<void> {

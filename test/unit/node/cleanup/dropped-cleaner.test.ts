@@ -4,6 +4,7 @@ import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js'
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
 import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import { DroppedCleaner } from '../../../../src/node/cleanup/dropped-cleaner.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
@@ -13,6 +14,7 @@ import { coordinates, StoreUnderTest } from '../../../support/store/store-harnes
 
 let under: StoreUnderTest;
 let cleaner: DroppedCleaner;
+let tasks: TaskGroup;
 let clients: ClientLoad;
 
 /** Epoch 3, in which only the default namespace is left. */
@@ -35,7 +37,9 @@ const view = clusterViewOf(
 beforeEach(async () => {
   clients = { state: 'none', pressure: 0 };
   under = await StoreUnderTest.open();
+  tasks = new TaskGroup(under.clock);
   cleaner = new DroppedCleaner({
+    tasks,
     env: {
       clients: () => clients,
       clock: under.clock,
@@ -49,7 +53,7 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  await under.scheduler.settle(cleaner.stop(), 60_000);
+  await under.scheduler.settle(tasks.stop(), 60_000);
 });
 
 /** Writes a record to the given namespace. */

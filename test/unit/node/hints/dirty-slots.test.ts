@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import { DirtySlots, REPAIR_MARKS } from '../../../../src/node/hints/dirty-slots.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';
@@ -19,7 +20,7 @@ beforeEach(async () => {
 
 async function opened(): Promise<DirtySlots> {
   const { store, clock } = under;
-  const made = new DirtySlots({ store, clock, nowMs: () => 1 });
+  const made = new DirtySlots({ store, tasks: new TaskGroup(clock), nowMs: () => 1 });
   await made.recover();
   return made;
 }

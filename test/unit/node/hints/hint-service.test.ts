@@ -4,6 +4,7 @@ import type { ClusterSettings } from '../../../../src/core/settings.js';
 import { encodeDataKey } from '../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import type { CorruptTarget } from '../../../../src/node/hints/hint-delivery.js';
 import { HintService, type HintServiceParts } from '../../../../src/node/hints/hint-service.js';
 import type { MetadataService, MissedWrite } from '../../../../src/node/services.js';
@@ -33,6 +34,7 @@ function begin(options: Partial<HintServiceParts> = {}): HintService {
   const { process, metrics, metadata, store, unlikely, log } = n1;
   const hints = new HintService({
     clock: process,
+    tasks: new TaskGroup(process),
     buggify: unlikely.buggify,
     log: log.logger('hints'),
     metrics,
@@ -178,7 +180,8 @@ describe('hint replay', () => {
   });
 
   it('stops with the node and keeps the remaining hints', async () => {
-    const hints = begin();
+    const tasks = new TaskGroup(n1.process);
+    const hints = begin({ tasks });
     await keep(hints, ...NAMES);
     liveness = 'up';
     n3.intercept = (_request, done) => {
@@ -187,7 +190,7 @@ describe('hint replay', () => {
       return true;
     };
     await cluster.scheduler.advance(20_000);
-    await cluster.scheduler.settle(hints.idle(), 1_000);
+    await cluster.scheduler.settle(tasks.idle(), 1_000);
     const tries = n3.served.length;
     await cluster.scheduler.advance(20_000);
     expect([hints.count, n3.served.length]).toEqual([NAMES.length, tries]);
@@ -213,10 +216,10 @@ describe('dropped hints', () => {
 
 describe('hints from an earlier boot', () => {
   it('cannot be purged until all are counted', async () => {
-    const before = begin();
+    const tasks = new TaskGroup(n1.process);
+    const before = begin({ tasks });
     await keep(before, 'a', 'b');
-    before.stop();
-    await cluster.scheduler.settle(before.idle(), 1_000);
+    await cluster.scheduler.settle(tasks.stop(), 1_000);
 
     const hints = begin({ boot: 2 });
     await expect(hints.purge(n3.id)).rejects.toMatchObject({ code: 'KV_NOT_READY' });

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { encodeHintKey } from '../../../../src/core/hints/hint.js';
 import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import { DirtySlots } from '../../../../src/node/hints/dirty-slots.js';
 import type { HintBounds } from '../../../../src/node/hints/hint-bounds.js';
 import {
@@ -34,7 +35,7 @@ beforeEach(async () => {
 async function restart(bounds: HintBounds = DEFAULT_SETTINGS): Promise<void> {
   boot += 1;
   const { store, clock } = under;
-  marks = new DirtySlots({ store, clock, nowMs: () => nowMs });
+  marks = new DirtySlots({ store, tasks: new TaskGroup(clock), nowMs: () => nowMs });
   hints = new HintStore({ store, marks, nowMs: () => nowMs, boot, bounds: () => bounds });
   await marks.recover();
   await hints.recover();
@@ -205,7 +206,7 @@ describe('a slot is marked for repair', () => {
       else store.writeSystem(write, done);
     };
     const system = { writeSystem: busy, scan: store.scan.bind(store) };
-    marks = new DirtySlots({ store: system, clock, nowMs: () => nowMs });
+    marks = new DirtySlots({ store: system, tasks: new TaskGroup(clock), nowMs: () => nowMs });
 
     marks.markDirty({ namespace: 1, slot: 9 });
     expect([marks.count, marks.has({ namespace: 1, slot: 9 })]).toEqual([1, false]);

@@ -3,6 +3,7 @@ import type { PlanReport } from '../../../../src/core/rebalance/plan-views.js';
 import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
 import { pause } from '../../../../src/env/pause.js';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import { PlanDriver, type DriverReport } from '../../../../src/node/rebalance/plan-driver.js';
 import { PlanFollower } from '../../../../src/node/rebalance/plan-follower.js';
 import type { MetadataService } from '../../../../src/node/services.js';
@@ -41,7 +42,7 @@ export class DrivenPlan {
   readonly driver: PlanDriver;
   readonly #follower: PlanFollower;
   readonly #under: StoreUnderTest;
-  readonly #stopping = new AbortController();
+  readonly #tasks: TaskGroup;
 
   private constructor(under: StoreUnderTest) {
     this.#under = under;
@@ -59,7 +60,7 @@ export class DrivenPlan {
       },
     };
     const common = {
-      ...{ ownId: idOf(2), clock, log, metadata, stopping: this.#stopping.signal },
+      ...{ ownId: idOf(2), clock, log, metadata, tasks: (this.#tasks = new TaskGroup(clock)) },
       liveness: {
         stateOf: (nodeId: NodeId) => this.states.get(nodeId) ?? 'up',
         hasFailed: (nodeId: NodeId) => this.failed.data.has(nodeId) || this.failed.log.has(nodeId),
@@ -77,7 +78,7 @@ export class DrivenPlan {
         pace: { slowestOfAll: () => undefined },
         run: async () => {
           this.maxMoving = Math.max(this.maxMoving, ++started - this.moved);
-          if (this.groupMs > 0) await pause(clock, this.groupMs, this.#stopping.signal);
+          if (this.groupMs > 0) await pause(clock, this.groupMs, this.#tasks.signal);
           this.moved += 1;
           return 'alone';
         },
@@ -115,9 +116,7 @@ export class DrivenPlan {
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#follower.idle();
-    await this.driver.idle();
+    await this.#tasks.stop();
   }
 
   #reportOf(nodeId: NodeId): DriverReport {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Dispatcher } from '../../../../src/client/operations/dispatcher.js';
 import type { LoginCalls } from '../../../../src/core/security/login-calls.js';
 import { ACTION_BITS, ROUTED_BITS, type Rights } from '../../../../src/core/security/rights.js';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import { ClientRights } from '../../../../src/router/io/client-rights.js';
 import { ROUTER_LIMITS } from '../../../../src/router/router-limits.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
@@ -29,7 +30,9 @@ async function loggedIn() {
     endpoints: [{ host: 'n1', port: 1 }],
     transport: { connect: (endpoint) => ({ ...transport.connect(endpoint), logins }) },
   });
+  const tasks = new TaskGroup(clock);
   const clients = new ClientRights({
+    tasks,
     clock,
     dispatcher,
     workerId: 'w1',
@@ -37,7 +40,7 @@ async function loggedIn() {
     anonymousClients: () => [],
     ended: () => undefined,
   });
-  void clients.run();
+  clients.start();
   const logIn = () => clients.check({ address: 'app:1', proof: 'ann', user: '', password: '' }, '');
   await scheduler.advance(1);
   return { scheduler, node, clients, logIn, login: await logIn() };

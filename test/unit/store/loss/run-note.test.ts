@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
 import type { Storage, TableCheck } from '../../../../src/env/storage.js';
 import { StoreDamage } from '../../../../src/env/store-damage.js';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
@@ -59,7 +60,9 @@ describe('a partly unreadable index', () => {
   it('is found and counted while the node runs', async () => {
     const { clock, metrics, scheduler, store } = await StoreUnderTest.open();
     const messages: string[] = [];
+    const tasks = new TaskGroup(clock);
     const scrubber = new Scrubber({
+      tasks,
       env: { clock, metrics, log: under.log.logger('scrub') },
       ...{ store, disk, cycleMs: STORE_LIMITS.scrubCycleMs, sizeBytes: () => 0 },
       ...{ namespaces: () => [1], events: { emit: () => undefined }, heal: () => undefined },
@@ -71,7 +74,7 @@ describe('a partly unreadable index', () => {
     await scheduler.advance(STORE_LIMITS.scrubFirstMs + 1_000);
     expect(messages).toEqual([expect.stringMatching(REASON)]);
     expect(value()).toBe(1);
-    await scheduler.settle(scrubber.stop(), 1_000);
+    await scheduler.settle(tasks.stop(), 1_000);
   });
 });
 

@@ -4,6 +4,7 @@ import { encodeDataKey, type DataKey } from '../../../../src/core/version/data-k
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import type { KeyRange } from '../../../../src/env/storage.js';
 import { StoreDamage } from '../../../../src/env/store-damage.js';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import { compareBytes, utf8Decode } from '../../../../src/stdx/bytes.js';
 import type { BackgroundStore } from '../../../../src/store/background-store.js';
 import { dataBound } from '../../../../src/store/data-range.js';
@@ -21,6 +22,7 @@ const RECORDS = 2_000;
 
 let under: StoreUnderTest;
 let scrubber: Scrubber;
+let tasks: TaskGroup;
 let healed: string[];
 let messages: string[];
 let namespaces: number[];
@@ -35,13 +37,15 @@ beforeEach(async () => {
   scrubber = scrubberOf(under.store);
 });
 afterEach(async () => {
-  const stopped = scrubber.stop();
+  const stopped = tasks.stop();
   await under.scheduler.settle(stopped, 60_000);
 });
 
 function scrubberOf(store: BackgroundStore): Scrubber {
   const { clock, metrics, log, store: kept } = under;
+  tasks = new TaskGroup(clock);
   const opened = new Scrubber({
+    tasks,
     env: { clock, metrics, log: log.logger('scrub') },
     store: {
       watermarks: kept.watermarks,
@@ -123,7 +127,7 @@ describe('a scrub', () => {
 
   it('resumes from its position after a restart', async () => {
     await under.scheduler.advance(CYCLE_MS / 2);
-    await under.scheduler.settle(scrubber.stop(), 60_000);
+    await under.scheduler.settle(tasks.stop(), 60_000);
     const { progress } = scrubber.view();
     scrubber = scrubberOf(under.store);
     await under.scheduler.advance(CYCLE_MS / 50);
@@ -135,7 +139,7 @@ describe('a scrub', () => {
 
   it('skips an unreadable region, reports it and resets its watermarks', async () => {
     const broken = { gte: dataBound(1, 0x40000000), lt: dataBound(1, 0x48000000) };
-    await under.scheduler.settle(scrubber.stop(), 60_000);
+    await under.scheduler.settle(tasks.stop(), 60_000);
     scrubber = scrubberOf(withBadBlock(under.store, broken));
     const run = { from: 0, to: 2 ** 20 };
     await under.scheduler.settle(under.store.watermarks.raise(1, [run], 5), 60_000);
@@ -179,7 +183,7 @@ describe('a scrub of several namespaces', () => {
 
   it('resets the watermarks of one that lies inside an unreadable region', async () => {
     const broken = { gte: dataBound(1, 0xc0000000), lt: dataBound(9, 0x40000000) };
-    await under.scheduler.settle(scrubber.stop(), 60_000);
+    await under.scheduler.settle(tasks.stop(), 60_000);
     scrubber = scrubberOf(withBadBlock(under.store, broken));
     const run = { from: 0, to: 2 ** 20 };
     await under.scheduler.settle(under.store.watermarks.raise(4, [run], 5), 60_000);

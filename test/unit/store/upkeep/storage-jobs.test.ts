@@ -4,6 +4,7 @@ import type { LogFigures } from '../../../../src/core/views/log-views.js';
 import type { StorageJobKind, TokenSpan } from '../../../../src/core/views/storage-views.js';
 import { pause } from '../../../../src/env/pause.js';
 import type { KeyRange, LogUpkeep } from '../../../../src/env/storage.js';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import { compareBytes } from '../../../../src/stdx/bytes.js';
 import { planCompaction, compact } from '../../../../src/store/upkeep/compaction.js';
 import { StorageJob } from '../../../../src/store/upkeep/storage-job.js';
@@ -18,6 +19,7 @@ const CELL_BYTES = 20 * MIB;
 
 let under: TreeUnderTest;
 let jobs: StorageJobs;
+let tasks: TaskGroup;
 let compacted: Pick<KeyRange, 'gte' | 'lt'>[];
 let messages: string[];
 /** Bytes that the engine has in memory and in tables. */
@@ -30,7 +32,9 @@ beforeEach(async () => {
   [compacted, messages] = [[], []];
   [memoryBytes, tableBytes, flushes] = [23 * MIB, 4 * MIB, 0];
   const { clock, metrics } = under;
+  tasks = new TaskGroup(clock);
   jobs = new StorageJobs({
+    tasks,
     env: { clock, metrics },
     node: 'n1',
     engine: {
@@ -116,7 +120,7 @@ describe('a compaction', () => {
   it('stops with the node', async () => {
     start('compact');
     await under.scheduler.advance(1_500);
-    await under.scheduler.settle(jobs.stop(), 5_000);
+    await under.scheduler.settle(tasks.stop(), 5_000);
     expect(status('compact').state).toBe('stopped');
   });
 
