@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
 import { KvError } from '../../core/errors.js';
-import { readSecretFile } from '../../host/secret-file.js';
+import { readSecretOnce } from '../../host/secret-file.js';
 import type { Terminal } from '../confirm.js';
 import { Interrupted } from '../errors/exit-codes.js';
 
@@ -32,7 +32,7 @@ export async function promptPassword(
  * @throws KvError KV_CONFIG_INVALID
  */
 export function readPasswordFile(path: string): string {
-  const [password, ...others] = readSecretFile(path)
+  const [password, ...others] = readSecretOnce(path)
     .split('\n')
     .filter((line) => line.trim() !== '');
   if (password !== undefined && others.length === 0) return password;

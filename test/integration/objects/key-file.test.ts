@@ -1,6 +1,7 @@
-import { chmodSync, readdirSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawn } from 'node:child_process';
+import { chmodSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { newKeyLine, readKeyFile } from '../../../src/host/objects/key-file.js';
 import { failureOf } from '../../support/objects/contents.js';
 import { runKv } from '../../support/processes/kv-process.js';
@@ -29,6 +30,27 @@ it('refuses a mistyped key without quoting it, an empty file, and one that other
   expect(await failureOf(read('# none'))).toContain('has no key');
   chmodSync(path, 0o644);
   expect(await failureOf(read(newKeyLine()))).toContain('chmod 600');
+});
+
+it('reads a pipe once, however often its keys are needed', async () => {
+  const script = 'printf %s "$0" >"$1"; exec cat';
+  execFileSync('mkfifo', [path]);
+  const writer = spawn('sh', ['-c', script, newKeyLine(), path]);
+  onTestFinished(() => void writer.kill());
+  const [key] = await readKeyFile(path);
+  // A second read would find nothing here, or wait for ever for another writer.
+  rmSync(path);
+  expect((await readKeyFile(path))[0]?.id).toBe(key?.id);
+});
+
+it("accepts the mode 0440 of systemd's credentials, but not 0444", async () => {
+  vi.stubEnv('CREDENTIALS_DIRECTORY', dirname(path));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await read(newKeyLine());
+  chmodSync(path, 0o440);
+  expect(await readKeyFile(path)).toHaveLength(1);
+  chmodSync(path, 0o444);
+  expect(await failureOf(readKeyFile(path))).toContain('other users');
 });
 
 it('`kv backup keygen` adds keys, and never overwrites or prints one', async () => {

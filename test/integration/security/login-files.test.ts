@@ -57,6 +57,8 @@ describe('the files of a login', () => {
     [0o640, 1000, 5, false],
     [0o640, 0, 5, true],
     [0o640, 0, 6, false],
+    [0o440, 0, 0, true],
+    [0o444, 0, 0, false],
     [0o660, 0, 5, false],
     [0o604, 0, 5, false],
   ])('with mode %i, owner %i and group %i are private to group 5: %s', (...row) => {
