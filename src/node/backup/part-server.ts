@@ -20,6 +20,7 @@ const LOADING_MS = 600_000;
 const POLL_MS = 2000;
 /** A step that takes longer is reported as still running. */
 const REPLY_MS = 3000;
+const REPLACED_KEPT = 8;
 
 export interface PartServerEnv extends PartEnv, StandingEnv {
   readonly tasks: TaskGroup;
@@ -36,6 +37,8 @@ export interface PartServerEnv extends PartEnv, StandingEnv {
 export class PartServer {
   readonly #env: PartServerEnv;
   #part: BackupPart | undefined;
+  /** The latest parts that were committed before another backup began. They may still prune. */
+  #replaced: readonly BackupPart[] = [];
   #driver: NodeId = '';
   /** When the driver last sent a step, or the node started. */
   #lastStepMs = 0;
@@ -80,10 +83,7 @@ export class PartServer {
       throw new KvError('KV_NOT_READY', 'the node is starting or stopping');
     if (request.step === 'prepare') return await this.#prepare(request);
     const part = this.#part?.id === request.id ? this.#part : undefined;
-    if (part === undefined) {
-      if (request.step === 'abort') return NOTHING_YET;
-      throw new KvError('KV_UNAVAILABLE', 'the node restarted during the backup');
-    }
+    if (part === undefined) return await this.#handleEarlier(request);
     if (!(await this.#follows(part, request.lead))) return part.reply(this.#isDriven());
     if (request.step === 'abort') {
       // An earlier driver may have reported the backup as complete.
@@ -108,6 +108,23 @@ export class PartServer {
     await (canResume || part.isOver ? part.suspend() : part.abort('the node is stopping'));
   }
 
+  /** Lets the driver of a finished backup apply its retention, although another backup has begun. */
+  async #handleEarlier(request: PartRequest): Promise<PartReply> {
+    if (request.step === 'abort') return NOTHING_YET;
+    const part = this.#replaced.find(({ id }) => id === request.id);
+    const isPruning =
+      request.step === 'prune' || (request.step === 'poll' && request.lead !== undefined);
+    if (part === undefined || !isPruning) {
+      const what = this.#hasReceivedStep
+        ? 'has begun another backup'
+        : 'restarted during the backup';
+      throw new KvError('KV_UNAVAILABLE', `the node ${what}`);
+    }
+    if (request.step === 'prune')
+      await this.#wait(part, part.prune(request.retention, request.keptFromMs));
+    return part.reply(false);
+  }
+
   async #prepare({
     id,
     driver,
@@ -123,6 +140,8 @@ export class PartServer {
       void previous.abort('another backup began');
     }
     const part = new BackupPart(this.#env, { id, spec: order, driverTerm: lead });
+    if (previous?.stage === 'committed')
+      this.#replaced = [...this.#replaced, previous].slice(-REPLACED_KEPT);
     this.#part = part;
     this.#commitTerm = undefined;
     this.#recordStep(driver);

@@ -32,6 +32,8 @@ export class MemoryMount implements BackupFiles {
   /** By node: the scope of its latest pruning, and the time that it finds. */
   readonly scopes = new Map<string, RetentionScope>();
   readonly keptFromMs = new Map<string, number>();
+  /** Pruning ends when this resolves. */
+  pruning: Promise<void> | undefined;
   /** The node whose disk is full. */
   full: string | undefined;
   /** The node whose copy goes on until this is unset. */
@@ -102,6 +104,7 @@ export class MemoryMount implements BackupFiles {
   async prune({ name }: BackupPlace, retention: Retention, scope: RetentionScope): Promise<Pruned> {
     this.retentions.push(retention);
     this.scopes.set(name, scope);
+    await this.pruning;
     return { ids: [], keptFromMs: this.keptFromMs.get(name) ?? 0 };
   }
 
