@@ -18,6 +18,7 @@ export const CLI_VARIABLES: readonly string[] = [
   'KV_CONSISTENCY',
   'KV_NAMESPACE',
   'KV_S3_ENDPOINT',
+  'KV_S3_ADDRESSING',
   'KV_BACKUP_KEY_FILE',
   'KV_NO_COLOR',
   'KV_DEBUG',

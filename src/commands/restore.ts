@@ -28,7 +28,7 @@ export default class Restore extends ClientCommand {
 
   static override readonly description = `Reads DIR on this machine, verifies the whole backup, writes its keys to the cluster and checks that each one arrived. The cluster can have any size and replication. A restore never overwrites data: each target namespace must be missing or empty.
 
-To resume an interrupted restore, run the same command again. It keeps its progress in --temp-dir. Writes and deletes made in the meantime are kept.
+To resume an interrupted restore, run the same command again. It keeps its progress in --temp-dir. Writes and deletes made in the meantime are kept. Retention spares the backup meanwhile, if this command may write to DIR.
 
 --jobs uses several cores. --worker divides the restore among machines, which must share DIR and --temp-dir and run at the same time. The cluster's status lists the workers that are not done.
 
@@ -161,6 +161,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
         { ...systemEnv(), clients, signal },
         {
           ...options,
+          onWarning: (warning) => this.warnOnce(warning),
           onProgress: (step, done, total) => {
             signal.throwIfAborted();
             progress.update(step, done, total);

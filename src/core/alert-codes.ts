@@ -159,6 +159,18 @@ export const ALERTS = {
       'A backup leaves out some nodes: it has all quorum writes, but may lack writes at lower levels.',
     next: 'If you write at lower levels, back up again when all nodes are up.',
   },
+  KV_BACKUP_HELD: {
+    means: 'An unfinished restore needs the backup that is being deleted.',
+    next: 'Abandon that restore, drop its namespaces, and restore another backup.',
+  },
+  KV_BACKUP_NOT_HELD: {
+    means: 'A restore could not write or remove the file that keeps retention from its backup.',
+    next: 'Let the command write to the backup directory, or raise --keep until the restore ends.',
+  },
+  KV_BACKUP_VERSIONED: {
+    means: 'The bucket has versioning, so deleted backups still use space.',
+    next: 'Add a lifecycle rule that expires noncurrent versions.',
+  },
   KV_RESTORE_PARTIAL: {
     means: 'A restore lacks the data of some nodes or namespaces, or uses an older backup.',
     next: 'If that is not what you want, choose another backup with --backup.',

@@ -1,6 +1,7 @@
 import type { BackupSpec } from '../core/backup/backup-spec.js';
 import type { PartProgress } from '../core/backup/backup-views.js';
 import type { BackupSegment, Manifest } from '../core/backup/manifest.js';
+import type { ClusterMetadata } from '../core/metadata/cluster-metadata.js';
 import type { Pacer } from './pacer.js';
 
 /** One node's place in a backup directory. */
@@ -35,6 +36,9 @@ export interface RetentionScope {
   readonly departed: readonly Omit<BackupPlace, 'dir'>[];
   /** Another node has found that backups before this time have expired. */
   readonly keptFromMs: number;
+  /** Tells which restores into the node's own cluster are unfinished. */
+  readonly metadata?:
+    Pick<ClusterMetadata, 'clusterId' | 'clusterName' | 'epoch' | 'namespaces'> | undefined;
 }
 
 export interface Pruned {

@@ -25,7 +25,7 @@ export interface HistoryWindow {
 }
 
 export interface HistoryOptions {
-  /** The node's parts in all backups. */
+  /** The node's parts in this backup and the earlier ones. */
   readonly parts: readonly BackupLog[];
   readonly skewMs: number;
   /** The search ends here, so its cost depends on the bytes written since, not on the whole log. */
@@ -93,7 +93,7 @@ export async function versionTimeOf(
   log: BackupLog,
   { parts, sinceMs, onSegment }: HistoryOptions,
 ): Promise<number> {
-  const known = await segmentsOf(parts.slice(0, parts.indexOf(log) + 1));
+  const known = await segmentsOf(parts);
   for (const segment of [...known.values()].sort((a, b) => b.number - a.number)) {
     onSegment();
     const { marks, firstCeilingMs } = await readNotes(log, segment);

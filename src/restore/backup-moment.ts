@@ -70,7 +70,10 @@ function searchOf(
   const log = backup.logs[source]!;
   const tasks = runner.tasksOfWorker(backup.logs.length);
   return {
-    parts: series.flatMap(({ logs }) => logs.filter(({ nodeId }) => nodeId === log.nodeId)),
+    // A segment never returns to a log, so later backups add nothing, and retention may delete them.
+    parts: series
+      .slice(0, series.indexOf(backup) + 1)
+      .flatMap(({ logs }) => logs.filter(({ nodeId }) => nodeId === log.nodeId)),
     // Versions come from clients' clocks, and the times in a log from the node's.
     skewMs: backup.metadata.settings.clockSkewMaxMs,
     sinceMs,

@@ -11,6 +11,7 @@ import {
 import { KvError } from '../../core/errors.js';
 import type { BackupAccess } from '../../host/backup/backup-target.js';
 import { parsePath, parseS3Endpoint } from '../../host/paths.js';
+import { readSecretFile } from '../../host/secret-file.js';
 import { formatSize, parseSize } from '../../stdx/size.js';
 import { pathFlag } from '../flags.js';
 
@@ -36,13 +37,21 @@ const endpointFlag = Flags.custom({
 /** The flags of the commands that read backups themselves. */
 export const ACCESS_FLAGS = {
   's3-endpoint': endpointFlag({ summary: 'S3 server, if it is not AWS' }),
+  's3-addressing': Flags.option({ options: ['path', 'virtual'] as const })({
+    env: 'KV_S3_ADDRESSING',
+    summary: 'name the bucket in the path, or in the host [default: path]',
+  }),
   'backup-key-file': pathFlag({ env: 'KV_BACKUP_KEY_FILE', summary: 'keys of encrypted backups' }),
 };
 
+/** Reads the key file, which may be a pipe. @throws KvError KV_CONFIG_INVALID */
 export function accessOf(
-  flags: Record<keyof typeof ACCESS_FLAGS, string | undefined>,
+  flags: Partial<Interfaces.InferredFlags<typeof ACCESS_FLAGS>>,
 ): BackupAccess {
-  return { s3Endpoint: flags['s3-endpoint'], backupKeyFile: flags['backup-key-file'] };
+  const { 's3-endpoint': s3Endpoint, 's3-addressing': s3Addressing } = flags;
+  const backupKeyFile = flags['backup-key-file'];
+  const backupKeyText = backupKeyFile === undefined ? undefined : readSecretFile(backupKeyFile);
+  return { s3Endpoint, s3Addressing, backupKeyFile, backupKeyText };
 }
 
 /** The flags that manual and scheduled backups share. */

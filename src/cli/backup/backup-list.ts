@@ -1,7 +1,9 @@
 import { addedBytesOf } from '../../host/backup/added-bytes.js';
 import type { StoredBackup } from '../../host/backup/read-backups.js';
+import type { RestoreHold } from '../../host/backup/restore-holds.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
+import { namesText } from '../../stdx/wording.js';
 import { timeText } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
@@ -23,13 +25,25 @@ interface BackupRow {
   readonly addedBytes: number;
   /** Undefined if it is not encrypted. */
   readonly keyId?: string | undefined;
+  /** The unfinished restores for which retention spares it. Undefined if there is none. */
+  readonly heldBy?: readonly HoldRow[] | undefined;
   readonly problem: string | undefined;
+}
+
+interface HoldRow {
+  readonly reason: 'unfinished-restore';
+  /** The target of the restore, and the backup that it restores. */
+  readonly cluster: string;
+  readonly clusterId: string;
+  readonly backup: string;
+  /** When the hold ends, unless the restore or its cluster renews it. */
+  readonly until: string;
 }
 
 /** Expects the oldest backup first. @throws KvError KV_IO_FAILED */
 export async function backupRows(backups: readonly StoredBackup[]): Promise<readonly BackupRow[]> {
   const added = await addedBytesOf(backups);
-  return backups.map(({ id, state, summary, parts, files, problem }) => {
+  return backups.map(({ id, state, summary, parts, files, holds, problem }) => {
     return {
       id,
       state,
@@ -43,9 +57,21 @@ export async function backupRows(backups: readonly StoredBackup[]): Promise<read
       bytes: parts.reduce((sum, { node }) => sum + node.bytes, 0),
       addedBytes: added.get(id) ?? 0,
       keyId: files[0]?.folder.keyId,
+      heldBy: holds.length === 0 ? undefined : holds.map(holdRow),
       problem: problem?.message,
     };
   });
+}
+
+function holdRow({ cluster, clusterId, backup, untilMs }: RestoreHold): HoldRow {
+  const until = new Date(untilMs).toISOString();
+  return { reason: 'unfinished-restore', cluster, clusterId, backup, until };
+}
+
+/** Words who holds a backup, such as `an unfinished restore into cluster prod`. */
+export function holdersText(holds: readonly { readonly cluster: string }[]): string {
+  const clusters = [...new Set(holds.map(({ cluster }) => cluster))];
+  return `an unfinished restore into cluster ${namesText(clusters)}`;
 }
 
 export function backupTable(rows: readonly BackupRow[], options: RenderOptions): readonly string[] {
@@ -79,5 +105,10 @@ export function backupTable(rows: readonly BackupRow[], options: RenderOptions):
       wide: rows.every(({ allNamespaces }) => allNamespaces),
     },
   ];
-  return renderTable(columns, rows, options);
+  const notes = rows.flatMap(({ id, heldBy }) => {
+    if (heldBy === undefined) return [];
+    const until = timeText(Math.max(...heldBy.map((one) => Date.parse(one.until))));
+    return `${id} is kept for ${holdersText(heldBy)}; if that has stopped, until ${until}`;
+  });
+  return [...renderTable(columns, rows, options), ...(notes.length > 0 ? ['', ...notes] : [])];
 }

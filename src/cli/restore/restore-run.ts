@@ -43,6 +43,8 @@ export interface RestoreOptions extends TargetChoice {
   readonly onProgress: OnProgress;
   /** Called now and then with the workers that this one waits for. */
   readonly onWaiting: (workers: readonly number[], folder: string) => void;
+  /** Gets the warnings that cannot wait for the report. */
+  readonly onWarning?: ((warning: Warning) => void) | undefined;
   readonly jobs?: OtherJobs | undefined;
   readonly batchLimits?: BatchLimits | undefined;
 }
@@ -140,6 +142,7 @@ export class RestoreRun {
     const resumed = before.earlier !== undefined;
     const target = [`cluster ${clusterId}`, as === undefined ? 'no --as' : `--as ${as}`];
     const folder = (this.#folder = await source.prepare(target));
+    await this.#hold(before.cluster, 0);
     // The other workers have ended, so they would not read their parts again.
     if (before.isComplete && source.share.workers > 1) {
       source.complete();
@@ -172,6 +175,13 @@ export class RestoreRun {
         ...plans.flatMap((plan) => plan.warnings).map(coded('KV_RESTORE_SETTINGS')),
       ],
     };
+  }
+
+  #hold({ described: { cluster, clusterId } }: TargetCluster, epoch: number): Promise<void> {
+    const { source, as, onWarning } = this.#options;
+    const onFailure = (message: string): void =>
+      onWarning?.({ code: 'KV_BACKUP_NOT_HELD', message });
+    return source.hold({ cluster, clusterId, as, epoch, onFailure });
   }
 
   #read(nowMs: number, folder: string): Promise<Snapshot> {
@@ -275,6 +285,7 @@ export class RestoreRun {
     const fresh = { ...stamp, ...this.#writerId };
     const begin = { epoch: 0, ...this.#changeOf('begin', targets, earlier ?? fresh) };
     const begun = await this.#record(writer.call((calls, ms) => calls.change(begin, ms)));
+    await this.#hold(cluster, begun?.epoch ?? 0);
     const version = versionOfRestore(begun ?? begin);
     const { clusterId } = cluster.described;
     const plan = { clusterId, targets, version, isResumed: resumed, runId: formatVersion(fresh) };

@@ -1,10 +1,14 @@
 import { Args, Flags } from '@oclif/core';
 import { ACCESS_FLAGS, accessOf, dirArg } from '../../cli/backup/backup-flags.js';
+import { holdersText } from '../../cli/backup/backup-list.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { confirmYes, hasUser } from '../../cli/confirm.js';
 import type { Warning } from '../../cli/output/envelope.js';
+import { KvError } from '../../core/errors.js';
+import { openTarget } from '../../host/backup/backup-target.js';
 import { deleteParts, markDeleting } from '../../host/backup/delete-parts.js';
 import { backupCalled, FOLDERS_AT_ONCE, readBackups } from '../../host/backup/read-backups.js';
+import { removeHolds } from '../../host/backup/restore-holds.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
@@ -13,7 +17,9 @@ import { countOf } from '../../stdx/wording.js';
 export default class BackupDelete extends BaseCommand {
   static override readonly summary = 'delete a backup from a directory';
 
-  static override readonly description = `Keeps the segments that other backups need, and any file that kv did not write. Needs no cluster. Copies in other directories or on other hosts stay.`;
+  static override readonly description = `Keeps the segments that other backups need, and any file that kv did not write. Needs no cluster. Copies in other directories or on other hosts stay.
+
+Warns if an unfinished restore needs the backup, because that restore can then never finish. In a bucket with versioning, the deleted objects stay as old versions and free no space.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /mnt/nfs/kv 20260301-023000-9f3a',
@@ -30,16 +36,26 @@ export default class BackupDelete extends BaseCommand {
 
   static override readonly flags = {
     yes: Flags.boolean({ char: 'y', summary: 'do not ask for confirmation' }),
+    'unless-restoring': Flags.boolean({
+      summary: 'refuse if an unfinished restore needs the backup',
+    }),
     ...ACCESS_FLAGS,
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(BackupDelete);
     const { dir, id } = args;
-    const all = await readBackups(dir, accessOf(flags));
-    const { files, state, problem } = backupCalled(all, id, dir);
+    const access = accessOf(flags);
+    const all = await readBackups(dir, access);
+    const { files, state, holds, problem } = backupCalled(all, id, dir);
     if (problem?.code === 'KV_FORMAT_UNKNOWN') throw problem;
     for (const { folder } of files) if (folder.locked !== undefined) throw folder.locked;
+    if (holds.length > 0) {
+      const need = `${holdersText(holds)} needs backup ${id}`;
+      if (flags['unless-restoring'])
+        throw new KvError('KV_PLAN_REFUSED', `${need}: finish that restore first`);
+      this.warnOnce({ code: 'KV_BACKUP_HELD', message: `${need}, and cannot finish without it` });
+    }
     const isLast = state === 'complete' && all.filter((one) => one.state === state).length === 1;
     await confirmYes({
       what: `Delete backup ${id}${isLast ? ', the only complete one here' : ''}`,
@@ -48,20 +64,28 @@ export default class BackupDelete extends BaseCommand {
     });
     const folders = [...new Set(files.map(({ folder }) => folder))];
     const warnings: Warning[] = [];
-    let freedBytes = 0;
+    let [freedBytes, versionedBytes] = [0, 0];
     // A command that lists the directory meanwhile must not find a backup that only lacks some parts.
     await eachAtOnce(folders, FOLDERS_AT_ONCE, (folder) => markDeleting(folder, [id]));
     await eachAtOnce(folders, FOLDERS_AT_ONCE, async (folder) => {
-      const { blockedBy, freedBytes: freed } = await deleteParts(folder, [id]);
-      freedBytes += freed;
+      const { blockedBy, ...deleted } = await deleteParts(folder, [id]);
+      freedBytes += deleted.freedBytes;
+      versionedBytes += deleted.versionedBytes;
       if (blockedBy !== undefined)
         warnings.push({
           code: blockedBy.code,
           message: `${blockedBy.message}, so all segments in its folder were kept`,
         });
     });
+    const own = holds.filter(({ backup }) => backup === id);
+    await removeHolds((await openTarget(dir, access)).root, own);
+    if (versionedBytes > 0)
+      warnings.push({
+        code: 'KV_BACKUP_VERSIONED',
+        message: `the bucket keeps ${formatSize(versionedBytes)} as old versions: to free them, add a lifecycle rule with NoncurrentVersionExpiration`,
+      });
     await this.print({
-      result: { dir, id, folders: folders.map(({ path }) => path), freedBytes },
+      result: { dir, id, folders: folders.map(({ path }) => path), freedBytes, versionedBytes },
       warnings,
       text: () =>
         `deleted backup ${id} from ${countOf(folders.length, 'node folder')}; freed ${formatSize(freedBytes)}\n`,

@@ -9,7 +9,7 @@ import { readBackups } from '../../host/backup/read-backups.js';
 export default class BackupList extends BaseCommand {
   static override readonly summary = 'list the backups in a directory';
 
-  static override readonly description = `Reads only the manifests' summaries, and needs no cluster. A backup is complete, partial (some nodes' folders are elsewhere), expired (retention deleted all but the parts of absent nodes), unfinished or unreadable. ADDED is the data that no older backup holds.`;
+  static override readonly description = `Reads only the manifests' summaries, and needs no cluster. A backup is complete, partial (some nodes' folders are elsewhere), expired (retention deleted all but the parts of absent nodes), unfinished or unreadable. ADDED is the data that no older backup holds. A line below the table names each backup that retention spares for an unfinished restore.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /mnt/nfs/kv',

@@ -105,6 +105,16 @@ export interface SnapshotReadOptions {
   readonly wait: Wait;
 }
 
+/** The cluster that a backup is restored into. */
+export interface HoldRequest {
+  readonly cluster: string;
+  readonly clusterId: string;
+  readonly as: string | undefined;
+  /** The epoch at which the cluster recorded the restore; 0 while it has not. */
+  readonly epoch: number;
+  readonly onFailure: (warning: string) => void;
+}
+
 /** A backup that was chosen for a restore. */
 export interface RestoreSource {
   readonly id: string;
@@ -122,6 +132,8 @@ export interface RestoreSource {
    * @throws KvError
    */
   readonly prepare: (target: readonly string[]) => Promise<string>;
+  /** Keeps retention from deleting the backup for as long as the restore is unfinished. */
+  readonly hold: (request: HoldRequest) => Promise<void>;
   /** Verifies and merges the backup, together with the other workers. @throws KvError */
   readonly read: (options: SnapshotReadOptions) => Promise<Snapshot>;
   /** Says that no worker needs the temporary files any more. */

@@ -4,13 +4,17 @@ import { DirectoryStore } from '../objects/directory-store.js';
 import { encryptedStore } from '../objects/encrypted-store.js';
 import { readKeyFile } from '../objects/key-file.js';
 import type { ObjectStore } from '../objects/object-store.js';
+import type { S3Target } from '../objects/s3-call.js';
 import { openS3Store } from '../objects/s3-store.js';
 import { draftOf, parseFolderName } from './layout.js';
 
 /** The settings with which a process reaches backups. */
 export interface BackupAccess {
   readonly s3Endpoint?: string | undefined;
+  readonly s3Addressing?: S3Target['addressing'];
   readonly backupKeyFile?: string | undefined;
+  /** The content of that file, for a process that cannot open it, such as another's pipe. */
+  readonly backupKeyText?: string | undefined;
 }
 
 /** Holds one node's parts of the backups that have one key, or none. */
@@ -27,6 +31,8 @@ export interface BackupFolder {
 
 /** A backup directory or bucket. */
 export interface BackupTarget {
+  /** The whole of it, without encryption. */
+  readonly root: ObjectStore;
   folder(name: string): BackupFolder;
   /** Lists the folders of all nodes, or of these, by name. @throws KvError */
   folders(nodes?: readonly { readonly nodeId: string }[]): Promise<readonly BackupFolder[]>;
@@ -35,14 +41,19 @@ export interface BackupTarget {
 /** @throws KvError KV_USAGE, KV_CONFIG_INVALID */
 export async function openTarget(
   dir: string,
-  { s3Endpoint: endpoint, backupKeyFile }: BackupAccess = {},
+  {
+    s3Endpoint: endpoint,
+    s3Addressing: addressing,
+    backupKeyFile,
+    backupKeyText,
+  }: BackupAccess = {},
 ): Promise<BackupTarget> {
-  const keys = backupKeyFile === undefined ? [] : await readKeyFile(backupKeyFile);
+  const keys = backupKeyFile === undefined ? [] : await readKeyFile(backupKeyFile, backupKeyText);
   const isDirectory = !isBucket(dir);
   const [bucket = '', ...prefix] = dir.slice(S3_SCHEME.length).replace(/\/+$/, '').split('/');
   const plain = isDirectory
     ? new DirectoryStore(dir, draftOf)
-    : await openS3Store({ bucket, prefix: prefix.join('/'), endpoint });
+    : await openS3Store({ bucket, prefix: prefix.join('/'), endpoint, addressing });
   const lacking = (keyId: string): KvError => {
     const advice =
       backupKeyFile === undefined ? 'set --backup-key-file' : `add it to ${backupKeyFile}`;
@@ -64,7 +75,7 @@ export async function openTarget(
       }
     return names.sort().map(folder);
   };
-  return { folder, folders };
+  return { root: plain, folder, folders };
 }
 
 /** Whether its segments are files like those of a log, which can be linked and read at any position. */

@@ -12,6 +12,8 @@ const REMOVED_AT_ONCE = 100;
 export interface Deleted {
   /** Leaves out files that have another hard link, such as one in a data directory. */
   readonly freedBytes: number;
+  /** What a bucket with versioning keeps of the deleted objects. It is not freed. */
+  readonly versionedBytes: number;
   /** Another backup's unreadable manifest. It may need any segment, so all were kept. */
   readonly blockedBy: KvError | undefined;
 }
@@ -76,25 +78,29 @@ export async function unlistedFiles(
   return new Map([...names].filter(([name]) => segmentFileOf(name) !== undefined));
 }
 
-async function sweep(folder: BackupFolder, freedBefore = 0): Promise<Deleted> {
+async function sweep(
+  folder: BackupFolder,
+  sums = { freedBytes: 0, versionedBytes: 0 },
+): Promise<Deleted> {
   const known = new Set((await listManifests(folder)).map(({ id }) => id));
   const pool = await unlistedFiles(folder);
-  let freedBytes = freedBefore;
-  if (pool instanceof KvError) return { freedBytes, blockedBy: pool };
+  if (pool instanceof KvError) return { blockedBy: pool, ...sums };
   for (const left = [...pool]; left.length > 0;) {
     // A backup takes a deletion that stalls to have crashed, and reuses its segments.
     if ((await listManifests(folder)).some(({ id }) => !known.has(id)))
-      return await sweep(folder, freedBytes);
+      return await sweep(folder, sums);
     const unused: string[] = [];
+    let unusedBytes = 0;
     for (const [file, bytes] of left.splice(-REMOVED_AT_ONCE)) {
       const name = `${segmentsFolder(folder.name)}/${file}`;
       const path = folder.store.locate(name);
       const found = folder.isDirectory ? await unlessMissing(lstat(path)) : undefined;
       if (found?.isFile() === false) continue;
-      freedBytes += bytes ?? (found?.nlink === 1 ? found.size : 0);
+      unusedBytes += bytes ?? (found?.nlink === 1 ? found.size : 0);
       unused.push(name);
     }
-    await folder.store.remove(unused);
+    const { keepsVersions } = await folder.store.remove(unused);
+    sums[keepsVersions ? 'versionedBytes' : 'freedBytes'] += unusedBytes;
   }
-  return { freedBytes, blockedBy: undefined };
+  return { blockedBy: undefined, ...sums };
 }

@@ -1,5 +1,6 @@
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { isBackupId, type BackupSegment } from '../../core/backup/manifest.js';
+import { uniqueDraft } from '../draft-file.js';
 
 export const PRIVATE_FOLDER = 0o700;
 export const PRIVATE_FILE = 0o600;
@@ -37,7 +38,9 @@ export function draftPath(folder: string): string {
 }
 
 export function draftOf(path: string): string {
-  return path.endsWith('.seg') ? `${path}${COPY_SUFFIX}` : draftPath(dirname(path));
+  if (path.endsWith('.seg')) return `${path}${COPY_SUFFIX}`;
+  // Retention's note and a restore's hold can be written beside a manifest, and beside each other.
+  return parseManifestName(basename(path)) ? draftPath(dirname(path)) : uniqueDraft(path, 'new');
 }
 
 /** Names the file that lists the backups which retention deleted last, one id on each line. */

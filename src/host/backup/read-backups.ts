@@ -25,6 +25,7 @@ import {
   readSummary,
   type ManifestFile,
 } from './manifest-files.js';
+import { holdCovers, listHolds, type RestoreHold } from './restore-holds.js';
 
 /** Hides the latency of a network mount. */
 export const FOLDERS_AT_ONCE = 8;
@@ -50,6 +51,8 @@ export interface StoredBackup {
   readonly summary: BackupSummary | undefined;
   readonly parts: readonly StoredPart[];
   readonly files: readonly ManifestFile[];
+  /** Those of the unfinished restores that read it. */
+  readonly holds: readonly RestoreHold[];
   /** Why the backup is not complete. */
   readonly problem: KvError | undefined;
 }
@@ -67,13 +70,16 @@ export async function readBackups(
     await stat(dir).catch((error: unknown) => {
       throw fileFailure(`read the backup directory ${dir}`, error);
     });
-  const folders = await (await openTarget(dir, access)).folders();
+  const target = await openTarget(dir, access);
+  const folders = await target.folders();
+  const live = (await listHolds(target.root)).filter(({ untilMs }) => untilMs > Date.now());
   const backups: StoredBackup[] = [];
   for (const [id, files] of await manifestsById(folders)) {
     const found = await withSummary(files);
     if (found.files.length === 0) continue;
     const summary = found.summary && sharingMembers(found.summary, backups.at(-1)?.summary);
-    backups.push(assemble(dir, { id, summary, files: found.files }));
+    const holds = live.filter((hold) => holdCovers(hold, id));
+    backups.push(assemble(dir, { id, summary, holds, files: found.files }));
   }
   backups.sort(oldestFirst);
   // Retention writes its note before it deletes, so the notes are read after the manifests.
@@ -205,7 +211,7 @@ export function backupCalled(
 
 function assemble(
   dir: string,
-  { id, summary, files }: Pick<StoredBackup, 'id' | 'summary' | 'files'>,
+  { id, summary, files, holds }: Pick<StoredBackup, 'id' | 'summary' | 'files' | 'holds'>,
 ): StoredBackup {
   let unreadable: KvError | undefined;
   const finished = new Map<string, Omit<StoredPart, 'node'>>();
@@ -219,7 +225,7 @@ function assemble(
     const part = finished.get(node.nodeId);
     return part === undefined ? [] : [{ node, ...part }];
   });
-  const found = { id, summary, parts, files };
+  const found = { id, summary, parts, files, holds };
   if (unreadable !== undefined) return { state: 'unreadable', problem: unreadable, ...found };
   if (parts.length > 0 && parts.length === nodes.length)
     return { state: 'complete', problem: undefined, ...found };

@@ -5,7 +5,7 @@ import { UncachedFile } from '../backup/uncached-file.js';
 import { makeDirectory, syncDirectory } from '../directories.js';
 import { writeViaDraft } from '../draft-file.js';
 import { fileFailure, unlessMissing } from '../file-errors.js';
-import type { Content, ObjectEntry, ObjectStore, ReadOptions } from './object-store.js';
+import type { Content, ObjectEntry, ObjectStore, ReadOptions, Removed } from './object-store.js';
 
 export const CHUNK_BYTES = 512 * 1024;
 /** Syncing a whole segment at once would stall the store's syncs on a shared disk. */
@@ -84,9 +84,10 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  async remove(names: readonly string[]): Promise<void> {
+  async remove(names: readonly string[]): Promise<Removed> {
     for (const name of names)
       await unlessMissing(unlink(this.locate(name))).catch(this.#failing('delete', name));
+    return { keepsVersions: false };
   }
 
   #failing(action: string, name: string): (cause: unknown) => never {

@@ -43,7 +43,10 @@ export function newKeyLine(): string {
  * Reads an identity file of age, which has at least one key. The first is the one that encrypts.
  * @throws KvError KV_CONFIG_INVALID, which never quotes the file
  */
-export async function readKeyFile(path: string): Promise<readonly BackupKey[]> {
+export async function readKeyFile(
+  path: string,
+  text = readSecretFile(path),
+): Promise<readonly BackupKey[]> {
   const invalid = (problem: string): KvError =>
     new KvError(
       'KV_CONFIG_INVALID',
@@ -53,7 +56,7 @@ export async function readKeyFile(path: string): Promise<readonly BackupKey[]> {
       },
     );
   const keys: BackupKey[] = [];
-  for (const [index, line] of readSecretFile(path).split('\n').entries()) {
+  for (const [index, line] of text.split('\n').entries()) {
     if (/^\s*(#|$)/.test(line)) continue;
     const decoded = bech32.decodeUnsafe(line.trim());
     const secret = decoded?.prefix === PREFIX ? bech32.fromWordsUnsafe(decoded.words) : undefined;

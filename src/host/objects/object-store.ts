@@ -13,6 +13,11 @@ export interface Content {
   readonly chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }
 
+export interface Removed {
+  /** Whether the storage only hid the objects, as a bucket with versioning does. */
+  readonly keepsVersions: boolean;
+}
+
 export interface ReadOptions {
   /** Ends the chunks after this many bytes, and fetches little more. */
   readonly maxBytes?: number | undefined;
@@ -44,5 +49,5 @@ export interface ObjectStore {
    */
   write(name: string, content: Content, signal?: AbortSignal): Promise<void>;
   /** Removes those of the objects that exist, in any order. */
-  remove(names: readonly string[]): Promise<void>;
+  remove(names: readonly string[]): Promise<Removed>;
 }

@@ -12,6 +12,8 @@ export interface S3Target {
   readonly bucket: string;
   /** Defaults to the one that the environment names, or else Amazon's. */
   readonly endpoint?: string | undefined;
+  /** Whether requests name the bucket in their path, as by default, or in their host. */
+  readonly addressing?: 'path' | 'virtual' | undefined;
   /** The first delay of a retry, and the longest silence of a connection. */
   readonly limits?: { readonly baseMs: number; readonly silenceMs: number };
 }

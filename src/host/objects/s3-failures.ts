@@ -26,6 +26,34 @@ const CAUSES: readonly (readonly [RegExp, Diagnosis['kind'], string])[] = [
     'credentials',
     'found no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check the profile or role',
   ],
+  [
+    /PathStyle|SecondLevelDomain|VirtualHost|InvalidPathAccess/,
+    'settings',
+    "the server wants the bucket's name in the host; set --s3-addressing virtual",
+  ],
+  [
+    /SlowDown|Throttl|TooManyRequests|LimitExceeded|^429/,
+    'transient',
+    'the server keeps asking for fewer requests; try again later',
+  ],
+  [
+    /^(?!5\d\d KMS\.\w*(Internal|Unavailable|Timeout)).*KMS/,
+    'settings',
+    "the bucket's encryption key cannot be used; check its state and its policy in KMS",
+  ],
+  [
+    /AccountProblem|AllAccessDisabled|NotSignedUp|InvalidPayer/,
+    'settings',
+    "the bucket's account is blocked; ask the provider",
+  ],
+  [/InvalidBucketName/, 'settings', "the server does not accept the bucket's name; correct it"],
+  [/KeyTooLong/, 'settings', 'the name is too long; choose a shorter prefix'],
+  [
+    /NotImplemented|MethodNotAllowed/,
+    'settings',
+    'the server does not offer this operation; check that it supports the S3 API',
+  ],
+  [/RequestTimeout/, 'transient', 'the data keeps arriving too slowly; check the network'],
   [/RenewalFailed/, 'transient', 'the credentials cannot be renewed; check the profile or role'],
   [/Expired|TokenRefresh/, 'credentials', 'the credentials have expired; renew them'],
   [
@@ -36,8 +64,17 @@ const CAUSES: readonly (readonly [RegExp, Diagnosis['kind'], string])[] = [
   [/TimeTooSkewed/, 'transient', "this machine's clock differs from the server's; synchronise it"],
   [/InvalidObjectState/, 'settings', 'it is archived; restore it from its storage class first'],
   [/Quota|^507/, undefined, 'the bucket is full; free space, or raise its quota'],
-  [/^40[13]/, 'credentials', 'access is denied; check the credentials and their policy'],
-  [/^3|HeaderMalformed/, 'settings', 'the bucket is elsewhere; check the endpoint and AWS_REGION'],
+  [
+    /^40[13]|AccessDenied/,
+    'credentials',
+    'access is denied; check the credentials and their policy',
+  ],
+  [
+    /LocationConstraint|HeaderMalformed/,
+    'settings',
+    'the bucket is in another region; check AWS_REGION',
+  ],
+  [/^3/, 'settings', 'the bucket is elsewhere; check the endpoint and AWS_REGION'],
   [
     /CERT|_VERIFY_/,
     'settings',
@@ -47,11 +84,6 @@ const CAUSES: readonly (readonly [RegExp, Diagnosis['kind'], string])[] = [
     /EPROTO|ERR_SSL_WRONG|HPE_/,
     'settings',
     "the server speaks another protocol; check the endpoint's scheme and port",
-  ],
-  [
-    /SlowDown|Throttl|^429/,
-    'transient',
-    'the server keeps asking for fewer requests; try again later',
   ],
   [
     /BadDigest|SHA256Mismatch|IncompleteBody/,
@@ -66,21 +98,21 @@ const CAUSES: readonly (readonly [RegExp, Diagnosis['kind'], string])[] = [
   ],
   [/ENOENT|EACCES/, 'credentials', 'a file or address is not accessible; check the AWS_ variables'],
   [
+    /^5(?!01)|InternalError|OperationAborted|RequestConflict/,
+    'transient',
+    'the server keeps failing; check its log, or try again later',
+  ],
+  [
     /Timeout|^408|^E[A-Z_]+$/,
     'transient',
     'the server does not respond; check it and the endpoint',
   ],
-  [
-    /^5(?!01)|InternalError|OperationAborted/,
-    'transient',
-    'the server keeps failing; check its log, or try again later',
-  ],
   [/^\d+$/, NOT_S3.kind, NOT_S3.why],
-  [/^\d/, undefined, 'the server refused the request'],
+  [/^\d/, undefined, "the server refused the request; look up this code in the server's manual"],
 ];
 
 export function diagnose({ name, code, $metadata }: SdkError): Diagnosis {
-  const word = /^(?!Error$|Unknown)[a-z]\w{0,39}$/i.exec(
+  const word = /^(?!Error$|Unknown(Error)?$)[a-z][\w.]{0,79}$/i.exec(
     typeof code === 'string' ? code : (name ?? ''),
   );
   const facts = `${$metadata?.httpStatusCode ?? ''} ${word?.[0] ?? ''}`.trim();

@@ -136,8 +136,12 @@ function checked(Body: Buffer): { Body: Buffer; ContentMD5: string } {
   return { Body, ContentMD5: createHash('md5').update(Body).digest('base64') };
 }
 
-export function removeAll(objects: readonly S3Requests[]): Promise<void> {
-  return eachAtOnce(objects, DELETES_AT_ONCE, async (s3) => {
-    await s3.send(new sdk.DeleteObjectCommand(s3.object), ['NoSuchKey']);
+/** Returns whether the bucket answered with delete markers, behind which the old versions stay. */
+export async function removeAll(objects: readonly S3Requests[]): Promise<boolean> {
+  let isMarked = false;
+  await eachAtOnce(objects, DELETES_AT_ONCE, async (s3) => {
+    const reply = await s3.send(new sdk.DeleteObjectCommand(s3.object), ['NoSuchKey']);
+    if (reply !== 'NoSuchKey' && reply.DeleteMarker === true) isMarked = true;
   });
+  return isMarked;
 }

@@ -1,5 +1,7 @@
 import http from 'node:http';
 import https from 'node:https';
+import { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import {
   S3Client,
   type $Command,
@@ -34,6 +36,11 @@ type Command<I extends ServiceInputTypes, O extends ServiceOutputTypes> = $Comma
   ServiceInputTypes,
   ServiceOutputTypes
 >;
+
+interface RawResponse {
+  statusCode: number;
+  body: Readable;
+}
 
 interface Bucket {
   client?: Promise<S3Client> | undefined;
@@ -152,18 +159,18 @@ export class S3Requests {
 }
 
 async function newClient(
-  { endpoint, limits = LIMITS }: S3Target,
+  { endpoint, addressing, limits = LIMITS }: S3Target,
   region?: string,
 ): Promise<S3Client> {
   const silent = (): void => undefined;
   region ??= process.env['AWS_REGION'] || process.env['AWS_DEFAULT_REGION'];
   // The SDK asks the profile and then the instance, whose region means nothing to another server.
   if (endpoint === undefined) region ||= await new S3Client().config.region().catch(() => '');
-  return new S3Client({
+  const client = new S3Client({
     // If it is wrong, the first response names the bucket's.
     region: region || 'us-east-1',
-    // The bucket's name then has no influence on the host.
-    forcePathStyle: true,
+    // By default, the bucket's name has no influence on the host.
+    forcePathStyle: addressing !== 'virtual',
     maxAttempts: 1,
     // The SDK passes this to its providers, which then read a file of credentials again.
     ...{ ignoreCache: true },
@@ -178,4 +185,27 @@ async function newClient(
     logger: { debug: silent, info: silent, warn: silent, error: silent },
     ...(endpoint !== undefined && { endpoint }),
   });
+  client.middlewareStack.add(
+    (next, { commandName }) =>
+      async (args) => {
+        const result = await next(args);
+        if (commandName !== 'GetObjectCommand')
+          await exposeLateFailure(result.response as RawResponse, commandName);
+        return result;
+      },
+    { step: 'deserialize', priority: 'low' },
+  );
+  return client;
+}
+
+/**
+ * A server may send status 200 and blanks while it works, and then an error or nothing more. The SDK
+ * takes that for a success unless the body is empty or its last bytes are exactly `</Error>`.
+ */
+async function exposeLateFailure(response: RawResponse, commandName?: string): Promise<void> {
+  if (response.statusCode !== 200) return;
+  let body = (await text(response.body)).trim();
+  if (/^(<\?xml[^>]*>\s*)?<Error[\s>]/.test(body)) response.statusCode = 503;
+  else if (commandName === 'CompleteMultipartUploadCommand' && !/Result\s*>$/.test(body)) body = '';
+  response.body = Readable.from([Buffer.from(body)]);
 }

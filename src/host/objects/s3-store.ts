@@ -65,13 +65,15 @@ export async function openS3Store({
       }
     },
     async remove(names) {
+      let keepsVersions = false;
       for (let at = 0; at < names.length; at += NAMES_PER_CALL) {
         const call = start({
           kind: 'remove',
           keys: names.slice(at, at + NAMES_PER_CALL).map(keyOf),
         });
-        await call.next().finally(() => call.close());
+        if (await call.next<boolean>().finally(() => call.close())) keepsVersions = true;
       }
+      return { keepsVersions };
     },
   };
 }

@@ -44,7 +44,10 @@ async function run(
   requests: (key: string) => S3Requests,
   exchange: Exchange,
 ): Promise<void> {
-  if (job.kind === 'remove') return removeAll(job.keys.map(requests));
+  if (job.kind === 'remove') {
+    await exchange(await removeAll(job.keys.map(requests)));
+    return;
+  }
   const s3 = requests(job.key);
   if (job.kind === 'write') return upload(s3, { bytes: job.bytes, chunks: received(exchange) });
   if (job.kind === 'list') {

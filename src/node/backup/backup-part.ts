@@ -230,6 +230,7 @@ export class BackupPart {
           departed:
             isBucket(place.dir) && this.#driverTerm?.driver !== place.nodeId ? [] : departed,
           keptFromMs: keptFromMs[at] ?? 0,
+          metadata: metadata.current()?.metadata,
         };
         const pruned = await files.prune(place, retention, scope);
         found.push(pruned.keptFromMs);

@@ -1,8 +1,9 @@
+import { createHash } from 'node:crypto';
 import { unfinishedRestore } from '../../core/backup/restore-state.js';
 import type { NamespaceSnapshot, RestoreSource, Share } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
-import { hasPlainFiles, type BackupAccess } from '../../host/backup/backup-target.js';
+import { hasPlainFiles, openTarget, type BackupAccess } from '../../host/backup/backup-target.js';
 import { readBackups, type StoredBackup } from '../../host/backup/read-backups.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
 import { loadNativeSnappy } from '../../host/native-snappy.js';
@@ -23,6 +24,7 @@ import {
   type ReadableBackup,
 } from './choose-backup.js';
 import { DiskWorkFolder } from './disk-work-folder.js';
+import { HoldKeeper } from './hold-keeper.js';
 import { RestoreFiles } from './restore-files.js';
 
 export interface BackupRequest extends BackupChoice, BackupAccess {
@@ -38,6 +40,7 @@ export interface BackupRequest extends BackupChoice, BackupAccess {
 interface OpenParts {
   readonly files: RestoreFiles;
   readonly folder: DiskWorkFolder;
+  readonly keeper: HoldKeeper;
   readonly complete: () => void;
 }
 
@@ -57,28 +60,30 @@ export async function withBackup<T>(
 ): Promise<T> {
   const { tempDir, share, dryRun } = request;
   const [files, folder] = [new RestoreFiles(), new DiskWorkFolder(tempDir, share)];
-  const state = { isComplete: false };
+  const keeper = new HoldKeeper();
+  const state = { isComplete: false, hasFailed: false };
   const complete = (): void => void (state.isComplete = true);
   // Without the addon a restore is only slower.
   await Promise.all([loadNativeChecksum(undefined), loadNativeSnappy(undefined)]);
   try {
-    const result = await use(await openBackup(request, { files, folder, complete }));
+    const result = await use(await openBackup(request, { files, folder, keeper, complete }));
     if (share.job === 0 && state.isComplete) await folder.delete();
     else if (share.job === 0 && dryRun) await folder.leave();
     return result;
   } catch (error) {
     const isFinal = error instanceof KvError && !error.row.retryable && error.outcome !== 'unknown';
-    if (isFinal && !(error instanceof BackupOutage) && share.job === 0 && share.workers === 1)
-      await folder.delete();
+    state.hasFailed = isFinal && !(error instanceof BackupOutage) && share.workers === 1;
+    if (state.hasFailed && share.job === 0) await folder.delete();
     throw error;
   } finally {
-    await Promise.all([files.close(), folder.close()]);
+    const how = state.isComplete || dryRun ? 'over' : state.hasFailed ? 'failed' : 'resumable';
+    await Promise.all([files.close(), folder.close(), keeper.end(how)]);
   }
 }
 
 async function openBackup(
   request: BackupRequest,
-  { files, folder, complete }: OpenParts,
+  { files, folder, keeper, complete }: OpenParts,
 ): Promise<RestoreSource> {
   const { dir, atMs, without, pieceBytes = PIECE_BYTES } = request;
   const all = await readBackups(dir, request);
@@ -115,6 +120,7 @@ async function openBackup(
     share,
     warnings: [...choiceWarnings(all, found.chosen, request), ...losses],
     prepare: (target) => folder.join([...options, ...target]),
+    hold: holding(found, request, keeper),
     read: async ({ nowMs, onProgress, wait }) => {
       const parts = { runner: new TaskRunner(folder, share, wait), onProgress };
       const hints = [`kv backup list ${shellQuote(dir)}`];
@@ -127,6 +133,24 @@ async function openBackup(
       return { ...merged, namespaces: existing(merged.namespaces, chosen, request) };
     },
     complete,
+  };
+}
+
+function holding(
+  { chosen, series }: ReturnType<typeof chooseBackup>,
+  request: BackupRequest,
+  keeper: HoldKeeper,
+): RestoreSource['hold'] {
+  const { dir, atMs, namespaces, dryRun } = request;
+  const coversEarlier = atMs !== undefined;
+  // Retention deletes only scheduled backups, so the others' holds are worth no warning.
+  const canExpire = (coversEarlier ? series : [chosen]).some(({ summary }) => summary.isScheduled);
+  return async ({ as, onFailure, ...target }) => {
+    const options = [chosen.id, atMs, namespaces.toSorted(), dryRun, target.clusterId, as];
+    const restore = createHash('sha256').update(JSON.stringify(options)).digest('hex').slice(0, 8);
+    const hold = { backup: chosen.id, coversEarlier, restore, ...target };
+    const { root } = await openTarget(dir, request);
+    await keeper.take(root, hold, canExpire ? onFailure : () => undefined);
   };
 }
 

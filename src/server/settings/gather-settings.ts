@@ -138,7 +138,7 @@ function fromFlags(flags: Readonly<Record<string, string | undefined>>): Found {
 /** A node shares these with the commands that read its backups. Any setting of its own wins. */
 function fromCommandVariables(env: Variables): Found {
   const settings: Record<string, Candidate> = {};
-  for (const name of ['s3-endpoint', 'backup-key-file']) {
+  for (const name of ['s3-endpoint', 's3-addressing', 'backup-key-file']) {
     const text = readVariable(env, variableOf(name, 'KV_'));
     if (text !== undefined) settings[name] = candidate(variableOf(name, 'KV_'), text);
   }

@@ -195,6 +195,13 @@ export const NODE_SETTINGS = [
     help: 'S3 server for backups to s3://',
   },
   {
+    name: 's3-addressing',
+    value: 'text',
+    helpValue: 'STYLE',
+    fallback: 'KV_S3_ADDRESSING, or path',
+    help: 'path, or virtual to name the bucket in the host',
+  },
+  {
     name: 'backup-key-file',
     value: 'text',
     helpValue: 'FILE',

@@ -111,6 +111,7 @@ const PARSERS = {
   'max-clients': wholeNumber(1, 1_000_000),
   'hint-space': parseBytes,
   's3-endpoint': parseS3Endpoint,
+  's3-addressing': oneOf(['path', 'virtual'] as const),
   'backup-key-file': parsePath,
   'scrub-interval': parseScrubInterval,
   'gossip-interval': parseGossipInterval,

@@ -145,7 +145,16 @@ describe('three nodes that lose all disks after a backup under load', () => {
     const killed = fresh.kv(restore('--jobs', '2'));
     await killed.line(/^writing$/);
     await killed.kill();
+    const listed = async () => {
+      const { result } = (await fresh.json(['backup', 'list', vault])).document;
+      return (result as { backups: [{ id: string }] }).backups[0];
+    };
+    const held = await listed();
+    expect(held).toMatchObject({ heldBy: [{ reason: 'unfinished-restore' }] });
+    const deletion = ['backup', 'delete', vault, held.id, '--yes', '--unless-restoring'];
+    expect(await fresh.command(deletion)).toMatchObject({ code: 6 });
     const { document } = await fresh.json(restore('--jobs', '2'));
+    expect(await listed()).not.toHaveProperty('heldBy');
     expect(document).toMatchObject({ result: { resumed: true, backup: { nodes: 3 } } });
 
     const content = await contentOf(client, 'default');

@@ -2,10 +2,12 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, assert, beforeEach, describe, expect, it, vi } from 'vitest';
+import { backupRows, backupTable } from '../../../src/cli/backup/backup-list.js';
 import { verifyBackups } from '../../../src/cli/backup/verify-backups.js';
+import { PLAIN_OPTIONS } from '../../support/cli/plain-options.js';
 import { errorOf, failureOf } from '../../../src/cli/restore/job-failure.js';
 import { NAMESPACE_MODES } from '../../../src/core/metadata/cluster-metadata.js';
-import type { Transfer } from '../../../src/env/backup-files.js';
+import type { RetentionScope, Transfer } from '../../../src/env/backup-files.js';
 import type { BackupAccess } from '../../../src/host/backup/backup-target.js';
 import { deleteParts } from '../../../src/host/backup/delete-parts.js';
 import { segmentPath } from '../../../src/host/backup/layout.js';
@@ -32,6 +34,9 @@ import { restore } from '../../support/restore/run-restore.js';
 const BUCKET = 's3://backups/a b/kv';
 const DENIED = { status: 403, code: 'AccessDenied' };
 const SCOPE = { namespaces: [], departed: [], keptFromMs: 0 };
+const KEEP_ONE = { keep: 1, kept: [] };
+const TARGET = { cluster: 'other', clusterId: 'c1', as: undefined, epoch: 5 };
+const DAY_MS = 86_400_000;
 const CONTENT = { 'marked-key': 'marked-value' };
 const TRANSFER: Transfer = {
   mayLink: true,
@@ -67,8 +72,8 @@ function useKeys(...keys: readonly string[]): void {
   access = { ...access, backupKeyFile: keys.length > 0 ? join(root, 'keys') : undefined };
 }
 
-function nodeFiles(): DiskBackupFiles {
-  const env = { clock: new SystemClock(), random: new SeededRandom(1) };
+function nodeFiles(clock = new SystemClock()): DiskBackupFiles {
+  const env = { clock, random: new SeededRandom(1) };
   return new DiskBackupFiles({ dataDir: root, diskReserveBytes: 0, ...env, ...access });
 }
 
@@ -127,6 +132,75 @@ function stored(): readonly (readonly [name: string, content: Buffer])[] {
     .map((path) => [path, readFileSync(path)]);
 }
 
+/** Ends a restore as Ctrl-C does, and returns its warnings. */
+async function interruptRestore(request: Partial<BackupRequest>, into = {}): Promise<string[]> {
+  const warnings: string[] = [];
+  const run = withBackup(origin.request({ dir, ...access, ...request }), async (source) => {
+    await source.hold({ ...TARGET, onFailure: (text) => warnings.push(text), ...into });
+    throw new Error('interrupted');
+  });
+  await expect(run).rejects.toThrow('interrupted');
+  return warnings;
+}
+
+/** The scope of a node whose cluster has an unfinished restore of this backup, or none. */
+function ownScope(backup?: string): RetentionScope {
+  const restore =
+    backup === undefined ? undefined : { backup, version: '', workers: 1, missing: [1] };
+  const namespaces = cluster.view('n1').metadata.namespaces.map((one) => ({ ...one, restore }));
+  return { ...SCOPE, metadata: { clusterId: 'c0', clusterName: 'own', epoch: 9, namespaces } };
+}
+
+/** The clusters that `kv backup list` names for each backup. */
+async function holders(): Promise<Record<string, readonly string[] | undefined>> {
+  const rows = await backupRows(await readBackups(dir, access));
+  return Object.fromEntries(rows.map(({ id, heldBy }) => [id, heldBy?.map((one) => one.cluster)]));
+}
+
+describe.each(['bucket', 'directory'])('retention in a %s', (kind) => {
+  let ids: readonly [string, string, string];
+  let prune: (scope: RetentionScope, laterMs?: number) => Promise<readonly string[]>;
+
+  beforeEach(async () => {
+    if (kind === 'directory') dir = join(root, 'backups');
+    const [first, second, { id, place }] = [await backUp(), await backUp(), await backUp()];
+    ids = [first.id, second.id, id];
+    prune = async (scope, laterMs = 0) => {
+      const clock = Object.assign(new SystemClock(), { wallMs: () => Date.now() + laterMs });
+      await nodeFiles(clock).prune(place, KEEP_ONE, scope);
+      return await verdicts();
+    };
+  });
+
+  it('spares the backup of a restore into another cluster until that is complete', async () => {
+    expect(await interruptRestore({ id: ids[1] })).toEqual([]);
+    expect(await prune(ownScope())).toEqual(ids.slice(1));
+    expect(await holders()).toEqual({ [ids[1]]: ['other'], [ids[2]]: undefined });
+    const table = backupTable(await backupRows(await readBackups(dir, access)), PLAIN_OPTIONS);
+    expect(table.at(-1)).toContain(
+      `${ids[1]} is kept for an unfinished restore into cluster other`,
+    );
+    await withBackup(origin.request({ dir, id: ids[1], ...access }), async (source) => {
+      await source.hold({ ...TARGET, onFailure: assert.fail });
+      source.complete();
+    });
+    expect(await prune(ownScope())).toEqual([ids[2]]);
+  });
+
+  it('spares the earlier backups too for --at, and forgets a stopped restore after a week', async () => {
+    await interruptRestore({ id: ids[1], atMs: 1 });
+    expect(await prune(ownScope(), 6 * DAY_MS)).toEqual(ids);
+    expect(await prune(ownScope(), 8 * DAY_MS)).toEqual([ids[2]]);
+    expect(stored().filter(([name]) => name.endsWith('.hold'))).toEqual([]);
+  });
+
+  it('follows its own cluster: no time limit, and no hold after the restore is abandoned', async () => {
+    await interruptRestore({ id: ids[1] }, { clusterId: 'c0' });
+    expect(await prune(ownScope(ids[1]), 99 * DAY_MS)).toEqual(ids.slice(1));
+    expect(await prune(ownScope())).toEqual([ids[2]]);
+  });
+});
+
 describe('a backup in a bucket', () => {
   it('uploads only new segments, and its deletion leaves nothing', async () => {
     s3.pageSize = 1;
@@ -139,6 +213,25 @@ describe('a backup in a bucket', () => {
     const { folder, node } = (await readBackups(dir, access))[0]!.parts[0]!;
     expect((await deleteParts(folder, [second.id])).freedBytes).toBe(node.bytes);
     expect([...s3.objects.keys()]).toEqual([`a b/kv/${folder.name}/EXPIRED`]);
+  });
+
+  it('frees nothing if the bucket keeps old versions', async () => {
+    s3.isVersioned = true;
+    const { id } = await backUp();
+    const { folder, node } = (await readBackups(dir, access))[0]!.parts[0]!;
+    const deleted = await deleteParts(folder, [id]);
+    expect(deleted).toMatchObject({ freedBytes: 0, versionedBytes: node.bytes });
+  });
+
+  it('is spared for a restore into its own cluster that may only read', async () => {
+    const [first, second] = [await backUp(), await backUp()];
+    s3.fault = ({ operation }) => (operation === 'PutObject' ? DENIED : undefined);
+    expect(await interruptRestore({ id: first.id })).toEqual([expect.stringContaining('--keep')]);
+    s3.fault = () => undefined;
+    await nodeFiles().prune(second.place, KEEP_ONE, ownScope(first.id));
+    expect(await holders()).toEqual({ [first.id]: ['own'], [second.id]: undefined });
+    await nodeFiles().prune(second.place, KEEP_ONE, ownScope());
+    expect(await holders()).toEqual({ [second.id]: undefined });
   });
 
   it('is listed without a request for its segments, and restored with two for each', async () => {
@@ -155,7 +248,7 @@ describe('a backup in a bucket', () => {
     const { segments } = await backUp();
     s3.requests.length = 0;
     await readBackups(dir, access);
-    expect(s3.requests.length).toBeLessThanOrEqual(5);
+    expect(s3.requests.length).toBeLessThanOrEqual(6);
     expect(await restored()).toEqual(content);
     const reads = s3.requests.filter(({ key }) => key.endsWith('.seg'));
     expect(reads.length).toBeLessThanOrEqual(2 * segments);

@@ -1,5 +1,8 @@
-import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import dns from 'node:dns';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import type { ObjectStore } from '../../../src/host/objects/object-store.js';
+import { upload } from '../../../src/host/objects/s3-operations.js';
+import { S3Requests } from '../../../src/host/objects/s3-requests.js';
 import { openS3Store } from '../../../src/host/objects/s3-store.js';
 import {
   collect,
@@ -91,10 +94,57 @@ it.each([
   expect([count(operation), count('GetObject')]).toEqual([requests, 1]);
 });
 
-it('sees an error inside a response with status 200', async () => {
-  inject('CompleteMultipartUpload', { status: 200, code: 'InternalError' });
+it('repeats a request whose response has status 200, but holds an error or no result', async () => {
+  const [xml, error] = ['<?xml version="1.0"?>\n', '<Error><Code>InternalError</Code></Error>'];
+  const ok = (body: string): S3Fault => ({ status: 200, body });
+  const bodies = [error, `${error}\n`, ` \n${xml}  ${error}\r\n`, '', ' \n ', `${xml}  `];
+  inject('CompleteMultipartUpload', ...bodies.map(ok), ok('<CompleteMultipartUploadResult><K'));
   await putSample(store, 'a', 9 * MIB);
-  expect(s3.objects.has('p/a')).toBe(true);
+  expect([s3.objects.has('p/a'), count('CompleteMultipartUpload')]).toEqual([true, 8]);
+  inject('ListObjectsV2', ok(`${error}\n`));
+  expect(await entriesOf(store)).toHaveLength(1);
+  inject('DeleteObject', ok(`${error}\n`));
+  await store.remove(['a']);
+  expect(s3.objects.size).toBe(0);
+});
+
+it.each([
+  [400, 'KMS.DisabledException', 'encryption key'],
+  [400, 'KMS.ThrottlingException', 'fewer requests'],
+  [400, 'ServerSideEncryptionConfigurationNotFoundError', 'refused'],
+  [400, 'RequestTimeout', 'too slowly'],
+  [400, 'IllegalLocationConstraintException', 'AWS_REGION'],
+  [403, 'AllAccessDisabled', 'account'],
+  [403, 'SecondLevelDomainForbidden', '--s3-addressing virtual'],
+  [409, 'ConditionalRequestConflict', 'try again'],
+  [501, 'NotImplemented', 'does not offer'],
+])('names %i %s, and does not blame the endpoint', async (status, code, cause) => {
+  s3.fault = () => ({ status, code });
+  const line = await failureOf(putSample(store, 'a', 1));
+  expect(line).toContain(`(${status} ${code})`);
+  expect(line).toContain(cause);
+  expect(line).not.toContain('endpoint');
+});
+
+it('names the bucket in the host if it is asked to', async () => {
+  // The requests run in this thread, where every name leads to the local server.
+  const { lookup } = dns;
+  const local = (_name: string, ...rest: [object, () => void]) => lookup('127.0.0.1', ...rest);
+  const spy = vi.spyOn(dns, 'lookup').mockImplementation(local as typeof lookup);
+  for (const [name, value] of Object.entries(s3.env)) vi.stubEnv(name, value);
+  vi.stubEnv('AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED', 'true');
+  onTestFinished(() => {
+    spy.mockRestore();
+    vi.unstubAllEnvs();
+  });
+  const endpoint = s3.endpoint.replace('127.0.0.1', 'localhost');
+  const job = { action: 'write', key: 'a', signal: new AbortController().signal };
+  for (const addressing of [undefined, 'virtual'] as const) {
+    const requests = new S3Requests({ bucket: 'backups', endpoint, addressing }, job);
+    await upload(requests, { bytes: 1, chunks: [sample(1)] });
+  }
+  const hosts = s3.requests.map(({ key, headers }) => `${headers.host?.split(':')[0]} ${key}`);
+  expect(hosts).toEqual(['localhost a', 'backups.localhost a']);
 });
 
 it('completes an upload whose last response is lost', async () => {

@@ -1,9 +1,11 @@
 import { beforeEach, expect, it } from 'vitest';
 import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/metadata-codec.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';
+import { Deferred } from '../../../src/stdx/deferred.js';
 import {
   backUp,
   BackupCluster,
+  endOfBackup,
   SPEC,
   type MemoryMount,
 } from '../../support/backup/backup-cluster.js';
@@ -46,6 +48,22 @@ it('a node that counts fewer backups is told what the others expired', async () 
   mount.keptFromMs.set('n1', 7).set('n2', 7).set('n3', 5);
   await cluster.until(() => mount.retentions.length === 7, 2 * MINUTE_MS);
   expect(['n1', 'n3'].map((name) => mount.scopes.get(name)?.keptFromMs)).toEqual([0, 7]);
+});
+
+it('retention goes on, and reports no restart, if another backup begins meanwhile', async () => {
+  const pruning = new Deferred<void>();
+  mount.pruning = pruning.promise;
+  mount.keptFromMs.set('n1', 7).set('n2', 7).set('n3', 5);
+  await cluster.until(() => mount.retentions.length === 6, 2 * MINUTE_MS);
+  await cluster.call('n2', { action: 'create', order: SPEC });
+  await cluster.scheduler.advance(5_000);
+  pruning.resolve();
+  expect(await endOfBackup(cluster, 'n2')).toMatchObject({ state: 'done', absent: [] });
+  await cluster.scheduler.advance(5_000);
+  expect(mount.scopes.get('n3')).toMatchObject({
+    keptFromMs: 7,
+    metadata: { clusterName: expect.any(String) as string },
+  });
 });
 
 it('failures raise an alert, then degrade health, and delete no backup', async () => {

@@ -86,6 +86,7 @@ class Workers {
       share,
       warnings: [],
       prepare: async () => 'memory',
+      hold: async () => undefined,
       complete: () => this.files.clear(),
       read: async ({ wait, ...rest }) => {
         const runner = new TaskRunner(folder, share, wait);

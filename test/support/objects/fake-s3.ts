@@ -17,6 +17,7 @@ export interface S3Request {
  */
 export type S3Fault =
   | { status: number; code: string; headers?: Record<string, string> }
+  | { status: number; body: string }
   | 'cut'
   | 'stall'
   | 'hang'
@@ -67,6 +68,8 @@ export class FakeS3 {
   readonly uploads = new Map<string, { key: string; parts: Buffer[]; mark?: string }>();
   readonly requests: S3Request[] = [];
   pageSize = 1000;
+  /** Makes deletions answer with a delete marker. */
+  isVersioned = false;
   fault: (request: S3Request) => S3Fault | undefined = () => undefined;
   #uploadCount = 0;
   readonly #marks = new WeakMap<Buffer, string>();
@@ -97,7 +100,8 @@ export class FakeS3 {
     out: ServerResponse,
   ): void {
     const { pathname, searchParams: query } = new URL(url, 'http://127.0.0.1');
-    const [, bucket, ...path] = decodeURIComponent(pathname).split('/');
+    const inHost = headers.host?.startsWith('backups.') === true ? '/backups' : '';
+    const [, bucket, ...path] = decodeURIComponent(inHost + pathname).split('/');
     const key = path.join('/');
     const selector = ['uploads', 'uploadId'].find((name) => query.has(name)) ?? '';
     const request = { operation: OPERATIONS[method + (key && '/') + selector] ?? '', key, headers };
@@ -108,7 +112,10 @@ export class FakeS3 {
     const sum = headers['content-md5'];
     let reply: Reply;
     if (typeof fault === 'object')
-      reply = [fault.status, errorXml(fault.code), fault.headers ?? {}];
+      reply =
+        'body' in fault
+          ? [fault.status, fault.body]
+          : [fault.status, errorXml(fault.code), fault.headers ?? {}];
     else if (fault === 'html') reply = [200, '<html><p>Log in</p></html>'];
     else if (bucket !== 'backups') reply = [404, errorXml('NoSuchBucket')];
     else if (sum && sum !== md5(body).toString('base64')) reply = [400, errorXml('BadDigest')];
@@ -135,7 +142,7 @@ export class FakeS3 {
         return [200, '', { etag: etagOf(body) }];
       case 'DeleteObject':
         this.objects.delete(key);
-        return [204];
+        return [204, '', this.isVersioned ? { 'x-amz-delete-marker': 'true' } : {}];
       case 'CreateMultipartUpload':
         this.uploads.set(String(++this.#uploadCount), {
           key,

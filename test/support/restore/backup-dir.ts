@@ -225,7 +225,12 @@ export class BackupDir {
         eachPiece: async (_stage, run) => [await run(RING)],
         forget: async () => undefined,
       };
-      return { ...source, prepare: async () => this.dir, read: async () => snapshot };
+      return {
+        ...source,
+        prepare: async () => this.dir,
+        hold: async () => undefined,
+        read: async () => snapshot,
+      };
     });
   }
 

@@ -206,7 +206,10 @@ export class DiskBackupFiles implements BackupFiles {
   }
 
   prune(place: BackupPlace, retention: Retention, scope: RetentionScope): Promise<Pruned> {
-    return this.#writing(place, (_, target) => pruneBackups({ place, target }, retention, scope));
+    const nowMs = this.#parts.clock.wallMs();
+    return this.#writing(place, (_, target) =>
+      pruneBackups({ place, target, nowMs }, retention, scope),
+    );
   }
 
   async #writing<T>(

@@ -1,44 +1,97 @@
 import { rmdir } from 'node:fs/promises';
 import { coversNamespaces, type ManifestHead } from '../../../core/backup/manifest.js';
+import { unfinishedRestore } from '../../../core/backup/restore-state.js';
 import { KvError } from '../../../core/errors.js';
 import type { BackupPlace, Pruned, Retention, RetentionScope } from '../../../env/backup-files.js';
 import type { BackupFolder, BackupTarget } from '../../../host/backup/backup-target.js';
 import { deleteParts } from '../../../host/backup/delete-parts.js';
 import { draftPath, expiredPath, nodeFolder, segmentsFolder } from '../../../host/backup/layout.js';
-import { readManifests, writeBytes } from '../../../host/backup/manifest-files.js';
+import { listManifests, readManifests, writeBytes } from '../../../host/backup/manifest-files.js';
+import {
+  holdCovers,
+  listHolds,
+  NODE_HOLD,
+  removeHolds,
+  renewHold,
+  type RestoreHold,
+} from '../../../host/backup/restore-holds.js';
 import { fileFailure, isMissing } from '../../../host/file-errors.js';
 import { asError, errorCode } from '../../../stdx/as-error.js';
 import { utf8Encode } from '../../../stdx/bytes.js';
 
+interface Site {
+  readonly place: BackupPlace;
+  readonly target: BackupTarget;
+  readonly nowMs: number;
+}
+
 /**
  * Deletes expired backups from a node's folders, one for each key, and from those of departed nodes. A
- * scheduled backup expires once `keep` newer ones hold all its namespaces.
+ * scheduled backup expires once `keep` newer ones hold all its namespaces, unless a restore needs it.
  * @throws KvError
  */
 export async function pruneBackups(
-  { place, target }: { readonly place: BackupPlace; readonly target: BackupTarget },
+  site: Site,
   retention: Retention,
   scope: RetentionScope,
 ): Promise<Pruned> {
+  const { place, target } = site;
   const folder = target.folder(nodeFolder('', place));
   const own = await target.folders([place]);
-  let rule = ruleOf(await scheduledIn(own), retention, scope);
+  let scheduled = await scheduledIn(own);
   // Only a backup whose whole manifest is intact may replace an older one.
-  if (rule.expired.length > 0) rule = ruleOf(await scheduledIn(own, true), retention, scope);
-  const { expired, isExpired, keptFromMs } = rule;
-  if (expired.length > 0)
-    await writeBytes(folder, expiredPath(folder.name), utf8Encode(`${expired.join('\n')}\n`)).catch(
-      (error: unknown) => {
-        // The note only explains the missing parts, and a full disk needs the deletion most.
-        if (!['ENOSPC', 'EDQUOT'].includes(errorCode(asError(error).cause)))
-          throw fileFailure(`write to ${folder.path}`, error);
-      },
-    );
+  if (ruleOf(scheduled, retention, scope).expired.length > 0)
+    scheduled = await scheduledIn(own, true);
+  // The holds are read last, so that a restore which has just begun counts too.
+  const holds = await currentHolds(site, (await Promise.all(own.map(listManifests))).flat(), scope);
+  const { expired, isExpired, keptFromMs } = ruleOf(scheduled, { holds, ...retention }, scope);
+  if (expired.length > 0) {
+    const note = utf8Encode(`${expired.join('\n')}\n`);
+    await writeBytes(folder, expiredPath(folder.name), note).catch(unlessUnwritable);
+  }
   await remove(folder, expired);
   const ids = new Set(expired);
   for (const left of await target.folders([place, ...scope.departed]))
     if (left.name !== folder.name) for (const id of await pruneLeft(left, isExpired)) ids.add(id);
   return { ids: [...ids], keptFromMs };
+}
+
+/**
+ * Returns the holds that count, and brings their files up to date. The node's own cluster knows
+ * better than a file whether a restore into it is unfinished: such a hold has no time limit, and it
+ * ends when the restore is abandoned or its namespaces are dropped.
+ */
+async function currentHolds(
+  { target: { root }, nowMs }: Site,
+  present: readonly { readonly id: string }[],
+  { metadata }: RetentionScope,
+): Promise<readonly RestoreHold[]> {
+  const { clusterId = '', clusterName: cluster = '', epoch = 0, namespaces = [] } = metadata ?? {};
+  const restoring = new Set(namespaces.flatMap((one) => unfinishedRestore(one)?.backup ?? []));
+  const isRecorded = (hold: RestoreHold): boolean =>
+    hold.clusterId === clusterId && hold.epoch > 0 && hold.epoch <= epoch;
+  const known = await listHolds(root);
+  const holds = known.filter((hold) =>
+    isRecorded(hold) ? restoring.has(hold.backup) : hold.untilMs > nowMs,
+  );
+  const ended = known.filter((hold) => !holds.includes(hold));
+  for (const backup of restoring) {
+    const isHeld = holds.some((hold) => hold.backup === backup && hold.clusterId === clusterId);
+    // The metadata does not say whether the restore reads earlier backups.
+    const hold = { backup, coversEarlier: true, restore: NODE_HOLD, untilMs: 0 };
+    if (!isHeld && present.some(({ id }) => id === backup))
+      holds.push({ clusterId, cluster, epoch, ...hold });
+  }
+  await removeHolds(root, ended).catch(unlessUnwritable);
+  for (const hold of holds.filter(isRecorded))
+    await renewHold(root, hold, { known, nowMs }).catch(unlessUnwritable);
+  return holds;
+}
+
+/** Notes and holds only explain what retention does, and a full disk needs the deletion most. */
+function unlessUnwritable(error: unknown): void {
+  if (!['ENOSPC', 'EDQUOT', 'EACCES', 'EPERM'].includes(errorCode(asError(error).cause)))
+    throw error;
 }
 
 type Scheduled = ManifestHead & { readonly isFinished: boolean };
@@ -52,7 +105,7 @@ interface Rule {
 
 function ruleOf(
   scheduled: readonly Scheduled[],
-  { keep, kept }: Retention,
+  { keep, kept, holds = [] }: Retention & { readonly holds?: readonly RestoreHold[] },
   scope: RetentionScope,
 ): Rule {
   const { namespaces } = scope;
@@ -62,6 +115,7 @@ function ruleOf(
   const isExpired = (backup: ManifestHead): boolean =>
     backup.upToMs < keptFromMs &&
     !kept.includes(backup.id) &&
+    !holds.some((hold) => holdCovers(hold, backup.id)) &&
     (namespaces.length === 0 || backup.namespaces.every((name) => namespaces.includes(name)));
   return { keptFromMs, isExpired, expired: own.filter(isExpired).map(({ id }) => id) };
 }

@@ -68,6 +68,7 @@ export function describeSized(
     'max-clients': String(sized.sizes.maxClients),
     'hint-space': formatSize(sized.sizes.hintBytes),
     's3-endpoint': config.s3Endpoint ?? '',
+    's3-addressing': config.s3Addressing ?? 'path',
     'backup-key-file': config.backupKeyFile === undefined ? '' : resolve(config.backupKeyFile),
     'scrub-interval': formatDuration(config.scrubCycleMs),
     'gossip-interval': `${config.gossipIntervalMs / 1000}s`,

@@ -95,6 +95,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     maxClients: raw['max-clients']?.value,
     hintBytes: raw['hint-space']?.value,
     s3Endpoint: raw['s3-endpoint']?.value,
+    s3Addressing: raw['s3-addressing']?.value,
     backupKeyFile: raw['backup-key-file']?.value,
     scrubCycleMs: raw['scrub-interval']?.value ?? STORE_LIMITS.scrubCycleMs,
     gossipIntervalMs: raw['gossip-interval']?.value ?? GOSSIP_LIMITS.intervalMs,
