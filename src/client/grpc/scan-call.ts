@@ -20,7 +20,8 @@ export async function scanPage(
     const page = scanFromMessage(
       await connection.unary(
         { ...KvService.scan, caller },
-        { maxPages: 1, limit: 0, ...request },
+        // A router passes on its caller's request, whose bounds are those of a whole stream.
+        { ...request, maxPages: 1, limit: 0 },
         timeoutMs,
       ),
     );

@@ -13,6 +13,7 @@ import { Stage } from '../../support/processes/stage.js';
 import { isAlive } from '../../support/processes/staged-process.js';
 import { unusedAddress } from '../../support/processes/unused-address.js';
 import { addressed, describeApi, unaryCall } from './api-suite.js';
+import { describeGrpcSurface } from './grpc-surface.js';
 
 const SOON = { timeout: 30_000 };
 const stage = new Stage();
@@ -52,6 +53,8 @@ afterAll(() => stage.clear());
 
 describeApi('a node', () => node.ready.listen);
 describeApi('a router', () => router.ready.listen);
+describeGrpcSurface('node', () => node.ready.listen);
+describeGrpcSurface('router', () => router.ready.listen);
 
 describe('a router', () => {
   it('serves the ordinary commands, and is listed in the status', async () => {
