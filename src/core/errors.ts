@@ -1,5 +1,6 @@
 import { abridge } from '../stdx/abridge.js';
 import { errorMessage } from '../stdx/as-error.js';
+import { boundedText } from '../stdx/nearest.js';
 import type { Version } from './version/version.js';
 import type { TraceView } from './views/trace-views.js';
 
@@ -383,6 +384,9 @@ export interface KvErrorOptions {
   readonly cause?: unknown;
 }
 
+/** A message or suggested command may repeat any text of a caller's, so its length has a bound. */
+const TEXT_MAX = 8192;
+
 /** An expected failure, with its code and the details needed to act on it. */
 export class KvError extends Error {
   readonly code: ErrorCode;
@@ -406,12 +410,13 @@ export class KvError extends Error {
   declare readonly unsafeRetry: string | undefined;
 
   constructor(code: ErrorCode, message: string, options: KvErrorOptions = {}) {
-    super(message, options.cause === undefined ? undefined : { cause: options.cause });
+    const { cause } = options;
+    super(boundedText(message, TEXT_MAX), cause === undefined ? undefined : { cause });
     this.name = 'KvError';
     this.code = code;
     this.outcome = options.outcome ?? 'not_applied';
     this.replicas = options.replicas ?? [];
-    this.hints = options.hints ?? [];
+    this.hints = options.hints?.filter((hint) => hint.length <= TEXT_MAX) ?? [];
     // Absent fields stay unset, so that they are not printed.
     if (options.supersededBy !== undefined) this.supersededBy = options.supersededBy;
     if (options.condition !== undefined) this.condition = options.condition;

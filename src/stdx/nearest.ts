@@ -23,7 +23,19 @@ export function nearest(word: string, candidates: readonly string[]): string | u
 
 /** Truncates a word longer than 64 characters for use in a message. */
 export function shortened(word: string): string {
-  return word.length > WORD_MAX ? `${word.slice(0, SHOWN)}...` : word;
+  return word.length > WORD_MAX ? `${word.slice(0, SHOWN).toWellFormed()}...` : word;
+}
+
+/**
+ * Returns a message of at most `max` characters. It shortens long words first, and then the middle,
+ * because the start names the fault and the end gives the advice.
+ */
+export function boundedText(text: string, max: number): string {
+  if (text.length <= max) return text;
+  const ends = (whole: string, length: number): string =>
+    `${whole.slice(0, length)} ... ${whole.slice(-length)}`.toWellFormed();
+  const words = (text.length > 16 * max ? ends(text, 8 * max) : text).replace(/\S+/g, shortened);
+  return words.length <= max ? words : ends(words, Math.floor((max - 5) / 2));
 }
 
 /**

@@ -1,5 +1,6 @@
 import { isErrorCode, KvError, type Outcome } from '../../core/errors.js';
 import { Error as ErrorMessage, Outcome as WireOutcome } from '../../generated/kv/v1/kv.js';
+import { boundedText } from '../../stdx/nearest.js';
 import { traceFromMessage } from './trace-message.js';
 import { versionFromBytes, versionToBytes } from './version-bytes.js';
 
@@ -11,8 +12,14 @@ const TO_WIRE = {
 
 const LIMIT_SCOPES = ['namespace', 'key'] as const;
 
-/** An error keeps the last steps of its trace, because many clients limit a trailer to 8 KiB. */
+/** An error keeps only the last steps of its trace, so that it fits a trailer. */
 const TRACE_STEPS = 32;
+
+/**
+ * The most bytes of an encoded error. Many clients limit all trailers of a call to 8 KiB, and count
+ * this one in base64. Above 64 KiB, Node.js sends nothing more on the connection.
+ */
+const TRAILER_BYTES = 4800;
 
 /** The trailer that carries the Error message of a failed unary call. */
 export const ERROR_TRAILER = 'kv-error-bin';
@@ -59,9 +66,22 @@ export function errorFromMessage(message: ErrorMessage): KvError {
   return new KvError('KV_INTERNAL', `${message.code}: ${message.message}`, options);
 }
 
-/** Encodes an Error message. */
+/** Encodes an Error message for a trailer. It halves the lists and the text until the error fits. */
 export function encodeError(error: KvError): Buffer {
-  return Buffer.from(ErrorMessage.encode(errorToMessage(error)).finish());
+  const whole = errorToMessage(error);
+  const { message, replicas, hints, trace } = whole;
+  let bytes = ErrorMessage.encode(whole).finish();
+  for (let share = 1 / 2; bytes.length > TRAILER_BYTES && share > 1 / 256; share /= 2) {
+    const kept = Math.floor(share * TRACE_STEPS);
+    bytes = ErrorMessage.encode({
+      ...whole,
+      message: boundedText(message, share * 2 * TRAILER_BYTES),
+      replicas: replicas.slice(0, kept),
+      hints: hints.filter((hint) => hint.length < share * TRAILER_BYTES).slice(0, kept),
+      trace: trace && { ...trace, steps: kept === 0 ? [] : trace.steps.slice(-kept) },
+    }).finish();
+  }
+  return Buffer.from(bytes);
 }
 
 /** Decodes an Error message. @throws if it is malformed */
