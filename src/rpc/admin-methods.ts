@@ -13,6 +13,7 @@ import { backupResultFromMessage, backupCallFromMessage } from './wire/backup-me
 import { gossipFromMessage, gossipToMessage, tickToMessage } from './wire/gossip-message.js';
 import {
   changeFromMessage,
+  changeNeed,
   changeToMessage,
   namespaceChangedFromMessage,
   namespaceChangedToMessage,
@@ -212,8 +213,7 @@ const ROWS: Rows = {
     result: namespacesFromMessage,
   },
   changeNamespace: {
-    access: ({ action, name }) =>
-      operating(action === 'alter' || action === 'drop' ? name : undefined),
+    access: changeNeed,
     repeatable: false,
     request: (change, ms) => [changeToMessage(change), ms],
     serve: (request, { admin, ms, by }) =>

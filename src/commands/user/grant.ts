@@ -5,7 +5,7 @@ import { roleFlag, SCOPE_FLAG, USER_ARGS } from '../../cli/security/user-flags.j
 export default class UserGrant extends UserCommand {
   static override readonly summary = 'give a user a role';
 
-  static override readonly description = `A reader reads keys, and a writer also changes them. An operator changes the cluster but reads no values; with --namespace, an operator may only alter, repair and drop those namespaces. An admin may do everything, in all namespaces.`;
+  static override readonly description = `A reader reads keys, and a writer also changes them. An operator changes the cluster but reads no values; with --namespace, an operator may only alter, repair and drop those namespaces, but not change their rate limits. An admin may do everything, in all namespaces.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> app --role writer --namespace orders',

@@ -1,5 +1,6 @@
 import { KvError } from '../errors.js';
 import { isName } from '../metadata/names.js';
+import { formatRateLimit, type NamespaceLimits } from '../rate-limit.js';
 import type { Caller } from './caller.js';
 import { ACTION_BITS, permits, ROUTED_BITS, type Action } from './rights.js';
 import type { Role } from './security-state.js';
@@ -11,6 +12,8 @@ export interface Need {
   readonly namespace?: string | undefined;
   /** A user who needs no role for this request after logging in with a password. */
   readonly owner?: string | undefined;
+  /** The rate limits that the request gives the namespace. One that is left out stays as it is. */
+  readonly limits?: { readonly [Name in keyof NamespaceLimits]: NamespaceLimits[Name] | 'off' };
 }
 
 export type UserAction = Exclude<Action, 'report' | 'route'>;
@@ -46,7 +49,25 @@ export function authorize(caller: Caller, action: Action, namespace?: string): K
 export function authorizeNeed(caller: Caller, need: Need): KvError | undefined {
   const isOwner =
     caller.auth === 'password' && caller.user === need.owner && caller.router === undefined;
-  return authorize(caller, isOwner ? 'view-cluster' : need.action, need.namespace);
+  const refusal = authorize(caller, isOwner ? 'view-cluster' : need.action, need.namespace);
+  if (refusal !== undefined || !changesLimits(caller, need)) return refusal;
+  // A limit protects the other namespaces, so the operator of the limited one must not lift it.
+  if (permits(caller.rights(), need.action, undefined)) return undefined;
+  const message = `user ${caller.user} may not change the limits of ${targetOf(need.namespace)} (missing role: operator of all namespaces)`;
+  return new KvError('KV_FORBIDDEN', message, { hints: ['kv whoami'] });
+}
+
+/** A request may repeat the current limits, as a program does that sends back what it has read. */
+function changesLimits(caller: Caller, { namespace, limits }: Need): boolean {
+  if (limits === undefined) return false;
+  const current = caller.metadata()?.namespaces.find(({ name }) => name === namespace);
+  return (['limit', 'keyLimit'] as const).some((name) => {
+    const given = limits[name];
+    if (given === undefined) return false;
+    return (
+      formatRateLimit(given === 'off' ? undefined : given) !== formatRateLimit(current?.[name])
+    );
+  });
 }
 
 /** Changing a user takes an admin, except that users may change their own password. */

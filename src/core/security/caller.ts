@@ -47,6 +47,11 @@ export class Caller {
     return this.#rights;
   }
 
+  /** Returns the metadata that decides the caller's rights. */
+  metadata(): ClusterMetadata | undefined {
+    return this.#metadata();
+  }
+
   /** Returns this caller with the rights of one epoch. */
   at(metadata: ClusterMetadata): Caller {
     return new Caller(this.#proof, this.address, () => metadata);

@@ -4,6 +4,7 @@ import { NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
 import { parseCompression } from '../../core/metadata/namespaces.js';
 import { defaultLevelOf } from '../../core/mode-rules.js';
 import { hasLimits, type RateLimit } from '../../core/rate-limit.js';
+import type { Need } from '../../core/security/authorize.js';
 import type {
   NamespaceChange,
   NamespaceChanged,
@@ -16,6 +17,7 @@ import type {
   Namespace,
   NamespacesResponse,
 } from '../../generated/kv/v1/admin.js';
+import { operating } from '../access-rule.js';
 import { required } from './required.js';
 import { wordOf } from './words.js';
 
@@ -149,9 +151,8 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
         name,
         defaultTtlMs: defaultTtlMs === 0 ? 'none' : defaultTtlMs,
         defaultLevel: defaultLevel === '' ? undefined : defaultLevel,
-        limit: isOff(limit) ? 'off' : limit,
-        keyLimit: isOff(keyLimit) ? 'off' : keyLimit,
         compression,
+        ...alteredLimits(message),
       };
     case 'drop':
       return { action, name };
@@ -161,6 +162,17 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
         `unknown namespace action ${JSON.stringify(action)}: use create, alter, drop, create-serial, create-siblings`,
       );
   }
+}
+
+/** Returns what a `ChangeNamespace` request needs: the fields decide, whatever suffix its action has. */
+export function changeNeed(message: ChangeNamespaceRequest): Need {
+  const action = message.action.replace(ACTION_SUFFIXES, '');
+  if (action === 'alter') return { ...operating(message.name), limits: alteredLimits(message) };
+  return operating(action === 'drop' ? message.name : undefined);
+}
+
+function alteredLimits({ limit, keyLimit }: ChangeNamespaceRequest): NonNullable<Need['limits']> {
+  return { limit: isOff(limit) ? 'off' : limit, keyLimit: isOff(keyLimit) ? 'off' : keyLimit };
 }
 
 /** Whether a limit of a `ChangeNamespace` request removes the limit. */

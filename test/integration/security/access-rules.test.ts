@@ -40,6 +40,17 @@ const ORDERS = { namespace: 'orders' };
 /** A method, who may call it once security is required, and the fields of the request. */
 type Row = readonly [method: string, allowed: readonly string[], fields?: object];
 
+/** The limit of `orders`. It has none for keys. */
+const LIMIT = { count: 5, periodMs: 1000 };
+
+const ALTERATIONS: readonly (readonly [allowed: readonly string[], fields: object])[] = [
+  [ORDERS_OPERATORS, { defaultLevel: 'one', compression: 'snappy' }],
+  [ORDERS_OPERATORS, { defaultLevel: 'one', limit: LIMIT, keyLimit: {} }],
+  [OPERATORS, { limit: {} }],
+  [OPERATORS, { limit: { ...LIMIT, count: 6 } }],
+  [OPERATORS, { keyLimit: LIMIT }],
+];
+
 const ROWS: readonly Row[] = [
   ['Kv/Session', [...USERS, 'router']],
   ...['Kv/Get', 'Kv/Exists', 'Kv/Scan', 'Admin/Owners'].flatMap((method): Row[] => [
@@ -71,6 +82,14 @@ const ROWS: readonly Row[] = [
   ['Admin/ChangeNamespace', OPERATORS, { action: 'create', name: 'orders' }],
   ['Admin/ChangeNamespace', OPERATORS, { action: 'alter', name: 'default' }],
   ['Admin/ChangeNamespace', ORDERS_OPERATORS, { action: 'drop', name: 'orders' }],
+  // The suffixes of an action only make older nodes refuse it, so they must not decide a right.
+  ...['alter', 'alter-with-limits', 'alter-with-limits-with-compression'].flatMap((action) =>
+    ALTERATIONS.map(([allowed, fields]): Row => [
+      'Admin/ChangeNamespace',
+      allowed,
+      { action, name: 'orders', ...fields },
+    ]),
+  ),
   ['Admin/ChangeTopology', OPERATORS, ORDERS],
   ['Admin/Drain', OPERATORS],
   ['Admin/Forward', OPERATORS, { method: 'FromALaterRelease' }],
@@ -122,7 +141,15 @@ describe('the access rules', () => {
       execute: (_, done) => done(new KvError('KV_NOT_READY', 'the operation was let through')),
     });
     port.apply(createNamespace('orders'));
-    const namespaces = [port.metadata.current().epoch];
+    const id = port.metadata.current().epoch;
+    const namespaces = [id];
+    port.apply({
+      kind: 'alter-namespace',
+      id,
+      defaultTtlMs: undefined,
+      defaultLevel: 'quorum',
+      limit: LIMIT,
+    });
     for (const role of ['reader', 'writer', 'operator'] as const)
       port.apply(
         putUser(role, { grants: [{ role }] }),
