@@ -1,6 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import type { Http2Stream } from 'node:http2';
-import type { Socket } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import {
   Client,
   connectivityState,
@@ -196,6 +196,8 @@ export class Connection {
       headers.set('grpc-timeout', `${Math.max(1, Math.ceil(timeoutMs))}m`);
     return new Promise((resolve, reject) => {
       let isLate = false;
+      const fail = (status: StatusObject): void =>
+        reject(this.#failure(client, status, { call, isMutation }));
       const call = client.makeUnaryRequest<Q, R>(
         method.path,
         method.requestSerialize,
@@ -206,11 +208,9 @@ export class Connection {
         (error, response) => {
           dial.cancel();
           deadline.cancel();
-          if (error !== null) {
-            const { code, details, metadata } = error;
-            const status = { code: isLate ? codes.DEADLINE_EXCEEDED : code, details, metadata };
-            reject(this.#failure(client, status, { call, isMutation }));
-          } else if (response === undefined) reject(new KvError('KV_INTERNAL', 'empty response'));
+          if (isLate) return;
+          if (error !== null) fail(error);
+          else if (response === undefined) reject(new KvError('KV_INTERNAL', 'empty response'));
           else resolve(response);
         },
       );
@@ -221,6 +221,9 @@ export class Connection {
       const deadline = this.#clock.after(Math.max(0, timeoutMs), () => {
         isLate = true;
         call.cancel();
+        // gRPC reports the cancellation on the next tick, which never comes if a test fakes it.
+        const details = 'Cancelled on client';
+        fail({ code: codes.DEADLINE_EXCEEDED, details, metadata: new Metadata() });
       });
     });
   }
@@ -291,7 +294,7 @@ export class Connection {
     );
     this.#login =
       tls && login && `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`;
-    this.#client = new Client(address, this.#credentials, {
+    this.#client = new Client(channelTarget(this.target), this.#credentials, {
       ...CHANNEL_OPTIONS,
       'grpc.primary_user_agent': agent,
       'grpc.max_receive_message_length': this.#receiveBytes,
@@ -346,6 +349,12 @@ export class Connection {
       );
     return this.errorOf(call, error);
   }
+}
+
+/** gRPC's DNS resolver waits for a global timer even for an IP address, and tests may fake that. */
+function channelTarget(target: Target): string {
+  const family = isIP(target.host);
+  return `${family === 0 ? '' : `ipv${family}:`}${formatAddress(target)}`;
 }
 
 function isReady(client: Client): boolean {

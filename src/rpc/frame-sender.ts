@@ -1,4 +1,5 @@
 import { FifoQueue } from '../stdx/fifo-queue.js';
+import { realTime } from './real-time.js';
 import { cutIntoChunks } from './wire/chunk.js';
 import { giveSlab, takeSlab } from './wire/frame-slabs.js';
 import { ProtoWriter } from './wire/proto-writer.js';
@@ -77,8 +78,8 @@ export class FrameSender<T> {
     if (this.#scheduled) return;
     this.#scheduled = true;
     const lingerMs = isEnough ? 0 : (this.#format.lingerMs?.() ?? 0);
-    if (lingerMs >= 1) this.#lingering = setTimeout(this.#flush, lingerMs);
-    else setImmediate(this.#flush);
+    if (lingerMs >= 1) this.#lingering = realTime.setTimeout(this.#flush, lingerMs);
+    else realTime.setImmediate(this.#flush);
   }
 
   /** Starts sending on `stream`, beginning with the items already queued. */
@@ -99,7 +100,7 @@ export class FrameSender<T> {
 
   #stopLingering(): void {
     if (this.#lingering === undefined) return;
-    clearTimeout(this.#lingering);
+    realTime.clearTimeout(this.#lingering);
     this.#lingering = undefined;
     this.#scheduled = false;
   }

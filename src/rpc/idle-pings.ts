@@ -27,7 +27,7 @@ export function pingRarelyWhileIdle(
       skipped = 0;
       return ping(done);
     }
-    queueMicrotask(() => done(null));
+    void Promise.resolve().then(() => done(null));
     return true;
   }) as Http2Session['ping'];
 }

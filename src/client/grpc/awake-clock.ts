@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../../env/clock.js';
+import { realTime } from '../../rpc/real-time.js';
 
 const BEAT_MS = 50;
 /** A longer gap between beats means that the process was busy or frozen. */
@@ -19,16 +20,16 @@ const DELAY_MAX_MS = 2 ** 31 - 1;
 export function awakeClock(): Clock {
   const time = new AwakeTime();
   return {
-    wallMs: () => Date.now(),
+    wallMs: () => realTime.wallMs(),
     monotonicMs: () => time.nowMs(),
     after: (delayMs, run) => time.after(delayMs, run),
-    afterReads: (run) => setImmediate(run),
+    afterReads: (run) => realTime.setImmediate(run),
   };
 }
 
 class AwakeTime {
   /** The real and the awake time of the last beat. */
-  #beatRealMs = performance.now();
+  #beatRealMs = realTime.monotonicMs();
   #beatMs = this.#beatRealMs;
   #nowMs = this.#beatMs;
   #stalledMs = Number.NEGATIVE_INFINITY;
@@ -37,11 +38,11 @@ class AwakeTime {
   #timers = 0;
 
   nowMs(): number {
-    const realMs = performance.now();
+    const realMs = realTime.monotonicMs();
     if (this.#beat === undefined) {
       this.#beatMs += realMs - this.#beatRealMs;
       this.#beatRealMs = realMs;
-      this.#beat = setInterval(() => this.#onBeat(), BEAT_MS).unref();
+      this.#beat = realTime.setInterval(() => this.#onBeat(), BEAT_MS).unref();
     }
     this.#wasRead = true;
     const gapMs = realMs - this.#beatRealMs;
@@ -54,26 +55,26 @@ class AwakeTime {
     let timeout: NodeJS.Timeout | undefined;
     const cancel = (): void => {
       if (timeout === undefined) return;
-      clearTimeout(timeout);
+      realTime.clearTimeout(timeout);
       timeout = undefined;
       this.#timers -= 1;
     };
     const check = (): void => {
       const leftMs = dueMs - this.nowMs();
       if (leftMs >= 1) {
-        timeout = setTimeout(check, Math.min(leftMs, DELAY_MAX_MS));
+        timeout = realTime.setTimeout(check, Math.min(leftMs, DELAY_MAX_MS));
         return;
       }
       cancel();
       run();
     };
     this.#timers += 1;
-    timeout = setTimeout(check, Math.max(0, Math.min(delayMs, DELAY_MAX_MS)));
+    timeout = realTime.setTimeout(check, Math.max(0, Math.min(delayMs, DELAY_MAX_MS)));
     return { cancel };
   }
 
   #onBeat(): void {
-    const realMs = performance.now();
+    const realMs = realTime.monotonicMs();
     const gapMs = realMs - this.#beatRealMs;
     if (gapMs <= STALL_MS) {
       this.#nowMs = this.#beatMs + gapMs;
@@ -84,7 +85,7 @@ class AwakeTime {
     this.#beatRealMs = realMs;
     this.#beatMs = this.#nowMs;
     if (this.#timers === 0 && !this.#wasRead) {
-      clearInterval(this.#beat);
+      realTime.clearInterval(this.#beat);
       this.#beat = undefined;
     }
     this.#wasRead = false;

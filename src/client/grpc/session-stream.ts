@@ -303,7 +303,7 @@ export class SessionStream {
     const refusal = this.#upgradeRefusal(operation.request);
     if (refusal !== undefined) {
       // Report it after this frame is packed, because the callback may queue more operations.
-      queueMicrotask(() => {
+      void Promise.resolve().then(() => {
         this.#settle([{ id: operation.id, result: refusal }]);
       });
       return;

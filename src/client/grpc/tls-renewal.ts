@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { KvError } from '../../core/errors.js';
 import { CERTIFICATE_FAULTS, timeFault } from '../../core/security/certificate-times.js';
 import type { DialTls } from '../../rpc/dial-credentials.js';
+import { realTime } from '../../rpc/real-time.js';
 import { errorMessage } from '../../stdx/as-error.js';
 import type { SecurityOptions } from '../credentials.js';
 import { checkedTls } from './security-options.js';
@@ -37,11 +38,12 @@ export class TlsRenewal {
   /** Calls `redial` after each change. Returns a function that stops it. */
   follow(redial: () => void): () => void {
     this.#redials.add(redial);
-    if (this.#load) this.#timer ??= setInterval(() => void this.reload(), RELOAD_MS).unref();
+    if (this.#load)
+      this.#timer ??= realTime.setInterval(() => void this.reload(), RELOAD_MS).unref();
     return () => {
       this.#redials.delete(redial);
       if (this.#redials.size > 0) return;
-      clearInterval(this.#timer);
+      realTime.clearInterval(this.#timer);
       this.#timer = undefined;
     };
   }
@@ -74,13 +76,15 @@ export class TlsRenewal {
     if (tls.cert !== undefined) {
       const { validFrom, validTo } = new X509Certificate(tls.cert);
       const validity = { validFromMs: Date.parse(validFrom), expiresAtMs: Date.parse(validTo) };
-      const fault = timeFault([validity], Date.now());
+      const fault = timeFault([validity], realTime.wallMs());
       if (fault !== undefined) throw new Error(`the new one ${CERTIFICATE_FAULTS[fault]}`);
     } else if (this.tls?.cert !== undefined) throw new Error('loadTls returned no cert and key');
     this.tls = tls;
     for (const [at, redial] of [...this.#redials].entries())
-      setTimeout(() => {
-        if (this.#redials.has(redial)) redial();
-      }, at * REDIAL_GAP_MS).unref();
+      realTime
+        .setTimeout(() => {
+          if (this.#redials.has(redial)) redial();
+        }, at * REDIAL_GAP_MS)
+        .unref();
   }
 }

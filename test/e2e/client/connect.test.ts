@@ -1,9 +1,12 @@
 import { createServer, type AddressInfo, type Socket } from 'node:net';
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { connect } from '../../../src/client/grpc/connect.js';
 import { KvError } from '../../../src/core/errors.js';
+import { finish } from '../../support/processes/installed-kv.js';
 import { startNode } from '../../support/processes/real-node.js';
 import { Stage } from '../../support/processes/stage.js';
+import { ROOT } from '../../support/processes/staged-process.js';
 import { unusedAddress } from '../../support/processes/unused-address.js';
 
 let stage: Stage;
@@ -80,5 +83,36 @@ describe('connect', () => {
     await expect(connect(7401 as never)).rejects.toThrow(
       'the address must be a string such as "127.0.0.1:7400", or an array of them, not the number 7401',
     );
+  });
+});
+
+describe("a program's fake timers", () => {
+  it.each<[string, Parameters<typeof vi.useFakeTimers>[0]]>([
+    ['a date in the past', { now: 0 }],
+    ['a date in the future', { now: new Date('2100-01-01') }],
+  ])('do not reach the library under Vitest, with %s', async (_, options) => {
+    const early = await connect(address);
+    vi.useFakeTimers(options);
+    onTestFinished(() => void vi.useRealTimers());
+    for (const kv of [early, await connect(address)]) {
+      await kv.put('fake', 'time');
+      vi.advanceTimersByTime(3_600_000);
+      expect((await kv.get('fake')).text()).toBe('time');
+      expect(await kv.scan({ prefix: 'fake' }).count()).toBe(1);
+      await kv.close();
+    }
+  });
+
+  it('do not reach the library under node:test', async () => {
+    const program = `
+      import { mock } from 'node:test';
+      import { connect } from ${JSON.stringify(join(ROOT, 'dist/client/package-entry.js'))};
+      mock.timers.enable();
+      const kv = await connect(process.argv[1]);
+      await kv.put('mocked', 'time');
+      console.log((await kv.get('mocked')).text(), await kv.scan({ prefix: 'mocked' }).count());
+      await kv.close();`;
+    const command = [process.execPath, '--input-type=module', '--eval', program, address];
+    expect(await finish(stage, command)).toMatchObject({ code: 0, stdout: 'time 1\n' });
   });
 });

@@ -6,6 +6,7 @@ import type { TlsOptions } from '../../../src/client/credentials.js';
 import { connect as connectProgram } from '../../../src/client/grpc/connect.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import { KvError } from '../../../src/core/errors.js';
+import { fakeLibraryTime } from '../../support/fake-time.js';
 import { realEnv, type ClientPortOptions } from '../../support/rpc/grpc-fixtures.js';
 import { EXPIRED, NOT_YET_VALID, writeTlsDir } from '../../support/security/certificates.js';
 import {
@@ -105,8 +106,7 @@ it('a client says once that loadTls hangs', async () => {
 });
 
 it('connect fails if the first call of loadTls hangs', async () => {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
+  fakeLibraryTime();
   const failed = vi.fn();
   connectProgram({ loadTls: () => new Promise(() => undefined) }).catch(failed);
   await vi.advanceTimersByTimeAsync(60_000);
@@ -120,7 +120,7 @@ it('a command follows its files, also in a worker that received the login as JSO
   const login = await loadLogin({ ca: join(dir, 'ca.crt'), cert: join(dir, 'tls.crt') }, {});
   const security = JSON.parse(JSON.stringify(login)) as typeof login;
   const endpoints = [{ host: '127.0.0.1', port: port.port }];
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'], shouldAdvanceTime: true });
+  fakeLibraryTime({ toFake: ['setInterval', 'clearInterval'], shouldAdvanceTime: true });
   const client = connect({
     endpoints,
     dialTimeoutMs: WAIT.timeout,
@@ -130,7 +130,6 @@ it('a command follows its files, also in a worker that received the login as JSO
   onTestFinished(() => {
     client.close();
     port.close();
-    vi.useRealTimers();
   });
   await client.get('k');
 

@@ -1,18 +1,14 @@
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { awakeClock } from '../../../../src/client/grpc/awake-clock.js';
+import { fakeLibraryTime } from '../../../support/fake-time.js';
 
 let stalledMs: number;
 
 beforeEach(() => {
-  vi.useFakeTimers();
+  fakeLibraryTime();
   stalledMs = 0;
   const startMs = Date.now();
   vi.spyOn(performance, 'now').mockImplementation(() => Date.now() - startMs + stalledMs);
-});
-
-afterEach(() => {
-  vi.restoreAllMocks();
-  vi.useRealTimers();
 });
 
 it('does not count a stall, for the time or for a timer', () => {
