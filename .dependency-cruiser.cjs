@@ -48,7 +48,7 @@ const allowed = {
   storeIo: ['store', 'host', ...base],
   server: serving,
   client: ['clientGrpc', ...base],
-  clientGrpc: ['client', 'rpc', 'generated', ...base],
+  clientGrpc: ['client', 'host', 'rpc', 'generated', ...base],
   node: ['store', 'wording', ...base],
   nodeIo: ['node', 'store', 'storeIo', 'wording', ...serving],
   restore: ['store', ...base],
@@ -76,7 +76,8 @@ const why = {
   server: 'server holds what nodes and routers share, so it depends on neither.',
   node: 'node services do all I/O through env, so they also run in the simulator.',
   client: 'the client library uses the types in core and does not depend on node internals.',
-  clientGrpc: 'the gRPC client depends on the client transport interface and the wire format.',
+  clientGrpc:
+    'the gRPC client needs the transport interface, the wire format and the local cluster.',
   nodeIo:
     'node/io holds the real I/O adapters of a node and does not depend on the user interfaces.',
   restore:

@@ -1,8 +1,6 @@
 import { parseEndpoints } from '../client/input/parse-endpoints.js';
 import type { Endpoint } from '../client/transport.js';
-import { parseAddress } from '../host/host-port.js';
-import { devDir, devPaths } from './dev/dev-dir.js';
-import { isAlive, readDevState } from './dev/dev-state.js';
+import { devEndpoints } from '../host/dev-state.js';
 
 const DEFAULT_ENDPOINT: Endpoint = { host: '127.0.0.1', port: 7400 };
 
@@ -27,19 +25,4 @@ export function chooseEndpoints(
   if (given === undefined)
     return { endpoints: [DEFAULT_ENDPOINT, ...devEndpoints(env)], named: false };
   return { endpoints: parseEndpoints(given), named: true };
-}
-
-/** Returns the client addresses of the local cluster's nodes, if its supervisor is running. */
-export function devEndpoints(
-  env: Readonly<Record<string, string | undefined>>,
-  { withRouter = false } = {},
-): readonly Endpoint[] {
-  const state = readDevState(devPaths(devDir(undefined, env)).stateFile);
-  if (state === undefined || !isAlive(state.pid)) return [];
-  const { nodes, router } = state;
-  return (withRouter && router ? [...nodes, router] : nodes).flatMap(({ pid, listen }) => {
-    const address = parseAddress(listen);
-    const reachable = pid !== undefined && isAlive(pid) && !('wanted' in address);
-    return reachable ? [address] : [];
-  });
 }

@@ -7,7 +7,7 @@ import { LevelDisk } from '../../store/io/api.js';
 import { callSupervisor, serveControl, type ControlRequest } from './control-socket.js';
 import { DEV_ROUTER, nodePaths, type DevPaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
-import { isAlive, readDevState, signalGroup, type DevState } from './dev-state.js';
+import { isAlive, readDevState, signalGroup, type DevState } from '../../host/dev-state.js';
 
 /** Exclusive ownership of a local cluster's directory and control socket. */
 export interface Claim {

@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { isErrorCode, KvError } from '../../core/errors.js';
 import { errorMessage } from '../../stdx/as-error.js';
-import type { DevState } from './dev-state.js';
+import type { DevState } from '../../host/dev-state.js';
 
 /** A request from `kv dev ...` to the running supervisor. */
 export type ControlRequest =

@@ -6,9 +6,9 @@ import { adviceLines } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
 import { callSupervisor, type ControlRequest } from './control-socket.js';
-import { devDir, devPaths, isSecure } from './dev-dir.js';
+import { devPaths, isSecure } from './dev-dir.js';
 import { devHint, nodesHint } from './dev-hint.js';
-import { readDevState, type DevProcessView, type DevState } from './dev-state.js';
+import { devDir, readDevState, type DevProcessView, type DevState } from '../../host/dev-state.js';
 
 /** Selects the local cluster's directory. */
 export const DIR_FLAG = {

@@ -1,10 +1,8 @@
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { KvError } from '../../core/errors.js';
-import { parsePath } from '../../host/paths.js';
-import { readVariable, type Variables } from '../../stdx/variables.js';
+import { join } from 'node:path';
+import { DEV_STATE_FILE } from '../../host/dev-state.js';
 import { adminFiles } from '../security/config-dir.js';
 
 /** The name of every local cluster. */
@@ -15,21 +13,6 @@ export const DEV_ROUTER = 'router';
 
 /** Unix socket paths are limited to 107 bytes, and some systems silently truncate longer ones. */
 const SOCKET_PATH_MAX = 100;
-
-/** Returns the local cluster's directory: `--dir`, or a path under the XDG state directory. */
-export function devDir(
-  flag: string | undefined,
-  env: Readonly<Record<string, string | undefined>>,
-): string {
-  return flag === undefined ? join(stateDir(env), 'dev') : resolve(flag);
-}
-
-/** Normally `~/.local/state/kv`. @throws KvError KV_USAGE */
-export function stateDir(env: Variables): string {
-  const state = parsePath(readVariable(env, 'XDG_STATE_HOME') ?? '~/.local/state');
-  if (typeof state === 'string') return resolve(state, 'kv');
-  throw new KvError('KV_USAGE', `XDG_STATE_HOME: ${state.wanted}`);
-}
 
 /** Files of a local cluster. */
 export interface DevPaths {
@@ -48,7 +31,7 @@ export function devPaths(dir: string): DevPaths {
   const short = join(tmpdir(), `kv-dev-${digest}.sock`);
   return {
     dir,
-    stateFile: join(dir, 'state.json'),
+    stateFile: join(dir, DEV_STATE_FILE),
     socket: Buffer.byteLength(beside) <= SOCKET_PATH_MAX ? beside : short,
     lockDir: join(dir, 'lock'),
     certsDir: join(dir, 'certs'),

@@ -2,8 +2,8 @@ import { shellQuote } from '../../stdx/shell-words.js';
 import { readVariable } from '../../stdx/variables.js';
 import { flagWords } from '../errors/advice.js';
 import { hasContexts } from '../security/config-dir.js';
-import { devDir, devLogin } from './dev-dir.js';
-import type { DevState } from './dev-state.js';
+import { devLogin } from './dev-dir.js';
+import { devDir, type DevState } from '../../host/dev-state.js';
 
 /** Adds --dir to a suggested `kv dev` command unless the directory is the default. */
 export function devHint(dir: string, command: string): string {

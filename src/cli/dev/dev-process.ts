@@ -6,7 +6,7 @@ import { within } from '../../env/within.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { nodePaths, type NodePaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
-import { signalGroup, type DevNodeState, type DevProcessView } from './dev-state.js';
+import { signalGroup, type DevNodeState, type DevProcessView } from '../../host/dev-state.js';
 import { endOfLog, failedStart } from './failed-start.js';
 import type { RedisPorts } from './ports.js';
 

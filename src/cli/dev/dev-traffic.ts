@@ -9,7 +9,7 @@ import { openLoop } from '../bench/loops.js';
 import { Tally } from '../bench/tally.js';
 import { loadTls } from '../security/load-login.js';
 import { devLogin } from './dev-dir.js';
-import type { DevState } from './dev-state.js';
+import type { DevState } from '../../host/dev-state.js';
 
 /** Every run reuses it, and its values expire, so nothing piles up even after a crash. */
 const NAMESPACE = {

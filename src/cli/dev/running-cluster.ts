@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { callSupervisor } from './control-socket.js';
 import type { DevPaths } from './dev-dir.js';
-import type { DevState } from './dev-state.js';
+import type { DevState } from '../../host/dev-state.js';
 
 const POLL_MS = 100;
 /** Longer than any startup or shutdown. */

@@ -21,7 +21,7 @@ import {
 } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
 import { DevProcess } from './dev-process.js';
-import { readDevState, type DevNode, type DevState } from './dev-state.js';
+import { readDevState, type DevNode, type DevState } from '../../host/dev-state.js';
 import {
   defaultPorts,
   freePorts,

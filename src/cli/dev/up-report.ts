@@ -1,5 +1,5 @@
 import type { ErrorCode } from '../../core/errors.js';
-import type { DevState } from './dev-state.js';
+import type { DevState } from '../../host/dev-state.js';
 
 /** The startup result that the background supervisor sends to `kv dev up`. */
 export type UpReport =

@@ -8,7 +8,7 @@ import type { NodeView } from '../../core/views/node-views.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { onAbort } from '../../stdx/on-abort.js';
-import { isAlive } from '../dev/dev-state.js';
+import { isAlive } from '../../host/dev-state.js';
 import type { LockParts } from './restart-lock.js';
 import { stepText } from './restart-steps.js';
 import { timedOut } from './survey.js';

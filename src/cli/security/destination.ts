@@ -1,10 +1,10 @@
+import { devDir, devEndpoints } from '../../host/dev-state.js';
 import { parseEndpoints } from '../../client/input/parse-endpoints.js';
 import type { Endpoint } from '../../client/transport.js';
 import { parsePath } from '../../host/paths.js';
 import { formatAddress } from '../../stdx/address.js';
 import { readVariable, type Variables } from '../../stdx/variables.js';
-import { devDir, devLogin } from '../dev/dev-dir.js';
-import { devEndpoints } from '../endpoints.js';
+import { devLogin } from '../dev/dev-dir.js';
 import { hasContexts, NO_CONTEXT } from './config-dir.js';
 import type { Context } from './contexts.js';
 import { LOGIN_NAMES, loginVariable, type Login } from './login-flags.js';

@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { Flags } from '@oclif/core';
+import { devDir } from '../../host/dev-state.js';
 import { KvError } from '../../core/errors.js';
 import { shellQuote } from '../../stdx/shell-words.js';
-import { DEV_CLUSTER, devDir, devPaths, isSecure } from '../dev/dev-dir.js';
+import { DEV_CLUSTER, devPaths, isSecure } from '../dev/dev-dir.js';
 import { durationFlag, pathFlag } from '../flags.js';
 import { Authority, pathsIn } from './authority.js';
 import { configDir } from './config-dir.js';

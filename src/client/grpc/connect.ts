@@ -1,6 +1,8 @@
+import { createConnection } from 'node:net';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { withinOrFail } from '../../env/within.js';
+import { devEndpoints } from '../../host/dev-state.js';
 import { KvClient, type ClientOptions } from '../client.js';
 import { isRefusal } from '../cluster/merge-errors.js';
 import type { SecurityOptions } from '../credentials.js';
@@ -29,7 +31,7 @@ export interface ConnectOptions
   readonly endpoints?: Endpoints | undefined;
 }
 
-const DEFAULT_ENDPOINT = '127.0.0.1:7400';
+const DEFAULT_ENDPOINT: Endpoint = { host: '127.0.0.1', port: 7400 };
 
 const ADDRESS = check(
   'a string such as "127.0.0.1:7400", or an array of them',
@@ -57,7 +59,8 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
 /**
  * Connects to a cluster and resolves once a node replies. One address is enough, because the client
  * discovers the other nodes. Pass several so that the program can start while a node is down. The
- * default is the `KV_ENDPOINTS` environment variable, then `127.0.0.1:7400`.
+ * default is the `KV_ENDPOINTS` environment variable, then `127.0.0.1:7400`, and if nothing listens
+ * there, the local cluster of `kv dev`.
  *
  * @example
  * const kv = await connect('127.0.0.1:7401');
@@ -76,7 +79,7 @@ export async function connect(
   const given = optionsOf(to, options);
   checkOptions(given, CONNECT_OPTIONS);
   const { endpoints: named, tls, loadTls, user, password, ...rest } = given;
-  const { endpoints, advice } = named === undefined ? fromEnvironment() : chosen(named);
+  const { endpoints, advice } = named === undefined ? await fromEnvironment() : chosen(named);
   const env = systemEnv();
   const deadline = {
     ms: Math.max(rest.timeoutMs ?? 0, LIMITS.clientTotalMs),
@@ -140,15 +143,35 @@ function chosen(given: Endpoints): Chosen {
 }
 
 /** An empty variable counts as unset. */
-function fromEnvironment(): Chosen {
+async function fromEnvironment(): Promise<Chosen> {
   const text = process.env['KV_ENDPOINTS']?.trim() ?? '';
   if (text !== '')
     return {
       endpoints: parseEndpoints(text),
       advice: 'start a node there, or correct KV_ENDPOINTS',
     };
+  const local = localCluster();
+  // Given both, the client would follow the larger cluster, and leave a node that it used to find.
+  const isLocal = local.length > 0 && (await refusesConnections(DEFAULT_ENDPOINT));
   return {
-    endpoints: parseEndpoints(DEFAULT_ENDPOINT),
+    endpoints: isLocal ? local : [DEFAULT_ENDPOINT],
     advice: 'start a node there, or pass an address to connect() or in KV_ENDPOINTS',
   };
+}
+
+function localCluster(): readonly Endpoint[] {
+  try {
+    return devEndpoints(process.env);
+  } catch {
+    // A service may run without a home directory, and then it has no local cluster.
+    return [];
+  }
+}
+
+function refusesConnections(endpoint: Endpoint): Promise<boolean> {
+  const socket = createConnection({ ...endpoint, timeout: LIMITS.dialMs });
+  return new Promise<boolean>((resolve) => {
+    socket.on('error', () => resolve(true));
+    for (const event of ['connect', 'timeout']) socket.on(event, () => resolve(false));
+  }).finally(() => socket.destroy());
 }

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
-import { isAlive } from '../../cli/dev/dev-state.js';
+import { isAlive } from '../../host/dev-state.js';
 import { KvError } from '../../core/errors.js';
 
 const DOWN_MS = 20_000;

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { describe, expect, it } from 'vitest';
-import { devDir } from '../../../src/cli/dev/dev-dir.js';
+import { devDir } from '../../../src/host/dev-state.js';
 import { CLI_VARIABLES, trimVariables, variableNotes } from '../../../src/cli/variables.js';
 import { isSwitchedOn, readVariable } from '../../../src/stdx/variables.js';
 

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { devDir } from '../../../../src/cli/dev/dev-dir.js';
 import { devHint, nodesHint } from '../../../../src/cli/dev/dev-hint.js';
-import type { DevState } from '../../../../src/cli/dev/dev-state.js';
+import { devDir, type DevState } from '../../../../src/host/dev-state.js';
 
 const typical = devDir(undefined, process.env);
 

@@ -1,5 +1,13 @@
 import { readFileSync } from 'node:fs';
-import { errorCode } from '../../stdx/as-error.js';
+import { join, resolve } from 'node:path';
+import { KvError } from '../core/errors.js';
+import { errorCode } from '../stdx/as-error.js';
+import { readVariable, type Variables } from '../stdx/variables.js';
+import { parseAddress, type HostPort } from './host-port.js';
+import { parsePath } from './paths.js';
+
+/** The file in a local cluster's directory that holds its `DevState`. */
+export const DEV_STATE_FILE = 'state.json';
 
 export type DevNodeState = 'starting' | 'running' | 'paused' | 'stopped' | 'killed' | 'exited';
 
@@ -29,6 +37,30 @@ export interface DevState {
   readonly nodes: readonly DevNode[];
   /** Absent unless the cluster runs with `--router`. */
   readonly router?: DevProcessView | undefined;
+}
+
+/** Returns the local cluster's directory: `--dir`, or a path under the XDG state directory. */
+export function devDir(flag: string | undefined, env: Variables): string {
+  return flag === undefined ? join(stateDir(env), 'dev') : resolve(flag);
+}
+
+/** Normally `~/.local/state/kv`. @throws KvError KV_USAGE */
+export function stateDir(env: Variables): string {
+  const state = parsePath(readVariable(env, 'XDG_STATE_HOME') ?? '~/.local/state');
+  if (typeof state === 'string') return resolve(state, 'kv');
+  throw new KvError('KV_USAGE', `XDG_STATE_HOME: ${state.wanted}`);
+}
+
+/** Returns the client addresses of the local cluster's nodes, if its supervisor is running. */
+export function devEndpoints(env: Variables, { withRouter = false } = {}): readonly HostPort[] {
+  const state = readDevState(join(devDir(undefined, env), DEV_STATE_FILE));
+  if (state === undefined || !isAlive(state.pid)) return [];
+  const { nodes, router } = state;
+  return (withRouter && router ? [...nodes, router] : nodes).flatMap(({ pid, listen }) => {
+    const address = parseAddress(listen);
+    const reachable = pid !== undefined && isAlive(pid) && !('wanted' in address);
+    return reachable ? [address] : [];
+  });
 }
 
 /** Returns the recorded state, or undefined if it is missing or invalid. */
