@@ -1,12 +1,13 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { RELEASES } from '../../support/processes/earlier-build.js';
 import { Stage, type CommandEnd } from '../../support/processes/stage.js';
 import { testAuthority, writeTlsDir } from '../../support/security/certificates.js';
 import { earlierBuild } from '../../support/processes/earlier-build.js';
 import { formats, RollingUpgrade } from './rolling-upgrade.js';
 
 /** The first release: metadata format 4 and data format 1. */
-const FIRST = '4bfd967f37902cda3a6da8b381b5bf1edddea315';
+const FIRST = RELEASES['0.1.0'];
 /** The last commit with metadata format 5. */
 const PREVIOUS = 'e0a01598447d35a8d5f31712d159f77337ef09e6';
 

@@ -1,13 +1,14 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { RELEASE_0_3_0 } from '../../support/processes/earlier-build.js';
+import { RELEASES } from '../../support/processes/earlier-build.js';
 import { Stage } from '../../support/processes/stage.js';
 import { formats, RollingUpgrade } from './rolling-upgrade.js';
 
-/** Each release's commit, and its metadata and data formats. */
-const RELEASES = [
-  ['0.2.0', '8dc7338f538c596759b0b1816022283d04cb76da', '6/2'],
-  ['0.3.0', RELEASE_0_3_0, '7/2'],
+/** Each release, and the metadata and data formats of its nodes. */
+const FORMATS = [
+  ['0.2.0', '6/2'],
+  ['0.3.0', '7/2'],
+  ['0.4.0', '8/2'],
 ] as const;
 
 let stage: Stage;
@@ -35,7 +36,9 @@ async function restart(name: string, commit?: string): Promise<void> {
   await upgrade.start(name, commit);
 }
 
-describe.each(RELEASES)('a rolling upgrade from release %s under load', (_, commit, format) => {
+describe.each(FORMATS)('a rolling upgrade from release %s under load', (release, format) => {
+  const commit = RELEASES[release];
+
   beforeAll(async () => {
     stage = new Stage();
     backups = join(stage.dir, 'backups');

@@ -1,10 +1,33 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { ROOT } from './staged-process.js';
 
-export const RELEASE_0_3_0 = 'c6a111203e128a8a1be44b9d7087fd65a954e588';
+/** The commit of each earlier release. */
+export const RELEASES = {
+  '0.1.0': '4bfd967f37902cda3a6da8b381b5bf1edddea315',
+  '0.2.0': '8dc7338f538c596759b0b1816022283d04cb76da',
+  '0.3.0': 'c6a111203e128a8a1be44b9d7087fd65a954e588',
+  '0.4.0': '893c39c838315797468e554ce33f85b2c98e33c7',
+} as const;
+
+export const RELEASE_0_3_0 = RELEASES['0.3.0'];
+
+/** From 0.4.0 on, the launcher starts servers from a bundle. This runs the plain modules instead. */
+const SERVERS = `exports.run = async (args, root) => {
+  const { runAlone } = await import('./cli/run-alone.js');
+  const command = await import('./commands/' + args[0].replace(':', '/') + '.js');
+  await runAlone(command.default, args, { root, version: require('../package.json').version });
+};`;
 
 const CACHE = join(ROOT, '.cache', 'earlier-builds');
 const SHIPPED = ['bin', 'src', 'proto', 'package.json', 'oclif.manifest.json'];
@@ -53,5 +76,6 @@ async function compile(commit: string, folder: string): Promise<void> {
     platform: 'node',
     target: 'es2023',
   });
+  writeFileSync(join(folder, 'dist/servers.cjs'), SERVERS);
   rmSync(sources, { recursive: true });
 }

@@ -1,0 +1,109 @@
+import { connect as dial } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { expect, it, onTestFinished } from 'vitest';
+import type { KvClient } from '../../../src/client/client.js';
+import { connect } from '../../../src/client/grpc/connect.js';
+import { EARLIER_RELEASES } from '../../../src/core/releases.js';
+import { earlierBuild, RELEASES } from '../../support/processes/earlier-build.js';
+import { finish } from '../../support/processes/installed-kv.js';
+import {
+  endpointOf,
+  startNode,
+  startOtherBuild,
+  type RealNode,
+} from '../../support/processes/real-node.js';
+import { Stage } from '../../support/processes/stage.js';
+
+/** Each namespace, the first release that can create it, and its flags. */
+const NAMESPACES = [
+  ['plain', '0.1.0', []],
+  ['locks', '0.2.0', ['--mode', 'serial']],
+  ['carts', '0.2.0', ['--mode', 'siblings']],
+  ['packed', '0.4.0', ['--compression', 'snappy']],
+] as const;
+
+const VALUES: readonly (readonly [key: string | Uint8Array, value: string, ttlMs?: number])[] = [
+  ['small', 'tea'],
+  ['empty', ''],
+  ['large', 'coffee'.repeat(20_000)],
+  [Uint8Array.of(0, 255, 13), 'under a binary key'],
+  ['expiring', 'milk', 86_400_000],
+];
+const KEYS = [...VALUES.map(([key]) => key), 'deleted'];
+const REDIS = ['--redis-listen', '127.0.0.1:0'];
+
+async function fill(kv: KvClient, namespace: string): Promise<void> {
+  for (const [key, value, ttlMs] of VALUES) await kv.put(key, value, { namespace, ttlMs });
+  // In siblings mode, this leaves two values.
+  await kv.put('small', 'more tea', { namespace });
+  await kv.put('deleted', 'gone', { namespace });
+  const { context } = await kv.get('deleted', { namespace });
+  await kv.delete('deleted', { namespace, context });
+}
+
+/** Reads every key of the namespaces through a node, and then closes the client. */
+async function contents(node: RealNode, namespaces: readonly string[]) {
+  await using kv = await connect(node.ready.listen, { timeoutMs: 30_000 });
+  const reads = namespaces.flatMap((namespace) =>
+    KEYS.map(async (key) => {
+      const { found, values, version, expiresAtMs } = await kv.get(key, { namespace });
+      return { namespace, key, found, values, expiresAtMs, version: found ? version : undefined };
+    }),
+  );
+  return await Promise.all(reads);
+}
+
+function redis({ ready }: RealNode, command: string): Promise<string> {
+  return text(dial(endpointOf(ready.redis ?? '')).end(`${command}\r\n`));
+}
+
+it('starts from every earlier release', () => {
+  expect(Object.keys(RELEASES).reverse()).toEqual(EARLIER_RELEASES.map(({ release }) => release));
+});
+
+it.each(Object.entries(RELEASES))(
+  'opens what a killed node of %s stored, and restores its backup',
+  async (release, commit) => {
+    const stage = new Stage();
+    onTestFinished(() => stage.clear());
+    const [launcher, backups] = [await earlierBuild(commit), join(stage.dir, 'backups')];
+    const [hasBackups, hasRedis] = [release >= '0.2.0', release >= '0.3.0'];
+    const flags = ['--init', ...(hasRedis ? REDIS : [])];
+    const old = await startOtherBuild(stage, 'n1', { launcher, flags });
+    const oldCommand = async (...args: string[]): Promise<void> => {
+      const end = await finish(stage, [
+        process.execPath,
+        launcher,
+        ...args,
+        '-e',
+        old.ready.listen,
+      ]);
+      expect(end.code, end.stderr).toBe(0);
+    };
+    const known = NAMESPACES.filter(([, since]) => release >= since);
+    const namespaces = known.map(([name]) => name);
+    for (const [name, , options] of known)
+      await oldCommand('namespace', 'create', name, ...options);
+    const kv = await connect(old.ready.listen, { timeoutMs: 30_000 });
+    for (const namespace of namespaces) await fill(kv, namespace);
+    await kv.close();
+    if (hasRedis) expect(await redis(old, 'HSET user name ana')).toBe(':1\r\n');
+    if (hasBackups) await oldCommand('backup', 'create', backups);
+    const stored = await contents(old, namespaces);
+    expect(stored.filter(({ found }) => found)).toHaveLength(namespaces.length * VALUES.length);
+    await old.process.kill();
+
+    const nodes = [await startNode(stage, 'n1', REDIS)];
+    if (hasBackups) {
+      const fresh = await startNode(stage, 'fresh', ['--init', ...REDIS]);
+      const restore = await stage.command(['restore', backups, '--yes', '-e', fresh.ready.listen]);
+      expect(restore.code, restore.stderr).toBe(0);
+      nodes.push(fresh);
+    }
+    for (const node of nodes) {
+      expect(await contents(node, namespaces)).toEqual(stored);
+      if (hasRedis) expect(await redis(node, 'HGET user name')).toBe('$3\r\nana\r\n');
+    }
+  },
+);
