@@ -54,7 +54,12 @@ export default defineConfig({
     testTimeout: 120_000,
     hookTimeout: 120_000,
     experimental: { fsModuleCache: true, fsModuleCachePath: '.cache/vitest' },
-    reporters: ['./scripts/progress-reporter.mjs', 'minimal', './scripts/count-reporter.mjs'],
+    reporters: [
+      './scripts/progress-reporter.mjs',
+      'minimal',
+      './scripts/slowest-reporter.mjs',
+      './scripts/count-reporter.mjs',
+    ],
     coverage: { provider: 'v8', include: ['src/**'], exclude: ['src/generated/**'] },
     projects: PROJECTS.map(([name, options, folders]) => ({
       extends: true,

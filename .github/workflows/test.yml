@@ -1,0 +1,42 @@
+# The README's commands and the checks, on every supported release of Node.js.
+# `.ci/run` also runs the longer suites, which need root and more tools.
+name: test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [20, 22, 24]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: ${{ matrix.node }}
+          cache: npm
+      - run: npm ci
+      - name: npm start serves a put and a get
+        run: |
+          npm start &
+          cluster=$!
+          trap 'kill "$cluster"; wait "$cluster"' EXIT
+          timeout 120 sh -c 'until npx kv put hello world; do sleep 1; done'
+          test "$(npx kv get hello)" = world
+      - run: npm test
+      - run: npm run check
