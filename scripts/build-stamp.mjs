@@ -13,6 +13,7 @@ const BUILDERS = [
   'bin/key-commands.mjs',
   'bin/servers.js',
   'scripts/build.mjs',
+  'scripts/build-commonjs.mjs',
   'scripts/build-stamp.mjs',
   'scripts/build-tui.mjs',
   'scripts/bundle-commands.mjs',

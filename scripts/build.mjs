@@ -54,11 +54,19 @@ function makeDist(work, all) {
   const failed =
     step(
       'node_modules/typescript-native/bin/tsc',
-      ...['-p', 'tsconfig.build.json', '--outDir', dist],
+      ...[
+        '-p',
+        'tsconfig.build.json',
+        '--outDir',
+        dist,
+        '--declarationDir',
+        join(dist, 'commonjs'),
+      ],
       ...['--incremental', '--tsBuildInfoFile', join(dist, '.tsbuildinfo')],
     ) ||
     step('scripts/build-tui.mjs', join(dist, 'tui')) ||
     (dropOrphans(dist), step('scripts/bundle-commands.mjs', dist)) ||
+    step('scripts/build-commonjs.mjs', dist) ||
     step('scripts/write-manifest.mjs', work);
   if (failed === 0) writeStamp({ dist, inputs, manifest: join(work, MANIFEST) });
   return failed;
@@ -69,7 +77,7 @@ function makeDist(work, all) {
  */
 function dropOrphans(dist) {
   for (const file of listFiles(dist)) {
-    const compiled = /^(.+?)(?:\.d\.ts|\.js)$/.exec(file.slice(dist.length));
+    const compiled = /^(?:[/\\]commonjs)?(.+?)(?:\.d\.ts|\.js)$/.exec(file.slice(dist.length));
     if (compiled === null) continue;
     const source = join('src', compiled[1]);
     if (!existsSync(`${source}.ts`) && !existsSync(`${source}.tsx`)) rmSync(file);

@@ -37,3 +37,7 @@ fi
 if ! command -v go >/dev/null && [ ! -x .cache/go/bin/go ]; then
   micromamba create --quiet --yes --prefix "$PWD/.cache/go" --channel conda-forge go-nocgo
 fi
+
+mkdir -p .cache/consumer
+cp test/deploy/consumer/{package.json,package-lock.json} .cache/consumer
+npm ci --prefix .cache/consumer --ignore-scripts --no-audit --no-fund --loglevel error

@@ -36,7 +36,10 @@ function buildForPackage() {
     const failed = run('npm', 'ci', '--include=dev', '--ignore-scripts');
     if (failed !== 0) return failed;
   }
-  return run(process.execPath, 'scripts/build.mjs', '--clean');
+  return (
+    run(process.execPath, 'scripts/build.mjs', '--clean') ||
+    run(process.execPath, 'scripts/write-sbom.mjs')
+  );
 }
 
 /**

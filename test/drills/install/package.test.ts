@@ -1,15 +1,7 @@
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-} from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { expectWorkingKv, finish, PACKAGE_FILE } from '../../support/processes/installed-kv.js';
+import { expectWorkingKv, finish, unpackRelease } from '../../support/processes/installed-kv.js';
 import { Stage } from '../../support/processes/stage.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 
@@ -19,17 +11,8 @@ let target: string;
 
 beforeAll(async () => {
   stage = new Stage();
-  mkdirSync(join(ROOT, '.cache'), { recursive: true });
-  // Inside the project, where the package finds its dependencies without installing them.
-  folder = mkdtempSync(join(ROOT, '.cache/package-'));
-  // Skip the lifecycle scripts, which would rebuild. The tests use the existing build.
-  const pack = ['npm', 'pack', '--ignore-scripts', '--json', '--pack-destination', folder];
-  const packed = await finish(stage, pack);
-  expect(packed.code).toBe(0);
+  folder = await unpackRelease(stage);
   target = join(folder, 'node_modules/kv');
-  mkdirSync(target, { recursive: true });
-  const unpack = ['tar', 'xzf', join(folder, PACKAGE_FILE), '--strip-components=1', '-C', target];
-  expect((await finish(stage, unpack)).code).toBe(0);
 });
 
 afterAll(async () => {
@@ -75,6 +58,7 @@ it.each([
   ['dist/key-commands.cjs', ['@grpc/grpc-js', '@oclif/core', '@bufbuild/protobuf']],
   ['dist/servers.cjs', ['@grpc/grpc-js', 'pino', 'prom-client']],
   ['dist/host/objects/s3-worker.js', ['@aws-sdk/client-s3', '@smithy/core']],
+  ['dist/commonjs/library.cjs', ['@grpc/grpc-js', '@bufbuild/protobuf']],
   ['dist/tui/main.mjs', ['ink', 'react', 'yoga-layout']],
 ])('the package has the licences of what %s bundles', (bundle, some) => {
   expect(read('THIRD_PARTY_NOTICES.md')).toContain(`${bundle}.LICENSES.txt`);
@@ -89,4 +73,24 @@ it.each([
     expect.arrayContaining([...some, ...named.map(([, name]) => name)]),
   );
   for (const notice of notices) expect(notice).toMatch(/copyright/i);
+});
+
+it('the bill of materials lists what is installed, bundled or copied, and no build tool', async () => {
+  const file = join(stage.dir, 'sbom.cdx.json');
+  const written = await finish(stage, [process.execPath, `${ROOT}/scripts/write-sbom.mjs`, file]);
+  expect(written).toMatchObject({ code: 0 });
+  const { components, dependencies } = JSON.parse(readFileSync(file, 'utf8')) as {
+    components: { name: string; purl: string; 'bom-ref': string }[];
+    dependencies: { dependsOn: string[] }[];
+  };
+  const names = components.map(({ name }) => name);
+  const bundled = read('dist/host/objects/s3-worker.js.LICENSES.txt').match(/(?<=^=== )\S+/gm);
+  expect(names).toEqual(
+    expect.arrayContaining(['classic-level', 'lua-redis-wasm', '@aws-sdk/client-s3', ...bundled!]),
+  );
+  expect(names.filter((name) => /^(?:vitest|eslint|esbuild|typescript)$/.test(name))).toEqual([]);
+  expect(components.filter(({ purl }) => !purl.startsWith('pkg:npm/'))).toEqual([]);
+  expect(components.map((one) => one['bom-ref'])).toEqual(
+    expect.arrayContaining(dependencies.flatMap(({ dependsOn }) => dependsOn)),
+  );
 });

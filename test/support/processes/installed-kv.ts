@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -47,6 +47,21 @@ export async function finish(
   const process = stage.run(command, { env });
   const end = await process.ended;
   return { ...end, stdout: process.stdout, stderr: process.stderr };
+}
+
+/** Packs the existing build, and unpacks it as a dependency of a new folder, which it returns. */
+export async function unpackRelease(stage: Stage): Promise<string> {
+  mkdirSync(join(ROOT, '.cache'), { recursive: true });
+  // Inside the project, where the package finds its dependencies without installing them.
+  const folder = mkdtempSync(join(ROOT, '.cache/package-'));
+  // Skip the lifecycle scripts, which would rebuild.
+  const pack = ['npm', 'pack', '--ignore-scripts', '--json', '--pack-destination', folder];
+  expect((await finish(stage, pack)).code).toBe(0);
+  const target = join(folder, 'node_modules/kv');
+  mkdirSync(target, { recursive: true });
+  const unpack = ['tar', 'xzf', join(folder, PACKAGE_FILE), '--strip-components=1', '-C', target];
+  expect((await finish(stage, unpack)).code).toBe(0);
+  return folder;
 }
 
 /**
