@@ -2,7 +2,7 @@ import type { KvClient } from '../client/client.js';
 import { failOver } from '../client/cluster/fail-over.js';
 import type { NodeEndpoint } from '../client/cluster/node-calls.js';
 import type { AdminCalls } from '../core/admin-calls.js';
-import { KvError } from '../core/errors.js';
+import { KvError, type ErrorCode } from '../core/errors.js';
 import type { DescribedNode, DescribeView } from '../core/views/describe-views.js';
 
 /**
@@ -20,10 +20,10 @@ export function describedEndpoint({ nodeId, nodes }: DescribeView): NodeEndpoint
  * replies are consistent.
  */
 export class MemberCaller {
-  readonly #client: KvClient;
+  readonly #client: Pick<KvClient, 'askNode'>;
   #endpoints: readonly NodeEndpoint[];
 
-  constructor(client: KvClient, described: DescribeView) {
+  constructor(client: Pick<KvClient, 'askNode'>, described: DescribeView) {
     this.#client = client;
     const own = describedEndpoint(described);
     const others = described.nodes
@@ -35,11 +35,28 @@ export class MemberCaller {
   /** @throws KvError if no member responds or one rejects the request */
   async query<T>(query: (node: AdminCalls, timeoutMs: number) => Promise<T>): Promise<T> {
     return await failOver(this.#endpoints, async (endpoint) => {
-      const response = await this.#client.askNode(endpoint, query);
+      const response = await this.#client.askNode(endpoint, query).catch(leftAsUnreachable);
       this.#endpoints = [endpoint, ...this.#endpoints.filter((one) => one !== endpoint)];
       return response;
     });
   }
+}
+
+/**
+ * How a query to a member fails once that member has left: its reply is cut off, it refuses, another
+ * cluster has its address, or the node that is to forward the query knows no such member.
+ */
+const LEFT: ReadonlySet<ErrorCode> = new Set([
+  'KV_ANSWER_LOST',
+  'KV_IDENTITY_REMOVED',
+  'KV_CLUSTER_MISMATCH',
+  'KV_USAGE',
+]);
+
+/** The other members can still respond, so a departure must not end the query. */
+function leftAsUnreachable(cause: unknown): never {
+  if (!(cause instanceof KvError) || !LEFT.has(cause.code)) throw cause;
+  throw new KvError('KV_UNREACHABLE', 'a node has stopped or left the cluster', { cause });
 }
 
 export function endpointOf({ nodeId, addressHost, clientPort }: DescribedNode): NodeEndpoint {

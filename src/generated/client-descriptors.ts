@@ -1644,6 +1644,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"alone","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"alone"},
             {"name":"alone_in","number":5,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"aloneIn"},
             {"name":"dropped_frame","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"droppedFrame","proto3Optional":true},
+            {"name":"awaited","number":7,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"awaited"},
           ],
           oneofDecl: [
             {"name":"_dropped_frame"},

@@ -30,7 +30,8 @@ export function joinProgress(
     if (membership === 'normal' && liveness === 'down')
       throw refused(
         `${name} is already a member, but is down: start it, or replace it if its data is lost`,
-        `kv node replace ${shellQuote(name)} --with ${shellQuote(name)} --dry-run`,
+        `kv node show ${shellQuote(name)}`,
+        'kv help node replace',
       );
   }
   const waiting = named.flatMap(({ name, membership }) => (membership === 'joining' ? name : []));

@@ -24,6 +24,7 @@ export abstract class NodeChangeCommand extends TopologyCommand {
         'host' in change
           ? [change.host, hostText(change.host, namesOnHost(described.described, change.host))]
           : [change.node, change.node];
+      const forgets = change.action === 'forget' || 'isForgotten' in change;
       const request = {
         change,
         checks: flags.checks,
@@ -35,7 +36,7 @@ export abstract class NodeChangeCommand extends TopologyCommand {
         isConfirmed: flags.confirm !== undefined,
         confirm: () =>
           confirmByName({
-            name: change.action === 'forget' ? described.described.cluster : name,
+            name: forgets ? described.described.cluster : name,
             what: what(subject),
             given: flags.confirm,
             interactive: this.interactive(flags),

@@ -12,6 +12,7 @@ import type {
   PlanSummary,
   PlanCheck,
   PlanChecks,
+  PlanPreview,
   PlanView,
   TopologyChange,
   TopologyView,
@@ -144,7 +145,7 @@ export abstract class TopologyCommand extends ClientCommand {
     const how = { checks, commit: !stage, decisions: asks ? (decisions ?? {}) : undefined };
     const preview = (): Promise<TopologyView> =>
       this.change(described, change, { ...how, dryRun: true });
-    const tried = await (isInPlace(change) ? settled(preview, ['dead'], signal) : preview());
+    const tried = await (isInPlace(change) ? settled(preview, fails('dead'), signal) : preview());
     const shown = asks ? tried : withWarnings(tried);
     if (shown.repeats !== undefined) {
       await this.repeat(described, { view: shown, request }, signal);
@@ -170,12 +171,15 @@ export abstract class TopologyCommand extends ClientCommand {
     if (isInPlace(change) && !stage) {
       // The new node becomes a member first, so that the checks cover its disk and its release.
       await this.change(described, change, { checks });
-      await settled(preview, ['dead', 'up'], signal);
+      await settled(preview, fails('dead', 'up'), signal);
     }
     const expected = stage
       ? undefined
       : (request.expected ?? shown.plan?.changes.map(({ text }) => text));
     const view = await this.change(described, change, { ...how, expected });
+    // A commit that follows at once must find the new node up.
+    if (change.action === 'replace' && isInPlace(change) && stage && view.plan === undefined)
+      await settled(preview, joinerIsSilent(change), signal);
     if (view.repeats !== undefined) await this.repeat(described, { view, request }, signal);
     else if (stage) await this.#printStaged(view, checks);
     else if (request.detach) await this.#printDetached(view);
@@ -348,18 +352,28 @@ export abstract class TopologyCommand extends ClientCommand {
 /** Long enough for gossip to notice that a node has gone or come. */
 const SETTLE = { tries: 30, everyMs: 500 };
 
-/** Repeats a preview while a check of liveness fails, and returns the last one. */
+type Unsettled = (preview: PlanPreview) => boolean;
+
+/** Repeats a preview while it waits for gossip, and returns the last one. */
 async function settled(
   preview: () => Promise<TopologyView>,
-  checks: readonly PlanCheck['name'][],
+  isUnsettled: Unsettled,
   signal: AbortSignal,
 ): Promise<TopologyView> {
   for (let left = SETTLE.tries; ; left--) {
     const view = await preview();
-    const fails = view.preview?.checks.some(({ name, passed }) => checks.includes(name) && !passed);
-    if (fails !== true || left === 0) return view;
+    if (view.preview === undefined || !isUnsettled(view.preview) || left === 0) return view;
     await sleep(SETTLE.everyMs, undefined, { signal });
   }
+}
+
+function fails(...names: readonly PlanCheck['name'][]): Unsettled {
+  return ({ checks }) => checks.some(({ name, passed }) => names.includes(name) && !passed);
+}
+
+function joinerIsSilent({ by }: { readonly by: string }): Unsettled {
+  return ({ nodes }) =>
+    nodes.some((one) => one.node === by && (one.liveness !== 'up' || one.loadBytes === undefined));
 }
 
 /** A plan is never final when it starts, so the command has forgotten a node in a running one. */
@@ -405,9 +419,6 @@ function workarounds(
   if (needsDecision(found)) return decisionHints;
   const passingChecks = strictestPassingChecks(found);
   const losesCopy = found.some(({ name, passed }) => name === 'copies' && !passed);
-  const first =
-    losesCopy && change.action === 'remove' && 'node' in change
-      ? `kv node replace ${change.node} --with ${change.node} --dry-run`
-      : 'kv status';
+  const first = losesCopy && change.action === 'remove' ? 'kv help node replace' : 'kv status';
   return [first, ...(passingChecks === undefined ? [] : [`--checks ${passingChecks}`])];
 }

@@ -57,3 +57,15 @@ export const NODE_CHANGE_FLAGS = {
     summary: 'confirm without a prompt by giving the node, host or cluster name it asks for',
   }),
 };
+
+/** Lets the removal or replacement of a dead node do without a quorum. */
+export const FORGET_FLAG = {
+  forget: Flags.boolean({
+    helpGroup: 'SAFETY',
+    summary: 'proceed even if too few owners remain; loses data stored only on dead nodes',
+  }),
+};
+
+/** Ends the sentence that says which data `--forget` gives up. */
+export const FORGET_TEXT =
+  ' or on other dead nodes will be permanently lost. Once data moves, the plan cannot be cancelled.';

@@ -52,7 +52,7 @@ Recovery is refused (exit 6) if a voter majority may still be alive. It is also 
       if (!dryRun) {
         await confirmByName({
           name: described.described.cluster,
-          what: `This abandons the voters ${lost.join(' ')}: metadata changes known only to them will be permanently lost.`,
+          what: `This abandons ${lostText(before)}: metadata changes known only to them will be permanently lost.`,
           given: flags.confirm,
           interactive: this.interactive(flags),
         });
@@ -65,7 +65,11 @@ Recovery is refused (exit 6) if a voter majority may still be alive. It is also 
         viewedFrom: after.viewedFrom,
         result: { dryRun, lost, voters, epoch: after.ring.epoch },
         text: (options) =>
-          this.quiet ? '' : textOf({ dryRun, lost, voters, after, renderOptions: options }),
+          this.quiet
+            ? ''
+            : dryRun
+              ? `Ready: ${lostText(before)} would be abandoned. Nothing was changed.\n`
+              : recoveredText(voters, after, options),
       });
     });
   }
@@ -81,38 +85,34 @@ function lostVoters({ nodes }: StatusView): readonly string[] {
     .map(({ name }) => name);
 }
 
-function textOf({
-  dryRun,
-  lost,
-  voters,
-  after,
-  renderOptions,
-}: {
-  readonly dryRun: boolean;
-  readonly lost: readonly string[];
-  readonly voters: readonly string[];
-  readonly after: StatusView;
-  readonly renderOptions: RenderOptions;
-}): string {
-  const gone = cleanText(lost.join(' '));
-  if (dryRun) return `Ready: the voters ${gone} would be abandoned. Nothing was changed.\n`;
+/** After a rollback, the voters may all be up, and wait for a member that does not vote. */
+function lostText(status: StatusView): string {
+  const voters = lostVoters(status);
+  return cleanText(
+    voters.length > 0
+      ? `the voters ${voters.join(' ')}`
+      : `the nodes ${namesText(downNodes(status))}`,
+  );
+}
+
+function recoveredText(
+  voters: readonly string[],
+  after: StatusView,
+  options: RenderOptions,
+): string {
   const done = `Recovered: the voters are ${cleanText(voters.join(' '))}.`;
-  const down = lost[0] ?? 'NODE';
+  const down = cleanText(namesText(downNodes(after)));
+  if (down === '') return document([done]);
+  const help = adviceLines(['kv help node replace', 'kv help node remove'], options);
   if (after.ranges.noQuorum === 0)
-    return document([
-      done,
-      `Next, replace or remove each of ${gone}.`,
-      ...adviceLines([`kv node remove ${down} --dry-run`, 'kv help node replace'], renderOptions),
-    ]);
+    return document([done, `Next, replace or remove each of ${down}.`, ...help]);
   return document([
     done,
-    `${after.ranges.noQuorum} ranges have too few owners left to stream from a quorum. Data stored only on lost nodes is gone. Next:`,
-    '  1. start new nodes with --join if you want to keep the replica count',
-    `  2. remove each of ${cleanText(namesText(downNodes(after)))} with --forget --stage`,
+    `${after.ranges.noQuorum} ranges have too few intact owners left to stream from a quorum. Data stored only on lost nodes is gone. Next:`,
+    '  1. start a new node with --join for each lost one; it may have the same name',
+    `  2. replace each of ${down} with --forget --stage`,
     '  3. commit the plan',
-    ...adviceLines(
-      [`kv node remove ${down} --forget --dry-run`, 'kv help cluster commit'],
-      renderOptions,
-    ),
+    'To continue with fewer nodes, remove the lost ones with the same flags, and commit with --checks enabled.',
+    ...help,
   ]);
 }

@@ -1,7 +1,6 @@
-import { Flags } from '@oclif/core';
 import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node/node-target.js';
 import { NodeChangeCommand } from '../../cli/rebalance/node-change-command.js';
-import { NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
+import { FORGET_FLAG, FORGET_TEXT, NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
 
 /** Takes a dead node out of the ring. */
 export default class NodeRemove extends NodeChangeCommand {
@@ -29,10 +28,7 @@ A removed node can never rejoin: its peers reject it. To give its ranges to a ne
   static override readonly flags = {
     ...HOST_FLAG,
     ...NODE_CHANGE_FLAGS,
-    forget: Flags.boolean({
-      helpGroup: 'SAFETY',
-      summary: 'proceed even if too few owners remain; loses data stored only on dead nodes',
-    }),
+    ...FORGET_FLAG,
   };
 
   async run(): Promise<void> {
@@ -41,8 +37,7 @@ A removed node can never rejoin: its peers reject it. To give its ranges to a ne
     if (flags.forget) {
       await this.changeNode(flags, {
         change: { action: 'forget', ...target },
-        what: (subject) =>
-          `This forgets ${subject}: data stored only on it or on other dead nodes will be permanently lost. Once data moves, the plan cannot be cancelled.`,
+        what: (subject) => `This forgets ${subject}: data stored only on it${FORGET_TEXT}`,
       });
       return;
     }

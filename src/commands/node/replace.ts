@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { DECISION_FLAGS } from '../../cli/dc/decision-flags.js';
 import { NodeChangeCommand } from '../../cli/rebalance/node-change-command.js';
-import { NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
+import { FORGET_FLAG, FORGET_TEXT, NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
 
 /** Replaces a dead node. */
 export default class NodeReplace extends NodeChangeCommand {
@@ -13,12 +13,15 @@ To replace a node that has lost its volume in place, start it with the same name
 
 One node then receives all the data. Where many nodes remain, \`kv node remove\` restores the replicas much sooner, and the checks say so. Either command interrupts a running plan, which resumes afterwards.
 
+If too few intact owners of a range are left to stream from, the checks refuse. As a last resort, \`--forget\` proceeds with the owners that remain, as it does for \`kv node remove\`. Data stored only on lost nodes is given up, and you must confirm with the cluster name. For several nodes, add \`--stage\` to each command, then run \`kv cluster commit\`.
+
 The dead node can never rejoin: its peers reject it.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n4 --with n6 --dry-run',
     '<%= config.bin %> <%= command.id %> n4 --with n6',
     '<%= config.bin %> <%= command.id %> n2 --with n2',
+    '<%= config.bin %> <%= command.id %> n2 --with n2 --forget --stage --confirm CLUSTER',
   ];
 
   static override readonly args = {
@@ -36,6 +39,7 @@ The dead node can never rejoin: its peers reject it.`;
       required: true,
     }),
     ...NODE_CHANGE_FLAGS,
+    ...FORGET_FLAG,
     ...DECISION_FLAGS,
   };
 
@@ -43,10 +47,12 @@ The dead node can never rejoin: its peers reject it.`;
     const { flags, args } = await this.parse(NodeReplace);
     const { node } = args;
     const by = flags.with;
+    const [fresh, old, there] =
+      by === node ? [`The new ${by}`, 'the old one', 'there'] : [by, node, `on ${node}`];
     await this.changeNode(flags, {
-      change: { action: 'replace', node, by },
+      change: { action: 'replace', node, by, ...(flags.forget && { isForgotten: true }) },
       what: () =>
-        `${by === node ? 'The new ' : ''}${by} will permanently replace ${by === node ? 'the old one' : node}: data stored only ${by === node ? 'there' : `on ${node}`} will be lost.`,
+        `${fresh} will permanently replace ${old}: data stored only ${there}${flags.forget ? FORGET_TEXT : ' will be lost.'}`,
     });
   }
 }

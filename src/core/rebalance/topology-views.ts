@@ -193,7 +193,13 @@ export type TopologyChange =
   | HostChange
   | DcChange
   | { readonly action: HostChange['action']; readonly node: string }
-  | { readonly action: 'replace'; readonly node: string; readonly by: string }
+  | {
+      readonly action: 'replace';
+      readonly node: string;
+      readonly by: string;
+      /** Also forgets the dead node, so that the plan needs no quorum of its ranges. */
+      readonly isForgotten?: boolean | undefined;
+    }
   | {
       readonly action: 'replicate';
       readonly namespace: string;

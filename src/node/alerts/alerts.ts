@@ -27,7 +27,7 @@ import { backupAlerts } from '../backup/schedule-status.js';
 import { hotKeyAlerts } from '../hot/hot-key-alerts.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
-import { agreement, type ViewContext } from '../reports/view-context.js';
+import { agreement, nameOf, type ViewContext } from '../reports/view-context.js';
 import { invalidCertificateAlerts, securityAlerts } from '../security/security-alerts.js';
 import { diskAlerts } from './disk-alerts.js';
 import { healingAlerts } from './healing-status.js';
@@ -110,7 +110,7 @@ function reportAlerts(context: ViewContext, node: NodeView): AlertView[] {
     ...diskAlerts(report),
     ...clockAlerts(context, node.name, report.clockOffsetMs),
     ...repairAlerts(node.name, report),
-    ...recoveryAlerts(node.name, report),
+    ...recoveryAlerts(context, report),
     ...damageAlerts(report),
     ...auditAlerts(report),
     ...clientAlerts(report),
@@ -156,15 +156,22 @@ function repairAlerts(
  * Alerts on a node that lost acknowledged writes. Those writes are one replica short until repair
  * restores them.
  */
-function recoveryAlerts(name: string, { recovery }: RepairReport): AlertView[] {
+function recoveryAlerts(context: ViewContext, { name, recovery }: NodeReport): AlertView[] {
   if (recovery === undefined) return [];
+  // No repair can end the recovery while one of these owners is down.
+  const awaited = recovery.awaited.map((nodeId) => nameOf(context, nodeId));
+  const waits =
+    awaited.length === 0 ? '' : `; it waits for ${namesText(awaited)} to return, or to be replaced`;
+  const show = awaited.slice(0, 1).map((one) => `kv node show ${one}`);
   if (recovery.droppedFrame === true) {
-    const message = `${recoveryText(recovery)}; it counts towards no quorum for the affected keys until all their owners are up`;
-    return [alert('warn', 'KV_RECOVERING', { node: name, message, hints: ['kv node list'] })];
+    const message = `${recoveryText(recovery)}; it counts towards no quorum for the affected keys until all their owners are up${waits}`;
+    return [
+      alert('warn', 'KV_RECOVERING', { node: name, message, hints: [...show, 'kv node list'] }),
+    ];
   }
   const forGood = lostForGoodText(recovery);
-  const message = `${recoveryText(recovery)}; until it recovers, it counts towards no quorum and acknowledged writes are one replica short: do not accept data loss on another node${forGood === '' ? '' : `; ${forGood}`}`;
-  const hints = [`kv repair --node ${name}`, `kv storage show --node ${name}`];
+  const message = `${recoveryText(recovery)}; until it recovers, it counts towards no quorum and acknowledged writes are one replica short: do not accept data loss on another node${waits}${forGood === '' ? '' : `; ${forGood}`}`;
+  const hints = [show[0] ?? `kv repair --node ${name}`, `kv storage show --node ${name}`];
   return [alert('bad', 'KV_RECOVERING', { node: name, message, hints })];
 }
 

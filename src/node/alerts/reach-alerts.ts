@@ -310,7 +310,9 @@ function inPlaceAlert(
   if (member === undefined || !claimants.some((one) => one.name === name)) return undefined;
   return down(
     `it was started without its data, and waits; mount its volume, or if the data is lost, ${inPlaceStep(metadata, member)}`,
-    `kv node replace ${name} --with ${name} --dry-run`,
+    member.state === 'normal'
+      ? `kv node replace ${name} --with ${name} --dry-run`
+      : 'kv cluster plan',
   );
 }
 

@@ -28,7 +28,9 @@ export function forgetDuringPlan(
       `forgetting takes effect at once while ${job} runs: omit --stage to forget ${node}`,
       job,
     );
-  const failed = members.map((one) => deadCheck(one, inputs)).find(({ passed }) => !passed);
+  const failed = members
+    .map((one) => deadCheck(one, inputs, 'stop it first'))
+    .find(({ passed }) => !passed);
   if (failed !== undefined) throw refused(failed.message, job);
   const nodeIds = [
     ...new Set([...forgottenBy(state, plan.changes), ...members.map(({ nodeId }) => nodeId)]),

@@ -204,6 +204,9 @@ export function levelChecks(effects: readonly NamespaceEffect[]): readonly PlanC
   );
 }
 
+/** Marks a check that passes only because the operator asked for the loss. It shows as a warning. */
+export const IRREVERSIBLE = { code: 'KV_IRREVERSIBLE' };
+
 /** Builds a check that never blocks a plan. */
 export function warning(message: string): PlanCheck {
   return { name: 'nodes', passed: false, message };

@@ -6,7 +6,6 @@ import {
   effectiveReplication,
   ringMembers,
 } from '../../core/metadata/replication.js';
-import { isCovered } from '../../core/rebalance/fencing.js';
 import { forgottenBy } from '../../core/rebalance/forgotten.js';
 import { adaptChanges } from '../../core/rebalance/later-changes.js';
 import { departingIn } from '../../core/rebalance/plan-entries.js';
@@ -18,26 +17,17 @@ import { livenessIn } from '../../core/views/node-views.js';
 import type { Steps } from '../../stdx/steps.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { diskChecks } from './disk-checks.js';
-import { warning } from './namespace-effects.js';
+import { IRREVERSIBLE, warning } from './namespace-effects.js';
 import {
   countRanges,
   movesOf,
+  type CheckedPlan,
   type Move,
   type MovedPiece,
   type PlanInputs,
 } from './plan-preview.js';
+import { quorumCheck } from './quorum-check.js';
 import { upCheck } from './up-check.js';
-
-/** The input to the checks that run before a plan starts. */
-export interface CheckedPlan {
-  /** The cluster view as it would be in the plan's `prepare` step. */
-  readonly view: ClusterView;
-  readonly changes: readonly PlannedChange[];
-  /** The id of the plan that is already running. */
-  readonly running: number | undefined;
-  /** The data centre that the operator asked to retire or abandon. */
-  readonly removedDc?: string | undefined;
-}
 
 /**
  * Runs every check on a plan and returns all results, so the operator sees all problems together.
@@ -61,9 +51,6 @@ export function* checksOf(plan: CheckedPlan, inputs: PlanInputs): Steps<readonly
     releaseCheck(plan, inputs),
   ];
 }
-
-/** Marks a check that passes only because the operator asked for the loss. It shows as a warning. */
-const IRREVERSIBLE = { code: 'KV_IRREVERSIBLE' };
 
 function runningCheck({ running, view, changes, removedDc }: CheckedPlan): PlanCheck {
   const { plan } = view.metadata;
@@ -96,9 +83,11 @@ function runningCheck({ running, view, changes, removedDc }: CheckedPlan): PlanC
  * owns.
  */
 function deadChecks(
-  { view, changes, removedDc }: CheckedPlan,
+  { view, changes, removedDc, running }: CheckedPlan,
   inputs: PlanInputs,
 ): readonly PlanCheck[] {
+  // No node can be decommissioned while a plan runs.
+  const remedy = running === undefined ? undefined : 'stop it first';
   const isIn = (nodeId: NodeId): boolean => memberOf(view.metadata, nodeId)?.dc === removedDc;
   const dead = changes.flatMap((change) => {
     // An abandoned data centre has one check for all its nodes.
@@ -106,13 +95,14 @@ function deadChecks(
     if (change.kind === 'leave' && change.isDead) return [change.nodeId];
     return change.kind === 'join' && change.replaces !== undefined ? [change.replaces] : [];
   });
-  return dead.map((nodeId) => deadCheck({ nodeId, name: nameIn(view, nodeId) }, inputs));
+  return dead.map((nodeId) => deadCheck({ nodeId, name: nameIn(view, nodeId) }, inputs, remedy));
 }
 
 /** Checks that no node considers this one alive. */
 export function deadCheck(
   { nodeId, name }: Pick<Member, 'nodeId' | 'name'>,
   { stateOf, reports }: PlanInputs,
+  remedy = 'decommission it, or stop it first',
 ): PlanCheck {
   const observers = nodesThatSee(nodeId, reports);
   // `observers` omits this node if it has just started, so check the local view too.
@@ -120,7 +110,7 @@ export function deadCheck(
   const passed = seenBy.length === 0;
   const message = passed
     ? `${name} is down`
-    : `${name} is alive according to ${namesText(seenBy)}: decommission it, or stop it first`;
+    : `${name} is alive according to ${namesText(seenBy)}: ${remedy}`;
   return { name: 'dead', passed, message };
 }
 
@@ -177,52 +167,6 @@ export function nodesThatSee(nodeId: NodeId, reports: PlanInputs['reports']): re
     if (uptimeMs < TRUSTED_AFTER_MS) return [];
     return livenessIn(report, nodeId) === 'down' ? [] : [name];
   });
-}
-
-/** Checks that every moving range has enough live owners to cover all acknowledged writes. */
-function* quorumCheck(
-  { view, changes }: CheckedPlan,
-  moves: readonly Move[],
-  { stateOf }: PlanInputs,
-): Steps<PlanCheck> {
-  const dcs = new Map(view.metadata.members.map(({ nodeId, dc }) => [nodeId, dc]));
-  const forgotten = forgottenBy(view.metadata, changes);
-  const up = new Set([...dcs.keys()].filter((nodeId) => stateOf(nodeId) === 'up'));
-  const facts = {
-    isForgotten: (nodeId: NodeId): boolean => forgotten.has(nodeId),
-    dcOf: (nodeId: NodeId): string => dcs.get(nodeId) ?? '',
-    does: (nodeId: NodeId): boolean => up.has(nodeId),
-  };
-  const isShort = ({ old, next }: Pick<MovedPiece, 'old' | 'next'>, given: typeof facts): boolean =>
-    !isCovered({ old, next, write: old, read: old }, given);
-  const owners = new Set<NodeId>();
-  const short = yield* countRanges(moves, (one) => {
-    if (!isShort(one, facts)) return false;
-    for (const nodeId of [...one.old, ...one.next]) owners.add(nodeId);
-    return true;
-  });
-  if (short > 0) {
-    // If only receivers are missing, no data has to be given up.
-    const hasSources =
-      (yield* countRanges(moves, ({ old }) => isShort({ old, next: old }, facts))) === 0;
-    const spared = hasSources ? departingIn(changes) : forgotten;
-    const dead = view.metadata.members.filter(
-      ({ nodeId }) => owners.has(nodeId) && stateOf(nodeId) === 'down' && !spared.has(nodeId),
-    );
-    const names = namesText(dead.map(({ name }) => name));
-    const flags = hasSources ? '--stage' : '--forget --stage';
-    const remedy =
-      dead.length === 0 ? '' : `: start ${names}, or remove them with ${flags} if permanently lost`;
-    const message = `${short} of ${yield* countRanges(moves)} moving ranges have too few live owners${remedy}`;
-    return { name: 'quorum', passed: false, message };
-  }
-  const strict = { ...facts, isForgotten: () => false };
-  const given = forgotten.size === 0 ? 0 : yield* countRanges(moves, (one) => isShort(one, strict));
-  const message =
-    given === 0
-      ? `every moving range has enough live owners`
-      : `${given} of ${yield* countRanges(moves)} moving ranges have too few owners left: acknowledged writes that reached only ${namesText([...forgotten].map((id) => nameIn(view, id)))} will be lost for good`;
-  return { name: 'quorum', passed: true, message, ...(given > 0 && IRREVERSIBLE) };
 }
 
 const NO_LOSS = 'no namespace loses a replica';

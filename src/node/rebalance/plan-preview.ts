@@ -3,6 +3,7 @@ import type { Namespace, NodeId, NodeDescriptor } from '../../core/metadata/clus
 import { placeRings, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { streamRateOf } from '../../core/rebalance/plan-entries.js';
+import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { PlanNodeView, PlanPreview } from '../../core/rebalance/topology-views.js';
 import { storedBytes } from '../../core/ring/bytes-of-ring.js';
 import type { Placement } from '../../core/ring/placement.js';
@@ -79,6 +80,17 @@ export function* countRanges(
 /** Whether a range gains an owner, so that its data must be copied. */
 function isCopied({ old, next }: MovedPiece): boolean {
   return next.some((nodeId) => !old.includes(nodeId));
+}
+
+/** The input to the checks that run before a plan starts. */
+export interface CheckedPlan {
+  /** The cluster view as it would be in the plan's `prepare` step. */
+  readonly view: ClusterView;
+  readonly changes: readonly PlannedChange[];
+  /** The id of the plan that is already running. */
+  readonly running: number | undefined;
+  /** The data centre that the operator asked to retire or abandon. */
+  readonly removedDc?: string | undefined;
 }
 
 /** Node reports and liveness, used to preview and check a plan. */

@@ -5,15 +5,20 @@ import type {
   MetadataChange,
   ChangeOf,
   NodeDescriptor,
+  NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import { requireMember } from '../../core/metadata/member-changes.js';
 import { descriptorOf } from '../../core/metadata/member-of.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { followsCluster, sameCopies, wantedReplication } from '../../core/metadata/replication.js';
+import { applyEntry } from '../../core/metadata/transformations.js';
 import { aliasFor, holderOf, inPlaceStep, isInPlace } from '../../core/rebalance/in-place.js';
+import { afterStaged } from '../../core/rebalance/later-changes.js';
 import { duringPlanOf, departingIn } from '../../core/rebalance/plan-entries.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { DcChange, HostChange, TopologyChange } from '../../core/rebalance/topology-views.js';
+import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
 
 /** A topology change that is made through ordinary log entries. */
 export type LoggedChange = Exclude<TopologyChange, { action: 'recover' } | DcChange>;
@@ -27,12 +32,19 @@ export function entriesOf(
   change: LoggedChange,
   claimants: readonly NodeDescriptor[] = [],
 ): readonly MetadataChange[] {
-  if (change.action === 'replace' && isInPlace(change))
-    return inPlaceEntries(state, change.node, claimants);
+  if (change.action === 'replace')
+    return change.isForgotten === true
+      ? forgettingEntries(state, change, claimants)
+      : replaceEntries(state, change, claimants);
   return nodeChangesOf(state, change).flatMap((one) => {
     const entry = entryOf(state, one);
     return [...withdrawnFor(state, entry), entry];
   });
+}
+
+/** Applies an entry locally, as a trial. Its placeholder id is never exposed. */
+export function tryOut(state: ClusterMetadata, change: MetadataChange): ClusterMetadata {
+  return applyEntry(state, { epoch: state.epoch + 1, id: '0000000000000000', change });
 }
 
 /** Returns the entry that starts the staged changes. Only urgent ones can start beside a plan. */
@@ -57,9 +69,13 @@ export function namesIn(
 }
 
 type Departure = Extract<PlannedChange, { kind: 'leave' }>;
-type SingleChange = Exclude<LoggedChange, HostChange>;
+type Replacement = Extract<TopologyChange, { action: 'replace' }>;
+type SingleChange = Exclude<LoggedChange, HostChange | Replacement>;
 
-function nodeChangesOf(state: ClusterMetadata, change: LoggedChange): readonly SingleChange[] {
+function nodeChangesOf(
+  state: ClusterMetadata,
+  change: SingleChange | HostChange,
+): readonly SingleChange[] {
   if (!('host' in change)) return [change];
   const staged = stagedFor(state, change).map(({ nodeId }) => nodeId);
   return namesIn(state, change)
@@ -82,22 +98,92 @@ export function stagedFor(state: ClusterMetadata, change: TopologyChange): reado
 }
 
 /**
- * Discards a node's staged departure if a stronger one replaces it. A leaving node may die and need
- * removal, and a removal may need `--forget`.
+ * Withdraws the staged change that a node's new departure overrides. A leaving node may die and need
+ * removal, a dead one may return and leave, and a removal or replacement may need `--forget`.
  */
-function withdrawnFor(
-  { staged = [] }: ClusterMetadata,
-  entry: MetadataChange,
-): readonly MetadataChange[] {
+function withdrawnFor(state: ClusterMetadata, entry: MetadataChange): readonly MetadataChange[] {
   if (entry.kind !== 'stage-leave') return [];
   const { nodeId, isDead, isForgotten = false } = entry;
-  const isSofter = staged.some(
-    (one) =>
-      one.kind === 'leave' &&
-      one.nodeId === nodeId &&
-      ((isDead && !one.isDead) || (isForgotten && one.isForgotten !== true)),
+  const staged = state.staged?.find((one) => departingIn([one]).has(nodeId));
+  if (staged?.kind === 'join') return isForgotten || !isDead ? [joinBeside(state, staged)] : [];
+  if (staged?.kind !== 'leave') return [];
+  const differs = staged.isDead !== isDead || (isForgotten && staged.isForgotten !== true);
+  return differs ? [{ kind: 'discard', nodeId }] : [];
+}
+
+/**
+ * Restages a replacement as a plain join, so that the old member can depart by a change of its own.
+ * Its tokens stay reserved until then, so the new node gets the nearest free ones, and thereby
+ * almost the same ranges.
+ */
+function joinBeside(
+  state: ClusterMetadata,
+  { nodeId, tokens: wanted, replaces }: Extract<PlannedChange, { kind: 'join' }>,
+): MetadataChange {
+  const taken = new Set(
+    [state, afterStaged(state)].flatMap(({ members }) => members.flatMap((one) => one.tokens)),
   );
-  return isSofter ? [{ kind: 'discard', nodeId }] : [];
+  const tokens = wanted.map((token) => {
+    let free = token;
+    while (taken.has(free)) free = (free + SLOT_SIZE) % RING_SIZE;
+    taken.add(free);
+    return free;
+  });
+  return {
+    kind: 'stage-join',
+    member: descriptorOf(requireMember(state, nodeId)),
+    tokens: tokens.sort((a, b) => a - b),
+    replaces: undefined,
+    // Before the first write, the log stages only the joins that carry an alias.
+    ...(!state.opened && { alias: requireMember(state, replaces ?? nodeId).name }),
+    ...duringPlanOf(state),
+  };
+}
+
+/** Returns the member that a replacement takes out, also once it has given up its name. */
+export function replacedMember(state: ClusterMetadata, change: Replacement): Member {
+  return (
+    (isInPlace(change) ? namesakeOf(state, change.by) : undefined) ??
+    memberNamed(state, change.node)
+  );
+}
+
+/** Returns the member that has given this name to its replacement in place. */
+function namesakeOf({ members }: ClusterMetadata, name: string): Member | undefined {
+  return members.find((one) => one.formerName === name && one.state !== 'removed');
+}
+
+/** Stages a replacement, and then forgets the old member. */
+function forgettingEntries(
+  state: ClusterMetadata,
+  change: Replacement,
+  claimants: readonly NodeDescriptor[],
+): readonly MetadataChange[] {
+  const { nodeId, name } = replacedMember(state, change);
+  if (state.plan !== undefined)
+    throw new KvError(
+      'KV_PLAN_REFUSED',
+      `plan ${jobOf(state.plan)} is running: cancel it first, or let it finish without ${name} by removing that with --forget`,
+      { hints: [`kv job show ${jobOf(state.plan)}`, 'kv help node remove'] },
+    );
+  const discarded = discardedLeave(state, nodeId);
+  const freed = discarded.reduce(tryOut, state);
+  const replacing = replaceEntries(freed, change, claimants);
+  const leave = { kind: 'stage-leave', nodeId, isDead: true, isForgotten: true } as const;
+  return [
+    ...discarded,
+    ...replacing,
+    ...withdrawnFor(replacing.reduce(tryOut, freed), leave),
+    leave,
+  ];
+}
+
+function discardedLeave(
+  { staged = [] }: ClusterMetadata,
+  nodeId: NodeId,
+): readonly MetadataChange[] {
+  const leaves = staged.some((one) => one.kind === 'leave' && one.nodeId === nodeId);
+  return leaves ? [{ kind: 'discard', nodeId }] : [];
 }
 
 function entryOf(state: ClusterMetadata, change: SingleChange): MetadataChange {
@@ -110,8 +196,6 @@ function entryOf(state: ClusterMetadata, change: SingleChange): MetadataChange {
       if (change.action === 'remove') return { ...leave, ...duringPlanOf(state) };
       return change.action === 'forget' ? { ...leave, isForgotten: true } : leave;
     }
-    case 'replace':
-      return replaceEntry(state, change);
     case 'replicate': {
       const now = namespaceNamed(state.namespaces, change.namespace);
       const movesHomeOnly =
@@ -161,10 +245,12 @@ function entryOf(state: ClusterMetadata, change: SingleChange): MetadataChange {
 }
 
 /** Restages a joining node with the dead node's tokens in place of its own. */
-function replaceEntry(
+function replaceEntries(
   state: ClusterMetadata,
-  { node, by }: Extract<TopologyChange, { action: 'replace' }>,
-): MetadataChange {
+  { node, by }: Replacement,
+  claimants: readonly NodeDescriptor[],
+): readonly MetadataChange[] {
+  if (node === by) return inPlaceEntries(state, node, claimants);
   const dead = memberNamed(state, node);
   const joiner = memberNamed(state, by);
   if (joiner.state !== 'joining')
@@ -172,7 +258,7 @@ function replaceEntry(
       'KV_PLAN_REFUSED',
       `${by} already owns ranges: start a new node with --join and use it as the replacement`,
     );
-  const namesake = state.members.find((one) => one.formerName === by && one.state !== 'removed');
+  const namesake = namesakeOf(state, by);
   if (namesake !== undefined && namesake !== dead)
     throw new KvError('KV_PLAN_REFUSED', `${by} replaces ${namesake.name}: use another new node`);
   const busy = [state.plan, state.plan?.interrupted].find((plan) =>
@@ -184,7 +270,7 @@ function replaceEntry(
       `${by} is already joining in plan ${jobOf(busy)}: remove ${node} instead, or start another new node`,
       { hints: [`kv node remove ${node} --dry-run`] },
     );
-  return takeOverEntry(state, dead, descriptorOf(joiner));
+  return [takeOverEntry(state, dead, descriptorOf(joiner))];
 }
 
 /** Stages the new node that waits for a member's name, unless an earlier request has. */
@@ -199,7 +285,9 @@ function inPlaceEntries(
     new KvError('KV_PLAN_REFUSED', message, { hints: [hint] });
   if (claimant === undefined) {
     const isOwn = (one: PlannedChange): boolean =>
-      one.kind === 'join' && one.nodeId === holder.nodeId && one.replaces !== undefined;
+      one.kind === 'join' &&
+      one.nodeId === holder.nodeId &&
+      (one.replaces ?? namesakeOf(state, name)) !== undefined;
     if (state.staged?.some(isOwn) === true) return [];
     if (state.plan?.changes.some(isOwn) === true)
       throw refused(`${name} is already being replaced`, `kv job watch ${jobOf(state.plan)}`);
@@ -215,10 +303,8 @@ function inPlaceEntries(
       `the previous ${name} had not finished joining: first ${inPlaceStep(state, holder)}`,
       'kv cluster plan',
     );
-  const { nodeId } = holder;
-  const leaves = state.staged?.some((one) => one.kind === 'leave' && one.nodeId === nodeId);
   return [
-    ...(leaves === true ? [{ kind: 'discard', nodeId } as const] : []),
+    ...discardedLeave(state, holder.nodeId),
     { ...takeOverEntry(state, holder, claimant), alias: aliasFor(state, holder) },
   ];
 }

@@ -12,7 +12,7 @@ import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topolo
 import type { TopologyChange } from '../../core/rebalance/topology-views.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import type { PlanInputs } from './plan-preview.js';
-import { memberNamed, stagedFor } from './request-entries.js';
+import { memberNamed, replacedMember, stagedFor } from './request-entries.js';
 
 /**
  * Refuses to resume a plan whose joining node is not up, because it would pause again immediately.
@@ -68,12 +68,14 @@ export function* refuseOutage(
  */
 export function refuseBesides(state: ClusterMetadata, change: TopologyChange): void {
   if (change.action === 'commit') return;
-  // The replacement node's own staged change is expected.
-  const by = change.action === 'replace' ? memberNamed(state, change.by).nodeId : undefined;
+  // A replacement overrides what is staged for its new node, and with `--forget` for its old one.
+  const isReplace = change.action === 'replace';
+  const by = isReplace ? memberNamed(state, change.by).nodeId : undefined;
+  const old = isReplace && change.isForgotten ? replacedMember(state, change).nodeId : undefined;
   const own: readonly PlannedChange[] = stagedFor(state, change);
   const staged = (state.staged ?? [])
     .filter((one) => !own.includes(one))
-    .filter((one) => !('nodeId' in one) || one.nodeId !== by)
+    .filter((one) => !('nodeId' in one) || (one.nodeId !== by && one.nodeId !== old))
     // An interruption leaves the other changes staged.
     .filter((one) => state.plan === undefined || isUrgent(one));
   if (staged.length === 0) return;

@@ -8,7 +8,6 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { formatOf, DERIVED_SINCE, withoutDerived } from '../../core/metadata/metadata-format.js';
-import { applyEntry } from '../../core/metadata/transformations.js';
 import { majority, recoveryVoters } from '../../core/metadata/voters.js';
 import { forgottenIn } from '../../core/rebalance/forgotten.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
@@ -64,7 +63,7 @@ import { checksOf, nodesThatSee } from './plan-checks.js';
 import { previewOf, type PlanInputs } from './plan-preview.js';
 import type { PlanTracker } from './plan-tracker.js';
 import { plannedViews } from './planned-views.js';
-import { entriesOf, namesIn, startEntryOf, type LoggedChange } from './request-entries.js';
+import { entriesOf, namesIn, startEntryOf, tryOut, type LoggedChange } from './request-entries.js';
 import {
   refuseBesides,
   refuseOutage,
@@ -116,9 +115,6 @@ const PLANS: ReadonlySet<TopologyChangeRequest['change']['action']> = new Set([
   ...(['leave', 'remove', 'forget', 'replace', 'replicate', 'rebalance', 'commit'] as const),
   'set-racks',
 ]);
-
-/** A placeholder id for entries that are applied locally as a trial. It is never exposed. */
-const TRIED = '0000000000000000';
 
 /** Shows staged and running ring changes, and handles admin requests for them. */
 export class TopologyAdmin {
@@ -372,10 +368,6 @@ export class TopologyAdmin {
   #current(): ClusterView {
     return joinedView(this.#parts.metadata);
   }
-}
-
-function tryOut(state: ClusterMetadata, change: MetadataChange): ClusterMetadata {
-  return applyEntry(state, { epoch: state.epoch + 1, id: TRIED, change });
 }
 
 /** @throws KvError KV_PLAN_REFUSED if a check blocks a request that is not a dry run */

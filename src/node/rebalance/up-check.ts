@@ -1,20 +1,14 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { majority } from '../../core/metadata/voters.js';
 import { isFenced } from '../../core/rebalance/fencing.js';
 import { forgottenBy } from '../../core/rebalance/forgotten.js';
 import { ownerQuorums } from '../../core/rebalance/owner-quorums.js';
 import { departingIn } from '../../core/rebalance/plan-entries.js';
-import { isUrgent, type PlannedChange } from '../../core/rebalance/topology-plan.js';
+import { isUrgent } from '../../core/rebalance/topology-plan.js';
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
-import { movesOf, type PlanInputs } from './plan-preview.js';
-
-interface Planned {
-  readonly view: ClusterView;
-  readonly changes: readonly PlannedChange[];
-}
+import { movesOf, type CheckedPlan, type PlanInputs } from './plan-preview.js';
 
 /** Why a plan may need a node. The first that applies is reported. */
 const NEEDS = {
@@ -27,7 +21,7 @@ const NEEDS = {
 } as const;
 
 /** Checks that the plan needs no node that is down or silent. */
-export function* upCheck(plan: Planned, inputs: PlanInputs): Steps<PlanCheck> {
+export function* upCheck(plan: CheckedPlan, inputs: PlanInputs): Steps<PlanCheck> {
   const { stateOf, reports, claimants = [] } = inputs;
   const exempt = new Set(departingIn(plan.changes.filter(isUrgent)));
   for (const { nodeId } of claimants) exempt.add(nodeId);
@@ -60,7 +54,7 @@ export function* upCheck(plan: Planned, inputs: PlanInputs): Steps<PlanCheck> {
 
 /** Returns each needed node's id, followed by the reason. */
 function* needsOf(
-  { view, changes }: Planned,
+  { view, changes }: CheckedPlan,
   absent: ReadonlySet<NodeId>,
   { stateOf, reports }: PlanInputs,
 ): Steps<ReadonlySet<string>> {

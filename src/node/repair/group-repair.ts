@@ -203,9 +203,9 @@ export class GroupRepairs {
   }
 
   /**
-   * A partner that lost data cannot stand in for an absent owner, which may hold the only copy of
-   * an acknowledged write. Declaring that owner dead gives such writes up, but the decisions of a
-   * serial namespace on a lost store need `--forget`.
+   * An old owner that lost data cannot stand in for an absent one, which may hold the only copy of
+   * an acknowledged write. Declaring that owner dead gives such writes up. The decisions of a serial
+   * namespace need `--forget`, because a cancellation could otherwise bring them back.
    * @throws KvError KV_NOT_READY
    */
   #requireIntact(
@@ -214,13 +214,16 @@ export class GroupRepairs {
     { isEnough }: GroupRepairOptions,
   ): void {
     const absent = group.owners.filter((nodeId) => !queried.includes(nodeId));
+    if (absent.every((nodeId) => memberOf(view.metadata, nodeId)?.isForgotten === true)) return;
     const areDead = absent.every((nodeId) => isDeclaredDead(view.metadata, nodeId));
     const isSerial = modeOf(view, group) === 'serial';
     const counts = ({ hasLost, droppedFrame = false }: Begun): boolean =>
       !hasLost || (areDead && (droppedFrame || !isSerial));
-    const intact = queried.filter((_, partnerIndex) => counts(begun[partnerIndex]!));
-    if (absent.length === 0 || isEnough?.(intact) !== false) return;
-    const otherwise = areDead ? 'remove both with --forget' : 'remove it';
+    const intact = queried.filter(
+      (nodeId, at) => counts(begun[at]!) || group.gainers?.includes(nodeId) === true,
+    );
+    if (isEnough?.(intact) !== false) return;
+    const otherwise = areDead ? 'remove it with --forget' : 'remove it';
     throw new KvError(
       'KV_NOT_READY',
       `an owner lost data while another is down (${this.#away(group, queried)}): bring that one back, or ${otherwise}`,

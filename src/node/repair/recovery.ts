@@ -83,14 +83,16 @@ export class Recovery {
     const sinceMs = this.#sinceMs();
     if (sinceMs === undefined) return undefined;
     const shared = groups.filter(isShared);
-    const left = rangesOf(shared.filter((group) => !this.#isBack(group)));
+    const left = shared.filter((group) => !this.#isBack(group));
+    const partners = new Set(left.flatMap(({ owners }) => owners));
     const ranges = rangesOf(shared);
     // A new namespace has no repair times yet, but it has lost nothing.
-    this.#back = Math.min(ranges, Math.max(this.#back, ranges - left));
+    this.#back = Math.min(ranges, Math.max(this.#back, ranges - rangesOf(left)));
     return {
       forMs: Math.max(0, this.#parts.clock.wallMs() - sinceMs),
       ranges,
       back: this.#back,
+      awaited: [...partners].filter((nodeId) => this.#parts.liveness.stateOf(nodeId) === 'down'),
       ...this.#alone(groups),
       ...(this.#lossMs === undefined && { droppedFrame: true, alone: 0, aloneIn: [] }),
     };

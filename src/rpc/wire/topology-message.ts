@@ -145,6 +145,8 @@ export function changeRequestToMessage({
   const { node = '', ...rest } = { node: '', ...change };
   return {
     ...{ ...NOTHING, ...rest, node, ...how },
+    // An older node would ignore a field, but refuses an action that it does not know.
+    ...(change.action === 'replace' && change.isForgotten && { action: 'replace-and-forget' }),
     expected: [...(how.expected ?? [])],
     lose: 'lose' in change ? [...(change.lose ?? [])] : [],
     decisions: decisions && decisionsToMessage(decisions),
@@ -193,6 +195,8 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
       return { action, host: message.host };
     case 'replace':
       return { action, node, by };
+    case 'replace-and-forget':
+      return { action: 'replace', node, by, isForgotten: true };
     case 'replicate':
       return { action, namespace, replication, home: message.home };
     case 'add-dc':
@@ -221,7 +225,7 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
     default:
       throw new KvError(
         'KV_USAGE',
-        `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replicate, rebalance, set-racks, discard, commit, pause, resume, cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
+        `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replace-and-forget, replicate, rebalance, set-racks, discard, commit, pause, resume, cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
       );
   }
 }

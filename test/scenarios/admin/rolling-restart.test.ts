@@ -154,7 +154,10 @@ describe('the check before a stop', () => {
   it.each<[string, Partial<NodeReport>]>([
     ['stalled', { ready: false, notReadyReason: 'its disk has stalled' }],
     ['full disk', { writesRefused: 'full' }],
-    ['recovering', { recovery: { forMs: 1, ranges: 9, back: 8, alone: 0, aloneIn: [] } }],
+    [
+      'recovering',
+      { recovery: { forMs: 1, ranges: 9, back: 8, alone: 0, aloneIn: [], awaited: [] } },
+    ],
   ])('does not count on a node that reports: %s', async (reason, facts) => {
     const edit = (survey: Survey): Survey => {
       const nodes = survey.status.nodes.map((node) =>

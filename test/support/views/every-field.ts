@@ -82,7 +82,14 @@ const report: NodeReport = {
   pinned: [{ kind: 'backup', path: '/b', bytes: 3, sharedBytes: 4 }],
   repairOldestAgeMs: 12.5,
   repairCycleMs: 86_400_000,
-  recovery: { forMs: 61_000.5, ranges: 64, back: 61, alone: 8, aloneIn: ['r1'] },
+  recovery: {
+    forMs: 61_000.5,
+    ranges: 64,
+    back: 61,
+    alone: 8,
+    aloneIn: ['r1'],
+    awaited: ['00000000000000a3'],
+  },
   damage: { rotten: 12, unhealed: 3, unreadable: 1 },
   log: {
     ...{ segments: 41, bytes: 9_000_000_000, neededBytes: 7_000_000_000, savedBytes: 6_000 },

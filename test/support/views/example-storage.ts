@@ -89,7 +89,7 @@ export const exampleStorage: readonly StorageView[] = [
       },
     ],
     diskFreeBytes: Math.round(300 * MIB),
-    recovery: { forMs: 240_000, ranges: 64, back: 61, alone: 8, aloneIn: ['r1'] },
+    recovery: { forMs: 240_000, ranges: 64, back: 61, alone: 8, aloneIn: ['r1'], awaited: [] },
     writesRefused:
       '300 MiB free, --disk-reserve is 512 MiB; free some space, or start the node with a smaller --disk-reserve',
     jobs: [

@@ -742,7 +742,11 @@ export interface Recovery {
   readonly alone: number;
   readonly aloneIn: readonly string[];
   /** The node accepted no loss, and only dropped the last frame of its log. */
-  readonly droppedFrame?: boolean | undefined;
+  readonly droppedFrame?:
+    | boolean
+    | undefined;
+  /** Ids of the owners that are down, and without which some ranges cannot be recovered. */
+  readonly awaited: readonly string[];
 }
 
 /** The hints that one node stores for another. */
@@ -1685,7 +1689,8 @@ export interface DrainResponse {
 export interface ChangeTopologyRequest {
   /**
    * One of: leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume,
-   * cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc, set-racks.
+   * cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc, set-racks,
+   * replace-and-forget.
    */
   readonly action: string;
   /** Node name. For discard, empty means all staged changes. */
@@ -6838,7 +6843,7 @@ export const Damage: MessageFns<Damage> = {
 };
 
 function createBaseRecovery(): Recovery {
-  return { forMs: 0, ranges: 0, back: 0, alone: 0, aloneIn: [], droppedFrame: undefined };
+  return { forMs: 0, ranges: 0, back: 0, alone: 0, aloneIn: [], droppedFrame: undefined, awaited: [] };
 }
 
 export const Recovery: MessageFns<Recovery> = {
@@ -6860,6 +6865,9 @@ export const Recovery: MessageFns<Recovery> = {
     }
     if (message.droppedFrame !== undefined) {
       writer.uint32(48).bool(message.droppedFrame);
+    }
+    for (const v of message.awaited) {
+      writer.uint32(58).string(v!);
     }
     return writer;
   },
@@ -6923,6 +6931,14 @@ export const Recovery: MessageFns<Recovery> = {
             }
 
             message.droppedFrame = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.awaited.push(reader.string());
             continue;
           }
         }

@@ -33,7 +33,7 @@ it.each([
   ['n6', 'KV_PLAN_REFUSED', 'kv node join n6 n7', waiting],
   ['n6', 'KV_PLAN_REFUSED', 'kv cluster commit', { ...noPlan, staged: [JOIN, LEAVE] }],
   ['n7', 'KV_PLAN_REFUSED', 'kv job watch p-9', running],
-  ['n2', 'KV_PLAN_REFUSED', 'kv node replace n2 --with n2 --dry-run', noPlan],
+  ['n2', 'KV_PLAN_REFUSED', 'kv node show n2', noPlan],
   ['n3', 'KV_PLAN_REFUSED', 'kv job list', noPlan],
 ])('%s gets %s, and the advice %s', (...[name, code, hint, view]) => {
   const hints: unknown = expect.arrayContaining([hint]);

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { MemberCaller } from '../../../../src/cli/member-caller.js';
 import { followPlan } from '../../../../src/cli/rebalance/plan-follower.js';
+import { KvError } from '../../../../src/core/errors.js';
 import { ChangingCluster } from '../../../support/cluster/changing-cluster.js';
 
 describe('an aborted plan watch', () => {
@@ -50,4 +51,23 @@ describe('a cancelled rebalance', () => {
     });
     await expect(cluster.run(followed)).resolves.toMatchObject({ end: 'cancelled' });
   });
+});
+
+describe('a watch whose node leaves', () => {
+  it.each(['KV_USAGE', 'KV_ANSWER_LOST'] as const)(
+    'moves to another member after %s',
+    async (code) => {
+      const cluster = await ChangingCluster.of(2);
+      const { client } = cluster.client('c1');
+      const described = await cluster.run(client.describe());
+      // The simulator forwards no admin calls, so this stands in for the node that would.
+      const askNode: typeof client.askNode = (endpoint, query) =>
+        'node' in endpoint && endpoint.node === described.nodeId
+          ? Promise.reject(new KvError(code, 'no such node'))
+          : client.askNode(endpoint, query);
+      const caller = new MemberCaller({ askNode }, described);
+      const { viewedFrom } = await cluster.run(caller.query((node, ms) => node.topology(ms)));
+      expect(viewedFrom).not.toBe(described.name);
+    },
+  );
 });
