@@ -2,6 +2,7 @@ import { asKvError, KvError } from '../core/errors.js';
 import type { LogIn } from '../env/caller-access.js';
 import type { Timer } from '../env/clock.js';
 import type { Logger } from '../env/log.js';
+import type { Backlog, PauseWatch } from '../env/pause-watch.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import { formatSize } from '../stdx/size.js';
 import { Client, loginFailure } from './client.js';
@@ -9,6 +10,7 @@ import { wordOf } from './data/commands/arguments.js';
 import type { DataCommands } from './data/data-commands.js';
 import { failureReply } from './data/failure-reply.js';
 import { replyBytes } from './data/run-steps.js';
+import { InputAge, type Staleness } from './input-age.js';
 import { LISTENER_LIMITS } from './listener-limits.js';
 import { ReplyWriter } from './reply-writer.js';
 import { errorReply, isErrorReply, type ErrorReply, type Reply } from './reply.js';
@@ -23,6 +25,8 @@ export interface RedisSocket {
   /** The `host:port` of both ends. */
   readonly address: string;
   readonly localAddress: string;
+  /** Says how old its first input may be, if it has waited in an accept queue. */
+  readonly backlog?: Backlog | undefined;
   /** Calls `sent` once the network has taken the bytes. There is one write at a time. */
   write(bytes: Uint8Array, sent: () => void): void;
   /** Stops or resumes the calls of `Connection.receive`. */
@@ -39,6 +43,7 @@ export interface ConnectionContext {
   readonly data: DataCommands;
   readonly metrics: ListenerMetrics;
   readonly log: Logger;
+  readonly pauses: PauseWatch;
   /** Returns the reason why this listener takes no new clients, if there is one. */
   readonly refusal: () => KvError | undefined;
   /** Calls `run` once, after the input that has arrived on all sockets is handled. */
@@ -51,6 +56,7 @@ interface Slot {
   readonly sizeBytes: number;
   readonly startMs: number;
   readonly command: Command | undefined;
+  readonly staleness: Staleness;
   reply: Reply | undefined;
   /** The estimated size of the reply, if it is large, and whether an error has replaced it. */
   largeBytes: number;
@@ -78,12 +84,14 @@ export const DRAIN_STARTS_MS = 1_000;
  * barriers, and replies in that order.
  *
  * Every command that starts gets a reply before the connection closes, because clients send a
- * command again after a close, and it might apply twice.
+ * command again after a close, and it might apply twice. For the same reason, a write that may have
+ * waited through a long pause of this process is refused: its client may have sent it elsewhere.
  */
 export class Connection {
   readonly #context: ConnectionContext;
   readonly #socket: RedisSocket;
   readonly #client: Client;
+  readonly #age: InputAge;
   readonly #parser = new RequestParser();
   readonly #writer = new ReplyWriter();
   readonly #slots = new FifoQueue<Slot>();
@@ -100,6 +108,8 @@ export class Connection {
   #writingBytes = 0;
   #isReading = true;
   #hasInputEnded = false;
+  /** After a pause, nothing starts until it is known whether the client has closed its end. */
+  #isWaking = false;
   #isScheduled = false;
   #isOpen = true;
   #drainTimer: Timer | undefined;
@@ -110,6 +120,7 @@ export class Connection {
     const { listener, data } = context;
     this.#context = context;
     this.#socket = socket;
+    this.#age = new InputAge(context.pauses, listener.settings.timeoutMs, socket.backlog);
     this.#client = new Client({
       id: ++listener.counts.connections,
       address: socket.address,
@@ -125,6 +136,14 @@ export class Connection {
   /** Takes input, which must not change afterwards. */
   receive(chunk: Uint8Array): void {
     if (this.#hasInputEnded || this.#client.isClosing) return;
+    const followsOlder = this.#parser.hasInput() || this.#held !== undefined;
+    if (this.#age.received(chunk.length, followsOlder) && !this.#isWaking) {
+      this.#isWaking = true;
+      this.#context.pauses.afterInput(() => {
+        this.#isWaking = false;
+        this.#schedule();
+      });
+    }
     this.#parser.push(chunk);
     this.#startCommands();
     this.#schedule();
@@ -132,7 +151,7 @@ export class Connection {
 
   /** The client will send no more, but may still read. It gets all its replies. */
   endInput(): void {
-    this.#hasInputEnded = true;
+    this.#hasInputEnded = this.#age.hasEnded = true;
     this.#schedule();
   }
 
@@ -187,6 +206,7 @@ export class Connection {
   };
 
   #startCommands(): void {
+    if (this.#isWaking) return;
     const client = this.#client;
     for (let started = 0; !client.isClosing && this.#hasRoom(); started++) {
       if (started === LISTENER_LIMITS.unfinishedCommands) {
@@ -204,8 +224,10 @@ export class Connection {
       else this.#stopAt(parsed);
     }
     // Input is discarded while closing, so that a client which is still writing gets to its reads.
-    const isReading = client.isClosing || !this.#parser.hasInput();
-    if (isReading !== this.#isReading) this.#socket.setReading((this.#isReading = isReading));
+    const isReading = client.isClosing || !(this.#parser.hasInput() || this.#held !== undefined);
+    if (isReading === this.#isReading) return;
+    this.#age.backlog.setHeld(!isReading);
+    this.#socket.setReading((this.#isReading = isReading));
   }
 
   #hasRoom(): boolean {
@@ -280,23 +302,22 @@ export class Connection {
     const { listener } = this.#context;
     const client = this.#client;
     const { session } = client.parts;
+    const { staleness } = slot;
     const done = (reply: Reply): void => this.#finish(slot, reply);
     client.lastCommand = command.name;
     try {
       if (!('run' in command)) {
         const { access, database } = client;
         this.#identity = access.identity;
-        session.run(
-          { spec: command, args, access, namespace: listener.namespaces[database]! },
-          done,
-        );
+        const namespace = listener.namespaces[database]!;
+        session.run({ spec: command, args, access, namespace, staleness }, done);
       } else if (session.queued === undefined || command.inMulti === 'runs') {
-        const reply = command.run({ args, client, listener });
+        const reply = command.run({ args, client, listener, staleness });
         if (reply instanceof Promise)
           reply.then(done, (error: unknown) => done(this.#failure(error)));
         else done(reply);
       } else if (command.inMulti === 'refused') this.#refuse(slot, NOT_IN_MULTI);
-      else done(session.queue(() => command.run({ args, client, listener }), args));
+      else done(session.queue(() => command.run({ args, client, listener, staleness }), args));
     } catch (error) {
       this.#refuse(slot, this.#failure(error));
     }
@@ -354,7 +375,16 @@ export class Connection {
 
   #addSlot(sizeBytes: number, command?: Command): Slot {
     const startMs = this.#context.listener.clock.monotonicMs();
-    const slot = { sizeBytes, startMs, command, reply: undefined, largeBytes: 0, isDropped: false };
+    const { staleness } = this.#age;
+    const slot = {
+      sizeBytes,
+      startMs,
+      command,
+      staleness,
+      reply: undefined,
+      largeBytes: 0,
+      isDropped: false,
+    };
     this.#slots.push(slot);
     this.#slotBytes += sizeBytes;
     return slot;
@@ -439,6 +469,7 @@ export class Connection {
   #release(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
+    this.#age.hasEnded = true;
     this.#client.isClosing = true;
     this.#drainTimer?.cancel();
     this.#stallTimer?.cancel();

@@ -4,6 +4,7 @@ import type { LogIn } from '../env/caller-access.js';
 import type { Clock } from '../env/clock.js';
 import type { Logger } from '../env/log.js';
 import type { Metrics } from '../env/metrics.js';
+import { PauseWatch } from '../env/pause-watch.js';
 import type { Random } from '../env/random.js';
 import { within } from '../env/within.js';
 import { toHex } from '../stdx/bytes.js';
@@ -46,6 +47,7 @@ const LAST_READS_MS = 2_000;
 
 /** Serves the Redis protocol on the sockets of one listener. */
 export class RedisServer {
+  readonly pauses: PauseWatch;
   readonly #context: ConnectionContext;
   /** They stay here until their sockets have closed. */
   readonly #connections = new Set<Connection>();
@@ -72,9 +74,12 @@ export class RedisServer {
       clients: new Set(),
       cursors: new LruCache(REMEMBERED_CURSORS),
     };
+    this.pauses = new PauseWatch(clock);
+    this.pauses.start();
     this.#context = {
       listener,
       log,
+      pauses: this.pauses,
       commands: new CommandLookup(parts.commands ?? []),
       data: new DataCommands({
         ...parts,
@@ -130,6 +135,7 @@ export class RedisServer {
 
   /** Closes all connections at once. */
   close(): void {
+    this.pauses.stop();
     for (const connection of this.#connections) connection.destroy();
   }
 

@@ -181,7 +181,11 @@ export class Router {
     const { clock } = this.#options;
     const beganMs = clock.monotonicMs();
     const bytes = ROUTER_LIMITS.requestBytes + payloadBytes(request);
-    const refusal = this.refusal() ?? nameRefusal(request) ?? this.#sizeRefusal(request, bytes);
+    const refusal =
+      this.refusal() ??
+      lateRefusal(remainingMs) ??
+      nameRefusal(request) ??
+      this.#sizeRefusal(request, bytes);
     if (refusal !== undefined) {
       this.#metrics.ended(request, refusal.code, beganMs);
       done(refusal);
@@ -393,6 +397,12 @@ export class Router {
       close: ignore,
     };
   }
+}
+
+/** A retry that waited through a pause must not start, because its client has moved on. */
+function lateRefusal(remainingMs: number): KvError | undefined {
+  if (remainingMs > 0) return undefined;
+  return new KvError('KV_UNAVAILABLE', 'the request expired before it started; nothing was sent');
 }
 
 /** Refuses a name that is longer than any valid one, because the dispatcher keeps state by name. */

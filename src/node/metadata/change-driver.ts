@@ -147,6 +147,9 @@ export class ChangeDriver {
       if (entry === undefined) return view;
       // An entry that voters may have accepted cannot be withdrawn.
       if (!attempt.exposed) await this.#admitFormat(attempt, view, entry);
+      // After a pause, the caller may have made this change elsewhere, and later ones too.
+      if (this.#leftMs(attempt) < -LIMITS.metadataBallotMs)
+        throw contentionTimeout(attempt.exposed);
       await this.#settle(attempt, await this.#ballot(attempt, view, entry));
     }
   }

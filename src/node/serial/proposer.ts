@@ -259,6 +259,10 @@ export class Proposer {
     }
     round.repair(basis, draft);
     draft.expire(versions[0]!);
+    // After a pause, the replies to the prepare are read before the timers fire.
+    const nowMs = this.#parts.context.clock.monotonicMs();
+    for (const { submission, timer } of batch)
+      if (submission.deadlineMs <= nowMs) timer.owner.onTimer();
     // A command that timed out during the prepare was reported as not applied.
     const live = batch.filter((waiting) => this.#waiting.has(waiting));
     const effects = live.map(({ submission: { command }, mayApply }, at) =>

@@ -217,7 +217,7 @@ export class DataSession {
   }
 
   #exec(
-    { access, namespace }: Target,
+    { access, namespace, staleness }: Target,
     {
       commands,
       watch,
@@ -240,7 +240,7 @@ export class DataSession {
       else void withLocalReplies(commands, result, new Turn(this.#options.clock)).then(done);
     };
     if (steps.length === 0 && watched.length === 0) end([]);
-    else this.#runner.run({ access, namespace: home }, { steps, watched, done: end });
+    else this.#runner.run({ access, namespace: home, staleness }, { steps, watched, done: end });
   }
 
   #stepOf({ spec, args }: DataCall): Step {

@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import type { KeyState } from '../../core/snapshot.js';
 import type { CallerAccess } from '../../env/caller-access.js';
 import { byteText } from '../../stdx/byte-text.js';
+import type { Staleness } from '../input-age.js';
 import { isErrorReply, type ErrorReply, type Reply } from '../reply.js';
 import { keysOf, type Args, type CommandSpec } from './command.js';
 import { expiryOf } from './commands/expiry.js';
@@ -15,6 +16,7 @@ export interface Target {
   /** It must stay open until the reply. */
   readonly access: CallerAccess;
   readonly namespace: string;
+  readonly staleness?: Staleness | undefined;
 }
 
 /**
@@ -118,17 +120,34 @@ export function distinct(keys: readonly Uint8Array[]): readonly Uint8Array[] {
 }
 
 export function jobOf(
-  { access, namespace }: Target,
+  { access, namespace, staleness }: Target,
   { steps, keys, watched, halve, done }: JobContent,
   { connection, deadlineMs }: Pick<Job, 'connection' | 'deadlineMs'>,
 ): Job {
   const state = 'waiting';
-  return { access, namespace, connection, steps, keys, watched, halve, done, deadlineMs, state };
+  return {
+    access,
+    namespace,
+    staleness,
+    connection,
+    steps,
+    keys,
+    watched,
+    halve,
+    done,
+    deadlineMs,
+    state,
+  };
 }
 
 /** Whether any of the steps may write. */
 export function writes(steps: readonly Step[]): boolean {
   return steps.some(({ effect }) => effect !== 'read');
+}
+
+/** Returns the refusal for a job that would write although its client may have given up on it. */
+export function staleRefusal({ steps, staleness }: Job): KvError | undefined {
+  return writes(steps) ? staleness?.() : undefined;
 }
 
 /** Ends a job, unless its deadline already has. */

@@ -10,7 +10,7 @@ import { isErrorReply, OK } from '../reply.js';
 import { Batch, type BatchEnd } from './batch.js';
 import { stringReply, unconditionalEntryOf } from './commands/strings.js';
 import { DATA_LIMITS } from './data-limits.js';
-import { fail, finish, isOpen, jobOf, tooManyKeys, type Job } from './job.js';
+import { fail, finish, isOpen, jobOf, staleRefusal, tooManyKeys, type Job } from './job.js';
 import type { Claim, Release } from './lane.js';
 import { readRequest, writeRequest, wrongMode } from './requests.js';
 
@@ -118,7 +118,8 @@ export class PartitionQueue {
     this.#claim = this.#waitingSinceMs = undefined;
     const leftMs = sinceMs === undefined ? timeoutMs : this.#endWait(sinceMs);
     const mayGoDirect = !isResumed && this.#jobs.length === 1 && leftMs > START_MARGIN * timeoutMs;
-    const request = mayGoDirect ? directRequestOf(job) : undefined;
+    const request =
+      mayGoDirect && staleRefusal(job) === undefined ? directRequestOf(job) : undefined;
     if (request === undefined) return void this.#runBatch(release);
     if (request.kind === 'put') job.state = 'committing';
     job.access.execute(request, leftMs, (result) => this.#endDirect(job, result, release));
@@ -191,7 +192,9 @@ export class PartitionQueue {
     // A reply can add jobs to the array, and the loop visits those too.
     for (const job of this.#jobs) {
       if (!isOpen(job)) continue;
-      if (job.deadlineMs < earliestMs) fail(job, this.#timeoutOf(job));
+      const stale = staleRefusal(job);
+      if (stale !== undefined) fail(job, stale);
+      else if (job.deadlineMs < earliestMs) fail(job, this.#timeoutOf(job));
       else if (job.keys.length > DATA_LIMITS.keys) fail(job, tooManyKeys(job.keys.length));
       else if (job.access.ended.aborted)
         fail(job, new KvError('KV_FORBIDDEN', 'the login is no longer accepted; log in again'));

@@ -8,11 +8,16 @@ import type { RedisServer } from '../redis-server.js';
 const LINGER_MS = 1_000;
 
 /** Serves a TCP or TLS socket, which must allow a half-close. */
-export function serveSocket(server: RedisServer, socket: Socket, logIn: LogIn): Connection {
+export function serveSocket(
+  server: RedisServer,
+  socket: Socket,
+  { logIn, backlog }: Pick<RedisSocket, 'backlog'> & { readonly logIn: LogIn },
+): Connection {
   let linger: NodeJS.Timeout | undefined;
   const adapter: RedisSocket = {
     address: formatAddress({ host: socket.remoteAddress ?? '?', port: socket.remotePort ?? 0 }),
     localAddress: formatAddress({ host: socket.localAddress ?? '?', port: socket.localPort ?? 0 }),
+    backlog,
     write: (bytes, sent) => void socket.write(bytes, sent),
     setReading: (isReading) => {
       if (isReading) socket.resume();

@@ -28,6 +28,8 @@ export async function flush(call: Call, which: 'selected' | 'all'): Promise<Repl
   // All roles are checked, and all times fixed, before the first delete.
   const databases = await Promise.all([...names].map((name) => KeyPages.open(call, 'write', name)));
   const cutsMs = await Promise.all(databases.map((pages) => pages.cutMs()));
+  const stale = call.staleness();
+  if (stale !== undefined) throw stale;
   const progress: Progress = { deleted: 0, error: undefined };
   try {
     for (const [index, pages] of databases.entries()) {

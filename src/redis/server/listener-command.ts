@@ -3,6 +3,7 @@ import { utf8Decode } from '../../stdx/bytes.js';
 import type { Client } from '../client.js';
 import { arityError, type Args, type CommandSpec } from '../data/command.js';
 import { integerOf } from '../data/commands/arguments.js';
+import type { Staleness } from '../input-age.js';
 import type { Reply } from '../reply.js';
 import type { Listener } from './listener.js';
 
@@ -11,6 +12,7 @@ export interface Call {
   readonly args: Args;
   readonly client: Client;
   readonly listener: Listener;
+  readonly staleness: Staleness;
 }
 
 /** A command that names no key: one about the connection, the server or a whole database. */

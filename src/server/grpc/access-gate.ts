@@ -10,6 +10,7 @@ import type { Proof } from '../../core/security/rights.js';
 import type { Credentials } from '../../env/caller-access.js';
 import type { Clock } from '../../env/clock.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
+import { staleInput } from '../../env/pause-watch.js';
 import type { ForwardRequest, ForwardResponse } from '../../generated/kv/v1/admin.js';
 import { VIEW, type Rule } from '../../rpc/access-rule.js';
 import { claimIn, NOTICE_HEADER } from '../../rpc/caller-header.js';
@@ -19,6 +20,7 @@ import type { CallerSource } from '../login/authenticator.js';
 import { RoutedCallers } from '../login/routed-callers.js';
 import type { Inbound } from '../tls/tls-inbound.js';
 import { ACCESS_RULES, needOf } from './access-rules.js';
+import { deductWait } from './call-deadline.js';
 import type { CallObserver, ObservedCall } from './call-observer.js';
 import { failure } from './failure.js';
 import { forwardedCallOf, methodName, outcomeIn, type RequestedCall } from './forwarded-call.js';
@@ -42,6 +44,7 @@ interface AnyCall extends Call, EventEmitter {
   readonly metadata: Metadata;
   readonly cancelled: boolean;
   readonly request?: unknown;
+  getDeadline(): Date | number;
 }
 
 type Respond = (error: Error | null, response?: unknown) => void;
@@ -56,6 +59,8 @@ interface Arrival {
   readonly handler: Handler;
   readonly call: AnyCall;
   readonly respond: Respond | undefined;
+  /** The longest pause of this process through which a unary call may have waited. */
+  readonly pausedMs: number;
 }
 
 /**
@@ -163,8 +168,10 @@ export class AccessGate {
     // Sessions and reflection may open early: neither reaches anything before the node has started.
     const needsNode = rule !== 'per-operation' && isOwn;
     return (call, respond) => {
-      const arrival = { method, rule, handler, call, respond };
-      const connection = this.#parts.listener.connectionOf(call);
+      const { listener } = this.#parts;
+      const connection = listener.connectionOf(call);
+      const pausedMs = respond === undefined ? 0 : listener.pausedMsOf(call);
+      const arrival = { method, rule, handler, call, respond, pausedMs };
       const early = needsNode ? this.#parts.notStarted?.() : undefined;
       if (early !== undefined || connection === undefined) {
         fail(arrival, early ?? closed());
@@ -172,8 +179,13 @@ export class AccessGate {
       }
       const [header] = call.metadata.get('authorization');
       const found = this.#parts.authenticator.identify(connection, header?.toString());
-      if (found instanceof Caller) this.#decide(arrival, connection, found);
-      else void found.then((caller) => this.#decide(arrival, connection, caller));
+      const decide = (): void => {
+        if (found instanceof Caller) this.#decide(arrival, connection, found);
+        else void found.then((caller) => this.#decide(arrival, connection, caller));
+      };
+      // A cancellation may be waiting behind the call.
+      if (pausedMs > 0) listener.pauses.afterInput(decide);
+      else decide();
     };
   }
 
@@ -190,6 +202,9 @@ export class AccessGate {
       }
       // The client may have left during the password check, and the handler would never learn it.
       if (arrival.call.cancelled) return;
+      const { call, pausedMs } = arrival;
+      if (pausedMs > 0 && !deductWait(call, pausedMs, this.#parts.clock.wallMs()))
+        throw staleInput(pausedMs);
       const wantsNotice = arrival.call.metadata.get(NOTICE_HEADER).length > 0;
       this.#callers.set(arrival.call, admittedCaller(caller, requested.need, wantsNotice));
       const admitted = this.admitted.admit(connection, sender);

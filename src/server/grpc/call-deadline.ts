@@ -3,13 +3,27 @@ import { LIMITS } from '../../core/limits.js';
 /** Upper limit on any operation's timeout, regardless of the caller's deadline. */
 const LONGEST_MS = 60_000;
 
+interface TimedCall {
+  getDeadline(): Date | number;
+}
+
+/** gRPC counts a timeout from when it reads the call, which misses any wait before that. */
+const waitedMs = new WeakMap<TimedCall, number>();
+
+/** Takes a wait off a call's time. Returns whether any time is left. */
+export function deductWait(call: TimedCall, waitMs: number, wallMs: number): boolean {
+  waitedMs.set(call, waitMs);
+  return remainingOf(call, wallMs) > 1;
+}
+
 /**
  * Returns the ms left until a unary call's deadline, or the default request timeout if it has none.
  */
-export function remainingOf(call: { getDeadline(): Date | number }, wallMs: number): number {
+export function remainingOf(call: TimedCall, wallMs: number): number {
   const deadline = call.getDeadline();
   const atMs = typeof deadline === 'number' ? deadline : deadline.getTime();
-  return atMs === Infinity ? LIMITS.requestMs : boundedMs(atMs - wallMs);
+  const leftMs = atMs === Infinity ? LIMITS.requestMs : atMs - wallMs;
+  return boundedMs(leftMs - (waitedMs.get(call) ?? 0));
 }
 
 /** Clamps a remaining time from the wire. 0 selects the default. */

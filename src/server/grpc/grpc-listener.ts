@@ -5,6 +5,8 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
+import { PauseWatch } from '../../env/pause-watch.js';
+import { SystemClock } from '../../host/system-clock.js';
 import { COMMON_OPTIONS } from '../../rpc/channel-options.js';
 import { pingRarelyWhileIdle } from '../../rpc/idle-pings.js';
 import { formatAddress } from '../../stdx/address.js';
@@ -52,6 +54,7 @@ const CONNECTION_KINDS = [
  */
 export class GrpcListener {
   readonly server: Server;
+  readonly pauses = new PauseWatch(new SystemClock());
   readonly #log: Logger;
   /** Counts connections closed because of an invalid frame. */
   readonly badFrames: Counter;
@@ -82,6 +85,7 @@ export class GrpcListener {
     this.#acceptor = new TlsAcceptor({
       tls: env.tls,
       protocol: 'h2',
+      pauses: this.pauses,
       serve: (socket, inbound) => {
         if (env.admits?.(inbound) === false) inbound.end();
         else this.#serve(socket, inbound.address);
@@ -104,6 +108,11 @@ export class GrpcListener {
     return this.#acceptor.find(call.getPeer());
   }
 
+  /** Returns the longest pause through which a call that arrives now may have waited, or 0. */
+  pausedMsOf(call: Call): number {
+    return this.connectionOf(call)?.backlog?.pausedMs ?? 0;
+  }
+
   /** Calls `listener` with the HTTP/2 session of each new connection. */
   onSession(listener: (session: ServerHttp2Session) => void): void {
     for (const http2 of http2ServersOf(this.server)) http2.on('session', listener);
@@ -120,7 +129,10 @@ export class GrpcListener {
       this.#acceptor.accept(socket);
     });
     this.#listening = listening;
-    return listenOn(listening, address);
+    return listenOn(listening, address).then((port) => {
+      this.pauses.start();
+      return port;
+    });
   }
 
   /** Counts an invalid frame and closes the call's connection, including its other calls. */
@@ -138,6 +150,7 @@ export class GrpcListener {
   /** Closes all connections. */
   close(): void {
     this.stopAccepting();
+    this.pauses.stop();
     this.server.forceShutdown();
     this.#acceptor.close();
   }

@@ -1,6 +1,7 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { LIMITS } from '../../core/limits.js';
 import type { Clock } from '../../env/clock.js';
+import { Backlog } from '../../env/pause-watch.js';
 import { FrameChannel, http2StreamOf } from '../../rpc/frame-channel.js';
 import { FrameSender, type FrameFormat } from '../../rpc/frame-sender.js';
 import { BadFrame } from '../../rpc/wire/bad-frame.js';
@@ -25,13 +26,15 @@ export interface StreamService<Request extends Served, Reply> {
   requestBytes(request: Request): number;
   /** Whether the handler bounds such requests, so that they do not count towards `limitBytes`. */
   hasOwnLimit?(request: Request): boolean;
+  /** Whether a late run could undo its sender's later writes, so that pauses count against its time. */
+  isUnsafeLate?(request: Request): boolean;
   /** `done` is called exactly once, possibly before this returns. */
   serve(request: Request, remainingMs: number, done: (reply: Reply) => void): void;
   /**
-   * Builds the reply for a request that expired in the queue. If absent, such requests get no
+   * Builds the reply for a request that expired in the queue. Without one, such a request gets no
    * reply.
    */
-  expired?(request: Request): Reply;
+  expired?(request: Request): Reply | undefined;
   /** Called once, when the stream closes. */
   ended(): void;
 }
@@ -51,8 +54,8 @@ const GUESS_DECAY = 1 / 64;
 /**
  * The server side of a stream, which batches the replies of each event-loop turn and applies
  * backpressure. When in-progress requests, their expected replies and unsent replies reach the
- * limit, it queues new requests and stops reading. A request that expires in the queue is never
- * started.
+ * limit, it queues new requests and stops reading. A request that expires in the queue, or may have
+ * expired while the process was paused, is never started.
  */
 export class ServingStream<Request extends Served, Reply> {
   readonly #call: FrameServerCall;
@@ -60,6 +63,7 @@ export class ServingStream<Request extends Served, Reply> {
   readonly #service: StreamService<Request, Reply>;
   readonly #env: ServingEnv;
   readonly #sender: FrameSender<Reply>;
+  readonly #backlog: Backlog;
   readonly #waiting = new FifoQueue<{ readonly request: Request; readonly sinceMs: number }>();
   #workingBytes = 0;
   #working = 0;
@@ -75,6 +79,10 @@ export class ServingStream<Request extends Served, Reply> {
     this.#call = call;
     this.#service = service;
     this.#env = env;
+    this.#backlog = new Backlog(
+      env.listener.pauses,
+      env.listener.connectionOf(call)?.backlog?.sinceMs,
+    );
     this.#sender = new FrameSender(service.format, () => {
       this.#startQueued();
     });
@@ -129,11 +137,16 @@ export class ServingStream<Request extends Served, Reply> {
 
   #receive(bytes: Buffer): void {
     if (this.#ended || this.#ending) return;
+    const { pausedMs } = this.#backlog;
     for (const request of this.#requestsIn(bytes)) {
-      if (this.#waiting.size === 0 && this.#hasRoom()) this.#serve(request, request.remainingMs);
-      else this.#waiting.push({ request, sinceMs: this.#env.clock.monotonicMs() });
+      const waitedMs =
+        pausedMs > 0 && this.#service.isUnsafeLate?.(request) === true ? pausedMs : 0;
+      if (this.#waiting.size === 0 && this.#hasRoom()) this.#start(request, waitedMs);
+      else this.#waiting.push({ request, sinceMs: this.#env.clock.monotonicMs() - waitedMs });
     }
-    if (this.#waiting.size > 0) this.#channel.pause();
+    if (this.#waiting.size === 0) return;
+    this.#backlog.setHeld(true);
+    this.#channel.pause();
   }
 
   #requestsIn(bytes: Buffer): readonly Request[] {
@@ -152,6 +165,13 @@ export class ServingStream<Request extends Served, Reply> {
   #hasRoom(): boolean {
     const replyBytes = this.#limited * this.#replyBytesEstimate + this.#sender.queuedBytes();
     return this.#workingBytes + replyBytes < this.#service.limitBytes;
+  }
+
+  #start(request: Request, waitedMs: number): void {
+    const leftMs = request.remainingMs - waitedMs;
+    if (leftMs > 0 || waitedMs === 0) return this.#serve(request, leftMs);
+    const reply = this.#service.expired?.(request);
+    if (reply !== undefined) this.#sender.push(reply);
   }
 
   #serve(request: Request, remainingMs: number): void {
@@ -187,6 +207,7 @@ export class ServingStream<Request extends Served, Reply> {
       this.#isStartingQueued = true;
       this.#serveWaiting();
       this.#isStartingQueued = false;
+      this.#backlog.setHeld(this.#waiting.size > 0);
       if (this.#waiting.size === 0) this.#channel.resume();
     }
     if (this.#halfClosed && !this.isBusy()) this.end();
@@ -197,13 +218,7 @@ export class ServingStream<Request extends Served, Reply> {
     while (this.#hasRoom()) {
       const next = this.#waiting.shift();
       if (next === undefined) return;
-      const leftMs = next.request.remainingMs - (nowMs - next.sinceMs);
-      if (leftMs > 0) {
-        this.#serve(next.request, leftMs);
-        continue;
-      }
-      const reply = this.#service.expired?.(next.request);
-      if (reply !== undefined) this.#sender.push(reply);
+      this.#start(next.request, nowMs - next.sinceMs);
     }
   }
 

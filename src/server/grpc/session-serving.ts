@@ -2,6 +2,7 @@ import { Metadata } from '@grpc/grpc-js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { METADATA_FORMAT, NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
+import { isWrite } from '../../core/operations.js';
 import type { Caller } from '../../core/security/caller.js';
 import {
   CLUSTER_HEADER,
@@ -127,6 +128,10 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
 
   requestBytes({ request }: ClientOp): number {
     return clientOpBytes(request);
+  }
+
+  isUnsafeLate({ request }: ClientOp): boolean {
+    return isWrite(request);
   }
 
   expired({ id }: ClientOp): OpResult {

@@ -84,8 +84,10 @@ export class RedisPort {
       tls: parts.tls,
       protocol: undefined,
       allowsIdle: true,
+      pauses: this.#server.pauses,
       serve: (socket, inbound) => {
-        this.#served.set(inbound, serveSocket(this.#server, socket, parts.logIn(inbound)));
+        const about = { logIn: parts.logIn(inbound), backlog: inbound.backlog };
+        this.#served.set(inbound, serveSocket(this.#server, socket, about));
       },
       failed: (host, why) => parts.handshakeFailed?.(host, why),
     });

@@ -1,6 +1,7 @@
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
+import { Backlog, type PauseWatch } from '../../env/pause-watch.js';
 import { hasRoomForConnection } from '../../host/descriptors.js';
 import { trustAnchors } from '../../rpc/trust-anchors.js';
 import { inboundOf, remoteOf, type Inbound } from './tls-inbound.js';
@@ -29,6 +30,7 @@ export interface AcceptorParts {
   readonly openingMs?: number;
   /** Sets no deadline for the first byte, because connection pools may send nothing for long. */
   readonly allowsIdle?: boolean;
+  readonly pauses?: PauseWatch;
 }
 
 /** Every TLS connection starts with this record type. No HTTP request does. */
@@ -42,6 +44,7 @@ const PROXY_WAIT_MS = 50;
 
 interface Accepted {
   readonly socket: Socket;
+  readonly backlog: Backlog | undefined;
   deadline?: NodeJS.Timeout;
   inbound?: Inbound;
 }
@@ -51,6 +54,7 @@ export class TlsAcceptor {
   readonly #parts: AcceptorParts;
   readonly #accepted = new Map<string, Accepted>();
   readonly #servers = new WeakMap<TlsFiles, Server>();
+  #queue: Backlog | undefined;
 
   constructor(parts: AcceptorParts) {
     this.#parts = parts;
@@ -59,6 +63,7 @@ export class TlsAcceptor {
   /** Takes a new TCP connection. */
   accept(socket: Socket): void {
     const address = remoteOf(socket);
+    const backlog = this.#dequeued();
     // A reset is followed by `close`, which does all that is needed.
     socket.on('error', () => undefined);
     // Calls find their identity by remote address. One remote address can connect to two local
@@ -67,7 +72,7 @@ export class TlsAcceptor {
       socket.destroy();
       return;
     }
-    const accepted: Accepted = { socket };
+    const accepted: Accepted = { socket, backlog };
     this.#accepted.set(address, accepted);
     socket.once('close', () => {
       clearTimeout(accepted.deadline);
@@ -110,6 +115,15 @@ export class TlsAcceptor {
     }
   }
 
+  /** Node.js accepts one connection in each turn, so the next may have waited as long as this one. */
+  #dequeued(): Backlog | undefined {
+    const { pauses } = this.#parts;
+    if (pauses === undefined) return undefined;
+    this.#queue ??= new Backlog(pauses);
+    this.#queue.expect();
+    return new Backlog(pauses, this.#queue.sinceMs);
+  }
+
   #route(socket: Socket): void {
     const first: unknown = socket.read();
     if (!(first instanceof Buffer)) {
@@ -142,6 +156,8 @@ export class TlsAcceptor {
     }
     clearTimeout(accepted.deadline);
     accepted.inbound = inboundOf(socket, ca);
+    accepted.inbound.backlog = accepted.backlog;
+    accepted.backlog?.expect();
     this.#parts.serve(socket, accepted.inbound);
   }
 

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import type { Backlog } from '../../env/pause-watch.js';
 import { authorityOf } from '../../host/security/certificate-chain.js';
 import {
   certificateError,
@@ -18,6 +19,8 @@ export interface Inbound {
   readonly certificate?: VerifiedCertificate | undefined;
   /** Present if the other end sent a certificate that failed verification. */
   readonly certificateError?: CertificateError | undefined;
+  /** Says how long its input may have waited, if the listener watches for pauses. */
+  backlog?: Backlog | undefined;
   /** How the other end proved who it is. A password login changes it. */
   auth: 'none' | 'certificate' | 'password';
   /** Closes the connection, with all its calls. */

@@ -39,6 +39,9 @@ const READ_ALL: RedisIntent = {
   isTransaction: true,
 };
 
+/** A listener that wakes from a long pause must not run what its client has given up on. */
+const OVERDUE: RedisOutcome = { kind: 'not_applied', text: 'overdue' };
+
 /** An application with one connection at a time. */
 interface Worker extends Pick<ModeClient, 'name' | 'process'> {
   readonly random: Random;
@@ -197,14 +200,19 @@ export class RedisWorkload implements ModeWorkload {
     const common = { client: worker.name, pipeline: ++this.#count, startMs: scheduler.nowMs() };
     const groups = intents.map((intent) => wireCommandsOf(partition, intent));
     const replies = connection.send(groups.flat());
-    const patience = scheduler.after(PATIENCE_MS, () => connection.close());
+    let isOverdue = false;
+    const patience = scheduler.after(PATIENCE_MS, () => {
+      ({ isOverdue } = connection);
+      connection.close();
+    });
     const history = this.#histories.get(partition) ?? [];
     this.#histories.set(partition, history);
     const outcomes = intents.map(async (intent, at) => {
       const outcome: RedisOutcome = { kind: 'unknown', text: 'pending' };
       const call: RedisCall = { endMs: Infinity, outcome, ...common, ...intent };
       history.push(call);
-      call.outcome = outcomeOf(intent, await replies.splice(0, groups[at]!.length).pop());
+      const reply = await replies.splice(0, groups[at]!.length).pop();
+      call.outcome = isOverdue ? OVERDUE : outcomeOf(intent, reply);
       call.endMs = scheduler.nowMs();
       const text = describeCall(call);
       scheduler.trace.text(text);

@@ -14,6 +14,8 @@ export type ReplyText = string;
 
 export const NAMESPACE = 'redis';
 const TIMEOUT_MS = 2_500;
+/** A listener's clock may run slow. */
+const DRIFT_MARGIN = 1.1;
 /** The time between a client and its listener. */
 const LATENCY_MS = 0.1;
 
@@ -49,10 +51,12 @@ export class SimListeners {
 export class SimRedisClient {
   readonly run: NodeRun;
   readonly #scheduler: Scheduler;
-  readonly #connection: Connection;
+  #connection: Connection | undefined;
   readonly #waiting: ((reply: ReplyText | undefined) => void)[] = [];
   #input = '';
   #isOpen = true;
+  /** When the input was sent that a paused listener has not read yet. */
+  #unreadSinceMs: number | undefined;
 
   constructor(
     scheduler: Scheduler,
@@ -67,21 +71,31 @@ export class SimRedisClient {
       localAddress: `${run.machine.name}:6379`,
       write: (bytes: Uint8Array, sent: () => void): void => {
         const text = byteText(bytes);
-        scheduler.after(LATENCY_MS, () => this.#receive(text));
+        scheduler.after(LATENCY_MS, () => {
+          if (this.#isOpen) this.#receive(text);
+          else this.#atListener(() => this.#connection?.destroy());
+        });
         run.process.after(0, sent);
       },
       setReading: (): void => undefined,
-      end: closed,
+      end: (): void => this.#atListener(() => this.#connection?.destroy()),
       destroy: closed,
     };
     const metadata = () => run.node.metadata.current()?.metadata;
     const logIn = async () =>
       logins.open(new Caller({ kind: 'none', tls: false }, socket.address, metadata));
-    this.#connection = server.accept(socket, logIn);
+    // The kernel completes the handshake of a paused process.
+    run.process.run(() => (this.#connection = server.accept(socket, logIn)));
   }
 
   get isOpen(): boolean {
     return this.#isOpen && this.run.isUp();
+  }
+
+  /** Whether its input has waited for a paused listener for longer than a command may take. */
+  get isOverdue(): boolean {
+    const waitedMs = this.#scheduler.nowMs() - (this.#unreadSinceMs ?? Infinity);
+    return waitedMs > DRIFT_MARGIN * TIMEOUT_MS;
   }
 
   /** Sends commands in one write. A reply is undefined if the connection closes first. */
@@ -91,7 +105,11 @@ export class SimRedisClient {
       (words) =>
         `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`,
     );
-    this.#atListener(() => this.#connection.receive(utf8Encode(frames.join(''))));
+    this.#unreadSinceMs ??= this.#scheduler.nowMs();
+    this.#atListener(() => {
+      this.#unreadSinceMs = undefined;
+      this.#connection?.receive(utf8Encode(frames.join('')));
+    });
     return commands.map(() => new Promise((resolve) => this.#waiting.push(resolve)));
   }
 
@@ -99,7 +117,8 @@ export class SimRedisClient {
     if (!this.#isOpen) return;
     this.#isOpen = false;
     for (const resolve of this.#waiting.splice(0)) resolve(undefined);
-    this.#atListener(() => this.#connection.destroy());
+    // The listener first sees the end of the input. Only a reply finds that nobody reads.
+    this.#atListener(() => this.#connection?.endInput());
   }
 
   #atListener(work: () => void): void {

@@ -1,6 +1,7 @@
 import { it, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
+import { PauseWatch } from '../../../src/env/pause-watch.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import type * as Batches from '../../../src/redis/data/batch.js';
 import { writes, type Job } from '../../../src/redis/data/job.js';
@@ -110,4 +111,10 @@ it.each([
   ['commits without conditions', dropsConditions],
 ])('catches a batch that %s', async (_, plant) => {
   await expectCaught({ plant, rule: 'not-linearizable', seeds: 5, ...RUN });
+});
+
+it('catches a listener that runs the commands that waited through its pause', async () => {
+  const plant = inMethod(PauseWatch.prototype, 'longestSince', () => () => 0);
+  const faults = [{ atMs: 1_000, fault: { kind: 'pause', machine: 'n1', forMs: 6_500 } }] as const;
+  await expectCaught({ plant, rule: 'not-linearizable', seeds: 3, ...RUN, faults });
 });

@@ -9,6 +9,7 @@ import type {
   Hello,
 } from '../../../core/messages.js';
 import type { Timer } from '../../../env/clock.js';
+import { staleInput } from '../../../env/pause-watch.js';
 import type { PeerHandler } from '../../../env/transport.js';
 import {
   PeerService,
@@ -92,7 +93,9 @@ export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined
     {
       data: stream(dataProtocol),
       control: stream(controlProtocol),
-      meta: unary(serveMeta),
+      meta: unary((message: MetaRequestMessage, present, call) =>
+        serveMeta(withoutPause(message, env.listener.pausedMsOf(call)), present, call),
+      ),
       repair: unary(serveRepair),
     },
   );
@@ -104,6 +107,11 @@ function dataProtocol({ handler }: PeerNode): PeerProtocol<DataRequest, DataRepl
     serve: (from, call, done) => {
       handler.data(from, call, done);
     },
+    // Every other request carries a version or a ballot, and so loses to later writes.
+    lateReply: (request) =>
+      request.kind === 'serial' && request.body.kind === 'forward'
+        ? { kind: 'failed', code: 'timeout', message: 'the request expired before it started' }
+        : undefined,
   };
 }
 
@@ -118,6 +126,14 @@ function controlProtocol({
       });
     },
   };
+}
+
+/** Takes a pause off the time of a forwarded change. @throws KvError if none is left */
+function withoutPause(message: MetaRequestMessage, pausedMs: number): MetaRequestMessage {
+  const { body, remainingMs } = message;
+  if (pausedMs === 0 || body?.$case !== 'admin' || !body.value.order) return message;
+  if (pausedMs >= remainingMs) throw staleInput(pausedMs);
+  return { ...message, remainingMs: remainingMs - pausedMs };
 }
 
 async function serveMeta(
@@ -181,6 +197,8 @@ function refuseHello(
 interface PeerProtocol<Q, R> {
   readonly codec: PeerCodec<Q, R>;
   serve(from: Hello, request: NumberedRequest<Q>, done: (reply: R) => void): void;
+  /** Returns the refusal for a request that must not run after its sender has given up. */
+  lateReply?(request: Q): R | undefined;
 }
 
 /** Serves an inbound peer stream: a hello, then requests that get one reply each. */
@@ -244,6 +262,15 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedRep
   /** A replica that is slow behind this node must not stop the stream for the others. */
   hasOwnLimit({ forwardTo }: NumberedRequest<Q>): boolean {
     return forwardTo !== undefined;
+  }
+
+  isUnsafeLate({ request }: NumberedRequest<Q>): boolean {
+    return this.#protocol.lateReply?.(request) !== undefined;
+  }
+
+  expired({ id, request }: NumberedRequest<Q>): NumberedReply<R> | undefined {
+    const reply = this.#protocol.lateReply?.(request);
+    return reply === undefined ? undefined : { id, reply };
   }
 
   serve(

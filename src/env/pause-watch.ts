@@ -1,0 +1,134 @@
+import { KvError } from '../core/errors.js';
+import { formatDuration } from '../stdx/duration.js';
+import type { Clock, Timer } from './clock.js';
+
+const BEAT_MS = 200;
+/** A longer time between two beats is a pause. */
+const PAUSE_MS = 2 * BEAT_MS;
+/** A backlog is read within this time after a pause. Without a bound, a busy one would stay old. */
+const BACKLOG_MS = 3_000;
+/** The turns of the event loop in which input gets from its socket through TLS and HTTP/2. */
+const READ_TURNS = 3;
+const PAUSES_MAX = 16;
+
+interface Pause {
+  readonly endMs: number;
+  readonly lengthMs: number;
+}
+
+/**
+ * Notices when this process stands still: under SIGSTOP, on a frozen machine, or in one long turn of
+ * the event loop. Input that arrives meanwhile looks new when it is read, although its sender may
+ * have given up, repeated it elsewhere and gone on. Running it would undo the sender's later writes.
+ *
+ * Only single pauses count, never their sum. A process that is merely slow must not refuse its work.
+ */
+export class PauseWatch {
+  /** What arrived before this time has been handled, on every socket that is being read. */
+  readMs = Infinity;
+  readonly clock: Clock;
+  /** Each is later and shorter than the one before it. */
+  #pauses: readonly Pause[] = [];
+  #beatMs = Infinity;
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  start(): void {
+    this.stop();
+    this.readMs = this.clock.monotonicMs();
+    this.#beat();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#beatMs = Infinity;
+  }
+
+  /** Returns the length of the longest pause that ended after a monotonic time, or 0. */
+  longestSince(sinceMs: number): number {
+    const gapMs = this.clock.monotonicMs() - this.#beatMs;
+    const unnoticedMs = gapMs > PAUSE_MS ? gapMs : 0;
+    for (const { endMs, lengthMs } of this.#pauses)
+      if (endMs > sinceMs) return Math.max(lengthMs, unnoticedMs);
+    return unnoticedMs;
+  }
+
+  /** Calls `run` once the input that has arrived is handled, which includes a client's close. */
+  afterInput(run: () => void, turns = READ_TURNS): void {
+    const { clock } = this;
+    const next = turns > 1 ? () => this.afterInput(run, turns - 1) : run;
+    if (clock.afterReads === undefined) clock.after(0, run);
+    else clock.afterReads(next);
+  }
+
+  readonly #beat = (): void => {
+    const nowMs = this.clock.monotonicMs();
+    const lengthMs = nowMs - this.#beatMs;
+    if (lengthMs > PAUSE_MS) {
+      const longer = this.#pauses.filter((one) => one.lengthMs > lengthMs);
+      this.#pauses = [...longer.slice(0, PAUSES_MAX - 1), { endMs: nowMs, lengthMs }];
+    }
+    this.#beatMs = nowMs;
+    this.afterInput(() => (this.readMs = nowMs));
+    this.#timer = this.clock.after(BEAT_MS, this.#beat);
+  };
+}
+
+/** The unread input of one socket or accept queue, which may be older than that of the others. */
+export class Backlog {
+  readonly #watch: PauseWatch;
+  /** It may hold input from `sinceMs` on, until all sockets have been read after `untilMs`. */
+  #sinceMs: number;
+  #untilMs: number;
+  #isHeld = false;
+
+  /** `sinceMs` is the earliest time at which its first input may have arrived. */
+  constructor(watch: PauseWatch, sinceMs = watch.readMs) {
+    this.#watch = watch;
+    this.#sinceMs = sinceMs;
+    this.#untilMs = watch.clock.monotonicMs();
+    this.expect();
+  }
+
+  /** The earliest monotonic time at which the input that is handled now may have arrived. */
+  get sinceMs(): number {
+    const { readMs, clock } = this.#watch;
+    if (!this.#isHeld && readMs > this.#untilMs) return readMs;
+    return Math.max(this.#sinceMs, Math.min(readMs, clock.monotonicMs() - BACKLOG_MS));
+  }
+
+  /** The longest pause through which the input that is handled now may have waited, or 0. */
+  get pausedMs(): number {
+    return this.#watch.longestSince(this.sinceMs);
+  }
+
+  /** Notes that the source is no longer read, or is read again. */
+  setHeld(isHeld: boolean): void {
+    if (isHeld === this.#isHeld) return;
+    this.expect();
+    this.#isHeld = isHeld;
+  }
+
+  /** Notes that more input of the same age may follow: at once, or within `withinMs`. */
+  expect(withinMs = 0): void {
+    const nowMs = this.#watch.clock.monotonicMs();
+    this.#sinceMs = this.sinceMs;
+    this.#untilMs = Math.max(this.#untilMs, nowMs + withinMs);
+    // Waiting for the next beat would refuse the retries of a client that is still there.
+    if (this.pausedMs > 0)
+      this.#watch.afterInput(() => {
+        if (!this.#isHeld && this.#untilMs === nowMs) this.#sinceMs = nowMs;
+      });
+  }
+}
+
+/** Returns the refusal of a write that may have waited through a pause for longer than its timeout. */
+export function staleInput(pausedMs: number): KvError {
+  return new KvError(
+    'KV_UNAVAILABLE',
+    `the server stood still for ${formatDuration(pausedMs)}, and the request may have waited past its timeout; send it again`,
+  );
+}
