@@ -12,8 +12,8 @@ import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
-import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
+import type { TaskGroup } from '../../env/task-group.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff, backoffMs } from '../../stdx/backoff.js';
 import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
@@ -34,6 +34,7 @@ const BALLOT_TIMEOUTS = { baseMs: LIMITS.metadataBallotMs, maxMs: 16 * LIMITS.me
 export interface ChangeDriverOptions {
   readonly self: NodeId;
   readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly buggify: Buggify;
   readonly random: Random;
@@ -277,11 +278,13 @@ export class ChangeDriver {
 
   #pause(attempt: Attempt): Promise<void> {
     const delayMs = Math.min(attempt.backoff.nextMs(), this.#leftMs(attempt));
-    return pause(this.#options.clock, delayMs);
+    return this.#options.tasks.pause(delayMs);
   }
 
-  #leftMs(attempt: Attempt): number {
-    return attempt.deadlineMs - this.#options.clock.monotonicMs();
+  /** A stopped node has no links, so its change gives up as if the deadline had passed. */
+  #leftMs({ deadlineMs }: Attempt): number {
+    const { clock, tasks } = this.#options;
+    return tasks.isStopping() ? 0 : deadlineMs - clock.monotonicMs();
   }
 
   async #takeTurn(remainingMs: number): Promise<void> {

@@ -1,5 +1,6 @@
 import type { Caller } from '../../core/security/caller.js';
-import type { Clock, Timer } from '../../env/clock.js';
+import type { Clock } from '../../env/clock.js';
+import { TaskGroup } from '../../env/task-group.js';
 import type { Inbound } from '../tls/tls-inbound.js';
 
 /** Time for the last replies to leave before a connection closes. New requests already fail. */
@@ -34,11 +35,13 @@ interface AdmittedParts {
 export class AdmittedCalls {
   readonly #parts: AdmittedParts;
   readonly #admitted = new WeakMap<Inbound, Admitted>();
-  readonly #closing = new Map<Inbound, Timer>();
-  #expiryCheck: Timer | undefined;
+  readonly #closing = new Set<Inbound>();
+  readonly #tasks: TaskGroup;
+  #watchesExpiry = false;
 
   constructor(parts: AdmittedParts) {
     this.#parts = parts;
+    this.#tasks = new TaskGroup(parts.clock);
   }
 
   admit(connection: Inbound, caller: Caller): Admitted {
@@ -67,25 +70,21 @@ export class AdmittedCalls {
   }
 
   stop(): void {
-    this.#expiryCheck?.cancel();
-    for (const timer of this.#closing.values()) timer.cancel();
+    this.#tasks.abort();
   }
 
   #closeSoon(connection: Inbound, admitted: Admitted): void {
     const isIdle = admitted.pendingCalls === 0;
-    const timer = this.#parts.clock.after(GRACE_MS, () => {
+    this.#tasks.after(GRACE_MS, () => {
       this.#closing.delete(connection);
       if (isIdle) connection.end();
       else this.#closeSoon(connection, admitted);
     });
-    this.#closing.set(connection, timer);
+    this.#closing.add(connection);
   }
 
   #watchExpiry(): void {
-    this.#expiryCheck ??= this.#parts.clock.after(EXPIRY_CHECK_MS, () => {
-      this.#expiryCheck = undefined;
-      this.review();
-      this.#watchExpiry();
-    });
+    if (!this.#watchesExpiry) this.#tasks.every(EXPIRY_CHECK_MS, () => this.review());
+    this.#watchesExpiry = true;
   }
 }
