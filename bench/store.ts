@@ -134,7 +134,10 @@ function keyOf(index: number): { namespace: number; token: number; key: Uint8Arr
   return { namespace: 1, token: Math.imul(index, 0x9e3779b1) >>> 0, key };
 }
 
-type StoreEnv = Pick<NodeEnv, 'clock' | 'random' | 'disk' | 'metrics' | 'log' | 'buggify'>;
+type StoreEnv = Pick<
+  NodeEnv,
+  'clock' | 'random' | 'disk' | 'records' | 'metrics' | 'log' | 'buggify'
+>;
 
 export function benchEnv(disk: LevelDisk): StoreEnv {
   const timers = {
@@ -148,7 +151,7 @@ export function benchEnv(disk: LevelDisk): StoreEnv {
   const log = new LogRecorder().logger('bench');
   const [metrics, random] = [new MetricsRecorder(), new SeededRandom(1)];
   const base = { clock: timers, random, disk, log };
-  return { ...base, disk: new LogDisk(base), metrics, buggify: () => false };
+  return { ...base, records: new LogDisk(base), metrics, buggify: () => false };
 }
 
 /**

@@ -66,10 +66,10 @@ class CountedReplica {
       return files;
     };
     this.#env = benchEnv(disk);
-    const logDisk = this.#env.disk;
-    const openStorage = logDisk.openStorage.bind(logDisk);
-    logDisk.openStorage = async (folder, options) => {
-      const storage = await openStorage(folder, options);
+    const logDisk = this.#env.records;
+    const open = logDisk.open.bind(logDisk);
+    logDisk.open = async (options) => {
+      const storage = await open(options);
       const iterate = storage.iterate.bind(storage);
       const iterateHeads = storage.iterateHeads.bind(storage);
       storage.iterate = (range) => this.#counted(iterate(range));

@@ -117,7 +117,7 @@ async function openOnce(
   const log = new LogRecorder().logger('start');
   const env = { disk, clock: new SystemClock(), random: new SeededRandom(1), log };
   const startMs = performance.now();
-  const storage = await new LogDisk(env).openStorage(SHARD_FOLDER, options);
+  const storage = await new LogDisk(env).open(options);
   const costs = { ...disk.costs, ms: Math.round(performance.now() - startMs) };
   await then?.(storage, disk);
   await storage.close();

@@ -6,7 +6,7 @@ import type { Logger } from './log.js';
 import type { Metrics } from './metrics.js';
 import type { ProcessFacts } from './process-facts.js';
 import type { Random } from './random.js';
-import type { Disk } from './storage.js';
+import type { Disk, RecordDisk } from './storage.js';
 import type { NodeTls } from './tls.js';
 import type { Transport } from './transport.js';
 
@@ -15,6 +15,8 @@ export interface NodeEnv {
   readonly clock: Clock;
   readonly random: Random;
   readonly disk: Disk;
+  /** The record log and its index, on `disk`. */
+  readonly records: RecordDisk;
   readonly transport: Transport;
   /** Absent if the transport cannot encrypt. */
   readonly tls?: NodeTls | undefined;

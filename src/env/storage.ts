@@ -53,26 +53,15 @@ export interface Storage {
   get(key: Uint8Array): Eventually<Uint8Array | undefined>;
   /** Reads all keys from one snapshot, taken at the call. */
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
-  /**
-   * Returns the head that identifies a record, without reading its value. A small value is returned
-   * whole. `forWrite` signals that the key is about to be written.
-   */
-  getHead(key: Uint8Array, forWrite?: boolean): Eventually<ValueHead | undefined>;
   write(batch: readonly BatchOperation[], options: { readonly sync: boolean }): Promise<void>;
   /** Iterates in key order over a snapshot taken at the call. Reads in pages to bound memory. */
   iterate(range: KeyRange): AsyncIterable<StorageEntry>;
-  /** Like `iterate`, but yields heads instead of values. */
-  iterateHeads(range: KeyRange): AsyncIterable<HeadEntry>;
   /** Estimates a range's size on disk, in bytes. */
   approximateSize(range: KeyRange): Promise<number>;
   /** Engine statistics for display: levels, files, bytes. */
   properties(): Promise<Readonly<Record<string, string>>>;
   /** Engine statistics as numbers. */
   figures(): Promise<StorageFigures>;
-  /** Record log statistics; undefined if values are stored in the tables. */
-  logFigures(): LogFigures | undefined;
-  /** Undefined without a record log. */
-  logUpkeep(): LogUpkeep | undefined;
   /**
    * Flushes memory to tables and compacts a range, dropping overwritten and deleted entries. It
    * cannot be cancelled and does not block reads or writes.
@@ -85,6 +74,33 @@ export interface Storage {
    */
   flush(): Promise<void>;
   close(): Promise<void>;
+}
+
+/**
+ * The ordered map that holds a node's records. Its values are in a record log, and a plain `Storage`
+ * is its index. Every write is durable when it resolves, with or without `sync`.
+ */
+export interface RecordStorage extends Storage {
+  /**
+   * Returns the head that identifies a record, without reading its value. A small value is returned
+   * whole. `forWrite` signals that the key is about to be written.
+   */
+  getHead(key: Uint8Array, forWrite?: boolean): Eventually<ValueHead | undefined>;
+  /** Like `iterate`, but yields heads instead of values. */
+  iterateHeads(range: KeyRange): AsyncIterable<HeadEntry>;
+  logFigures(): LogFigures;
+  logUpkeep(): LogUpkeep;
+}
+
+/** The part of a data directory that holds the records: the record log and its index. */
+export interface RecordDisk {
+  /**
+   * Opens the records, creating the log and the index if needed.
+   * @throws KvError KV_DATA_DIR_LOCKED, KV_STORE_FAILED; `StoreDamage` if data is damaged or missing
+   */
+  open(options: StorageOptions): Promise<RecordStorage>;
+  /** Makes later opens proceed without the damaged or missing data. @throws KvError KV_STORE_FAILED */
+  salvage(): Promise<void>;
 }
 
 /** Keeps the files of segments, even after the collector has dropped them. */

@@ -6,14 +6,14 @@ import { FRESH_ACCEPTOR } from '../core/paxos/acceptor.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../core/ring/token.js';
 import type { Place } from '../core/ring/topology.js';
 import type { Random } from '../env/random.js';
-import type { Disk } from '../env/storage.js';
+import type { RecordDisk } from '../env/storage.js';
 import { countBoot } from '../node/identity/boot-counter.js';
 import { writeIdentity } from '../node/identity/identity-file.js';
 import { changesBetween } from '../node/metadata/metadata-store.js';
 import { META_FOLDER } from '../node/wiring/open-directory.js';
 import { assert } from '../stdx/assert.js';
 import { toHex } from '../stdx/bytes.js';
-import { checkFormat, SHARD_FOLDER, STORE_OPTIONS } from '../store/api/format.js';
+import { checkFormat, STORE_OPTIONS } from '../store/api/format.js';
 import { recoverShard } from '../store/api/open.js';
 import type { SimMachine } from './sim-machine.js';
 
@@ -29,8 +29,7 @@ export interface FormedCluster {
   readonly names: readonly string[];
   readonly vnodes: number;
   readonly release: string;
-  /** Returns a machine's disk as its node would use it. */
-  readonly diskOf: (machine: SimMachine) => Disk;
+  readonly recordsOf: (machine: SimMachine) => RecordDisk;
 }
 
 /**
@@ -44,13 +43,14 @@ export async function formCluster(cluster: EmptyCluster, formed: FormedCluster):
     { log: logFromSnapshot(state), acceptor: FRESH_ACCEPTOR },
   );
   for (const { name, nodeId } of state.members) {
-    const disk = formed.diskOf(cluster.machine(name));
+    const machine = cluster.machine(name);
+    const { disk } = machine;
     await checkFormat(disk);
     await countBoot(disk, cluster.random);
     const meta = await disk.openStorage(META_FOLDER, STORE_OPTIONS);
     await meta.write(batch, { sync: true });
     await meta.close();
-    const shard = await disk.openStorage(SHARD_FOLDER, STORE_OPTIONS);
+    const shard = await formed.recordsOf(machine).open(STORE_OPTIONS);
     await recoverShard(shard, cluster.random);
     await shard.close();
     await writeIdentity(disk, { clusterId: state.clusterId, nodeId, name });

@@ -1,4 +1,4 @@
-import type { Disk, KeyRange, Storage } from '../env/storage.js';
+import type { KeyRange, RecordDisk, RecordStorage } from '../env/storage.js';
 import { crc32c } from '../stdx/crc32c.js';
 import {
   decodeIndexEntry,
@@ -12,14 +12,14 @@ import {
 } from '../store/api/format.js';
 import type { FolderView, MemoryDisk } from './memory-disk.js';
 import { MemoryTable } from './memory-table.js';
-import { replacing } from './run/replacing.js';
+import { replacing, watchedRecords } from './run/replacing.js';
 
-/** Wraps a process's disk session so that the disk's `LogView` tracks the store's writes. */
-export function followedLog(disk: MemoryDisk, session: Disk): Disk {
+/** Wraps a process's records so that the disk's `LogView` tracks their writes. */
+export function followedLog(disk: MemoryDisk, records: RecordDisk): RecordDisk {
   const known = disk.viewOf(SHARD_FOLDER);
   const view = known instanceof LogView ? known : new LogView(disk);
   disk.setView(SHARD_FOLDER, view);
-  return view.follow(session);
+  return watchedRecords(records, (storage) => view.follow(storage));
 }
 
 const EVERYTHING = { gte: new Uint8Array(0), lt: Uint8Array.of(0xff) };
@@ -37,14 +37,14 @@ class LogView implements FolderView {
     this.#disk = disk;
   }
 
-  /** Wraps a disk session to track its store. */
-  follow(disk: Disk): Disk {
-    return replacing(disk, {
-      openStorage: async (folder, options) => {
-        const storage = await disk.openStorage(folder, options);
-        if (folder !== SHARD_FOLDER) return storage;
-        this.#refresh();
-        return this.#following(storage);
+  /** Loads the view of a storage that has just opened, and wraps the storage to track its writes. */
+  follow(storage: RecordStorage): RecordStorage {
+    this.#refresh();
+    return replacing(storage, {
+      write: async (batch, options) => {
+        await storage.write(batch, options);
+        this.#shown.apply(batch);
+        this.#shown.sync();
       },
     });
   }
@@ -112,15 +112,5 @@ class LogView implements FolderView {
     const part = { ...entry.place, name: segmentName(entry.place.segment) };
     const value = this.#disk.logFiles(LOG_FOLDER).read(part);
     return value instanceof Uint8Array ? plainValue(key, value, entry.place) : held;
-  }
-
-  #following(storage: Storage): Storage {
-    return replacing(storage, {
-      write: async (batch, options) => {
-        await storage.write(batch, options);
-        this.#shown.apply(batch);
-        this.#shown.sync();
-      },
-    });
   }
 }

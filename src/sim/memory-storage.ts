@@ -1,15 +1,12 @@
 import { KvError } from '../core/errors.js';
 import type {
   BatchOperation,
-  HeadEntry,
   KeyRange,
   Storage,
   StorageEntry,
   StorageFigures,
-  ValueHead,
 } from '../env/storage.js';
 import { StoreDamage } from '../env/store-damage.js';
-import { wholeHead, wholeHeads } from '../env/whole-head.js';
 import { byteText } from '../stdx/byte-text.js';
 import { whenReady, type Eventually } from '../stdx/eventually.js';
 import type { MemoryTable } from './memory-table.js';
@@ -65,10 +62,6 @@ export class MemoryStorage implements Storage {
     return await this.#read(keys);
   }
 
-  getHead(key: Uint8Array): Eventually<ValueHead | undefined> {
-    return whenReady(this.get(key), wholeHead);
-  }
-
   #read(keys: readonly Uint8Array[]): Eventually<readonly (Uint8Array | undefined)[]> {
     if (this.#state !== 'open') return this.#refuse();
     const { table, faults, hold } = this.#parts;
@@ -100,10 +93,6 @@ export class MemoryStorage implements Storage {
     return this.#pages(this.#parts.table.range(range.gte, range.lt, range));
   }
 
-  iterateHeads(range: KeyRange): AsyncIterable<HeadEntry> {
-    return wholeHeads(this.iterate(range));
-  }
-
   async approximateSize(range: KeyRange): Promise<number> {
     if (this.#state !== 'open') return await this.#refuse();
     let sizeBytes = 0;
@@ -120,14 +109,6 @@ export class MemoryStorage implements Storage {
   async figures(): Promise<StorageFigures> {
     if (this.#state !== 'open') return await this.#refuse();
     return { levels: [], memoryBytes: 0 };
-  }
-
-  logUpkeep(): undefined {
-    return undefined;
-  }
-
-  logFigures(): undefined {
-    return undefined;
   }
 
   async compact(): Promise<void> {

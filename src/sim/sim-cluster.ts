@@ -85,12 +85,6 @@ export class SimCluster {
   readonly #runs = new Map<string, NodeRun>();
   #unsettled: NodeRun | undefined;
 
-  /**
-   * Whether stores use the record log, as in production. Tests that inspect a store can leave it
-   * off.
-   */
-  hasRecordLog = false;
-
   /** The machines whose node starts with `--accept-loss` until a start succeeds. */
   readonly acceptingLoss = new Set<string>();
 
@@ -310,11 +304,9 @@ export class SimCluster {
     const { vnodes = VNODES } = this.startOptions;
     const clock = new SimProcess('installer', this.scheduler);
     const parts = { clock, random: this.random, buggify: this.buggify };
-    const diskOf = ({ disk, log }: SimMachine): NodeEnv['disk'] =>
-      this.hasRecordLog
-        ? new LogDisk({ ...parts, disk, log: log.logger(clock.name) }, SMALL_LOG)
-        : disk;
-    const formed = formCluster(this, { names, vnodes, release: SIM_FACTS.release, diskOf });
+    const recordsOf = ({ disk, log }: SimMachine): NodeEnv['records'] =>
+      new LogDisk({ ...parts, disk, log: log.logger(clock.name) }, SMALL_LOG);
+    const formed = formCluster(this, { names, vnodes, release: SIM_FACTS.release, recordsOf });
     await this.scheduler.settle(formed, START_MS);
     clock.kill();
     for (const name of names) this.launch(name);
@@ -344,15 +336,12 @@ export class SimCluster {
     const disk = machine.disk.session((step) => this.#holdDisk(process, step));
     const log = machine.log.logger(name);
     const buggify: NodeEnv['buggify'] = (point) => this.buggify(point);
+    const records = new LogDisk({ disk, clock: process, random, log, buggify }, SMALL_LOG);
     const env: NodeEnv = {
       clock: process,
       random,
-      disk: this.hasRecordLog
-        ? followedLog(
-            machine.disk,
-            new LogDisk({ disk, clock: process, random, log, buggify }, SMALL_LOG),
-          )
-        : disk,
+      disk,
+      records: followedLog(machine.disk, records),
       transport: this.network.transportOf(process, { host, port }),
       log,
       metrics,

@@ -3,7 +3,7 @@ import { STORE_LIMITS } from '../core/store-limits.js';
 import type { EventSink } from '../core/views/event-views.js';
 import type { NodeEnv } from '../env/env.js';
 import type { Counter } from '../env/metrics.js';
-import { SHORTAGES, type Disk, type Storage } from '../env/storage.js';
+import { SHORTAGES, type Disk, type RecordStorage } from '../env/storage.js';
 import type { TaskGroup } from '../env/task-group.js';
 import { formatSize } from '../stdx/size.js';
 import type { PinnedSpaceWatch } from './pinned-space.js';
@@ -22,7 +22,7 @@ const MIN_WORKING_BYTES = 16 * 1024 * 1024;
 /** Free space is checked early once records may have used this share of what was left for them. */
 const UNCHECKED = { share: 1 / 4, minBytes: 64 * 1024 };
 
-type Engine = Pick<Storage, 'logFigures' | 'logUpkeep'>;
+type Engine = Pick<RecordStorage, 'logFigures' | 'logUpkeep'>;
 
 export interface DiskReserveParts {
   readonly env: Pick<NodeEnv, 'log' | 'metrics'> & {
@@ -131,7 +131,7 @@ export class DiskReserve {
 
   /** The part of the reserve that a store of this size can need for its own upkeep. */
   #workingBytes(): number {
-    const logBytes = this.#engine?.logFigures()?.bytes ?? 0;
+    const logBytes = this.#engine?.logFigures().bytes ?? 0;
     return Math.min(this.#parts.reserveBytes, Math.max(MIN_WORKING_BYTES, logBytes));
   }
 
@@ -185,7 +185,7 @@ export class DiskReserve {
     this.#isReclaiming = true;
     await this.#engine
       ?.logUpkeep()
-      ?.reclaim(this.#parts.tasks.signal)
+      .reclaim(this.#parts.tasks.signal)
       .catch((error: unknown) => {
         this.#parts.env.log.warn('the disk is full, and garbage collection failed', { error });
       });
@@ -193,7 +193,7 @@ export class DiskReserve {
   }
 
   #borrowedBytes(): number {
-    return this.#engine?.logUpkeep()?.borrowedBytes() ?? 0;
+    return this.#engine?.logUpkeep().borrowedBytes() ?? 0;
   }
 
   /** The collector may borrow up to half of the reserve without stopping writes. */

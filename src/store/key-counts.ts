@@ -4,7 +4,7 @@ import { DATA_KEY_HEADER, DATA_KEYS, namespaceOfData } from '../core/version/dat
 import { valueBytesOf, type DecodedHead } from '../core/version/record-codec.js';
 import type { NodeEnv } from '../env/env.js';
 import { Pacer } from '../env/pacer.js';
-import type { BatchOperation, Storage } from '../env/storage.js';
+import type { BatchOperation, RecordStorage } from '../env/storage.js';
 import { compareBytes, readU48be, writeU48be } from '../stdx/bytes.js';
 import { keyAfter } from './background-store.js';
 import type { TreeStore } from './hash-tree/page-scanner.js';
@@ -31,7 +31,7 @@ interface Tally {
  * If the last batch stored neither, as under an older release, the walk starts over.
  */
 export class KeyCounts implements Derivation {
-  readonly #storage: Storage;
+  readonly #storage: RecordStorage;
   readonly #tallies = new Map<number, Tally>();
   /** The namespaces whose stored counts are out of date. */
   readonly #unsaved = new Set<number>();
@@ -43,12 +43,12 @@ export class KeyCounts implements Derivation {
   /** The changes ahead of the walk that the snapshot of the current step does not show. */
   #missed: RecordChange[] | undefined;
 
-  private constructor(storage: Storage) {
+  private constructor(storage: RecordStorage) {
     this.#storage = storage;
   }
 
   /** Loads the counts of a storage whose last batch was `last`. */
-  static async open(storage: Storage, last: number): Promise<KeyCounts> {
+  static async open(storage: RecordStorage, last: number): Promise<KeyCounts> {
     const counts = new KeyCounts(storage);
     let position: Uint8Array | undefined;
     let sequence = 0;

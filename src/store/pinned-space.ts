@@ -2,7 +2,7 @@ import type { NodeId } from '../core/metadata/cluster-metadata.js';
 import { PINNED_KINDS, pinnedBytes, type PinnedSpace } from '../core/views/pinned-views.js';
 import type { NodeEnv } from '../env/env.js';
 import type { MeasurePinnedFiles } from '../env/pinned-files.js';
-import type { Storage } from '../env/storage.js';
+import type { RecordStorage } from '../env/storage.js';
 
 /** The average rate of measuring, however many files the backups have. */
 const FILES_PER_SECOND = 100;
@@ -14,7 +14,7 @@ export interface PinnedSpaceParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
   readonly nodeId: NodeId;
   readonly name: string;
-  readonly engine: Pick<Storage, 'logUpkeep'>;
+  readonly engine: Pick<RecordStorage, 'logUpkeep'>;
   readonly measure: MeasurePinnedFiles | undefined;
   readonly hintBytes: () => number;
 }
@@ -48,7 +48,7 @@ export class PinnedSpaceWatch {
   /** Everything that holds space, largest first. */
   all(): readonly PinnedSpace[] {
     const { engine, hintBytes } = this.#parts;
-    const heldBytes = engine.logUpkeep()?.heldBytes() ?? 0;
+    const heldBytes = engine.logUpkeep().heldBytes();
     return [
       ...this.#files,
       { kind: 'running-backup', path: '', bytes: heldBytes, sharedBytes: 0 },

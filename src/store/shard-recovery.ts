@@ -89,12 +89,12 @@ export async function recoverShard(
 
 async function beginShard(storage: Storage, random: Random): Promise<RecoveredShard> {
   const id = random.bytes(8);
-  const first = new SequenceMarkers({ low: 0, last: 0 }, Infinity);
+  const first = new SequenceMarkers({ low: 0, last: 0 });
   const begun: readonly BatchOperation[] = [
     { type: 'put', key: WRITER_KEY, value: seal(WRITER_KEY, id) },
     { type: 'put', key: INDEXED_KEY, value: sealU48(INDEXED_KEY, INDEXES) },
   ];
-  await storage.write([...begun, ...first.stamp(0)], { sync: true });
+  await storage.write([...begun, ...first.stamp()], { sync: true });
   const writerId = { hi: readU32be(id, 0), lo: readU32be(id, 4) };
   return { markers: { low: 1, last: first.last }, writerId, ceilingMs: 0, lossMs: undefined };
 }

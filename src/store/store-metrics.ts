@@ -21,7 +21,7 @@ export function storeMetrics(
     readonly queueBytes: () => number;
     readonly sequence: () => number;
     readonly corrupt: () => CorruptionReport;
-    readonly log: () => LogFigures | undefined;
+    readonly log: () => LogFigures;
     readonly compressionRatio: () => number;
   },
 ): StoreMetrics {
@@ -73,13 +73,13 @@ export function storeMetrics(
   };
 }
 
-/** Registers the record log metrics, which are 0 for a store without a log. */
-function logMetrics(metrics: Metrics, read: () => LogFigures | undefined): void {
+/** Registers the record log metrics. */
+function logMetrics(metrics: Metrics, read: () => LogFigures): void {
   const gauge = (name: string, help: string, of: (log: LogFigures) => number): void => {
-    metrics.gaugeFrom({ name, help }, () => valueOf(read(), of));
+    metrics.gaugeFrom({ name, help }, () => of(read()));
   };
   const counter = (name: string, help: string, of: (log: LogFigures) => number): void => {
-    metrics.counterFrom({ name, help }, () => valueOf(read(), of));
+    metrics.counterFrom({ name, help }, () => of(read()));
   };
   gauge('kv_store_log_bytes', 'Size of the record log.', ({ bytes }) => bytes);
   gauge(
@@ -117,8 +117,4 @@ function logMetrics(metrics: Metrics, read: () => LogFigures | undefined): void 
     'Bytes of log segments freed.',
     ({ freedBytes }) => freedBytes,
   );
-}
-
-function valueOf(log: LogFigures | undefined, of: (log: LogFigures) => number): number {
-  return log === undefined ? 0 : of(log);
 }

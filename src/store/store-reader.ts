@@ -3,7 +3,7 @@ import { STORE_LIMITS } from '../core/store-limits.js';
 import { decodeRecord } from '../core/version/record-codec.js';
 import type { RecordHead } from '../core/version/record.js';
 import type { Clock } from '../env/clock.js';
-import type { Storage, ValueHead } from '../env/storage.js';
+import type { RecordStorage, ValueHead } from '../env/storage.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import type { ReadOutcome } from './mutation.js';
 import { decodeHead, unreadable, type Raw } from './read-many.js';
@@ -11,7 +11,7 @@ import { newerFormat } from './store-refusals.js';
 import type { BatchRules } from './write-batch.js';
 
 export interface ReaderParts {
-  readonly storage: Storage;
+  readonly storage: RecordStorage;
   readonly clock: Clock;
   readonly rules: BatchRules;
 }

@@ -1,9 +1,8 @@
 import { expected, KvError } from '../core/errors.js';
 import type { Buggify } from '../env/buggify.js';
 import type { Clock } from '../env/clock.js';
-import type { BatchOperation, Storage, ValueHead } from '../env/storage.js';
+import type { BatchOperation, RecordStorage, ValueHead } from '../env/storage.js';
 import { StoreDamage } from '../env/store-damage.js';
-import { wholeHead } from '../env/whole-head.js';
 import { Deferred } from '../stdx/deferred.js';
 import { whenReady, type Eventually } from '../stdx/eventually.js';
 import { MutationQueue } from './mutation-queue.js';
@@ -16,7 +15,7 @@ import { CEILING_KEY, sealU48 } from './system-keys.js';
 import { WriteBatch, type BatchRules, type Slot } from './write-batch.js';
 
 export interface WriterParts {
-  readonly storage: Storage;
+  readonly storage: RecordStorage;
   readonly markers: SequenceMarkers;
   readonly clock: Clock;
   readonly buggify: Buggify;
@@ -163,7 +162,7 @@ export class StoreWriter {
   /** Moves mutations from the queue into the batch, and returns the keys that must be read. */
   #gather(): readonly Slot[] {
     const batch = this.#gathering;
-    const maxBytes = this.#parts.storage.logUpkeep()?.batchBytes();
+    const maxBytes = this.#parts.storage.logUpkeep().batchBytes();
     while (batch.unread < READ_KEYS && batch.heldBytes < HELD_BYTES) {
       if (this.#isShort && batch.mutations > 0) break;
       const next = this.#queue.next(batch, maxBytes);
@@ -259,7 +258,7 @@ export class StoreWriter {
   #sync(operations: BatchOperation[], ceilings: readonly Ceiling[]): void {
     const { storage, markers, clock } = this.#parts;
     const sizeBytes = sizeOf(operations);
-    operations.push(...markers.stamp(sizeBytes));
+    operations.push(...markers.stamp());
     const sequence = markers.last;
     const startMs = clock.monotonicMs();
     void storage.write(operations, { sync: true }).then(
@@ -326,9 +325,13 @@ export class StoreWriter {
 }
 
 /** Reads the head of a record, or the full value where it is needed. */
-function readSlot(storage: Storage, slot: Slot): Eventually<ValueHead | undefined> {
+function readSlot(storage: RecordStorage, slot: Slot): Eventually<ValueHead | undefined> {
   const { dataKey, needsValue } = slot;
   return needsValue ? whenReady(storage.get(dataKey), wholeHead) : storage.getHead(dataKey, true);
+}
+
+function wholeHead(value: Uint8Array | undefined): ValueHead | undefined {
+  return value && { length: value.length, bytes: value };
 }
 
 /** Bytes of keys and values. */

@@ -6,12 +6,17 @@ import { decodeRecord, isSetRecord } from '../core/version/record-codec.js';
 import type { RecordHead } from '../core/version/record.js';
 import type { NodeEnv } from '../env/env.js';
 import type { PacerEnv } from '../env/pacer.js';
-import type { HeadEntry, KeyRange, Storage, StorageEntry, StorageOptions } from '../env/storage.js';
+import type {
+  HeadEntry,
+  KeyRange,
+  RecordStorage,
+  StorageEntry,
+  StorageOptions,
+} from '../env/storage.js';
 import { transientBytes } from '../stdx/transient-bytes.js';
 import { writeWithRetry } from './background-store.js';
 import { CorruptRecords } from './corrupt-records.js';
 import type { SpaceUse } from './disk-reserve.js';
-import { SHARD_FOLDER } from './format.js';
 import { RECORD_INDEXES } from './indexes/record-indexes.js';
 import { KeyCounts } from './key-counts.js';
 import { DroppedFrames } from './loss/dropped-frames.js';
@@ -31,7 +36,7 @@ import { readMany, type Raw } from './read-many.js';
 import { RecordBytes } from './record-bytes.js';
 import { RecordCache } from './record-cache.js';
 import type { Derivation } from './record-change.js';
-import { SequenceMarkers, markerWindowBytes } from './sequence-markers.js';
+import { SequenceMarkers } from './sequence-markers.js';
 import type { RecoveredShard, WriterId } from './shard-recovery.js';
 import { SetMerge } from './siblings/set-changes.js';
 import { ShardSiblings } from './siblings/shard-siblings.js';
@@ -43,9 +48,9 @@ import { sizeOf, StoreWriter } from './store-writer.js';
 import type { BatchRules } from './write-batch.js';
 
 export interface StoreParts {
-  readonly env: PacerEnv & Pick<NodeEnv, 'random' | 'disk' | 'metrics' | 'log' | 'buggify'>;
+  readonly env: PacerEnv &
+    Pick<NodeEnv, 'random' | 'disk' | 'records' | 'metrics' | 'log' | 'buggify'>;
   readonly readiness: { fail(error: KvError): void };
-  readonly folder?: string | undefined;
   readonly acceptLoss?: ShardParts['acceptLoss'];
   readonly isRolledBack?: ShardParts['isRolledBack'];
   readonly isExpected?: ShardParts['isExpected'];
@@ -58,12 +63,15 @@ export interface StoreParts {
    * Opens the derived state that is written in the same batches as the records. `sequence` is the
    * shard's last batch.
    */
-  readonly derivations?: (storage: Storage, sequence: number) => Promise<readonly Derivation[]>;
+  readonly derivations?: (
+    storage: RecordStorage,
+    sequence: number,
+  ) => Promise<readonly Derivation[]>;
 }
 
 /** The storage engine operations that maintenance jobs use. */
 export type StoreEngine = Pick<
-  Storage,
+  RecordStorage,
   'figures' | 'logFigures' | 'logUpkeep' | 'compact' | 'flush' | 'approximateSize'
 >;
 
@@ -93,7 +101,7 @@ export class Store {
   readonly counts: KeyCounts;
   readonly droppedFrames: DroppedFrames;
   readonly #parts: StoreParts;
-  readonly #storage: Storage;
+  readonly #storage: RecordStorage;
   readonly #recovered: RecoveredShard;
   readonly #writer: StoreWriter;
   readonly #reader: StoreReader;
@@ -105,7 +113,7 @@ export class Store {
   #damageNoted: Promise<void> | undefined;
   #load = { diskBytes: 0, atWritten: 0, atMs: 0, isRefreshing: false };
 
-  private constructor(parts: StoreParts, storage: Storage, opened: OpenedShard) {
+  private constructor(parts: StoreParts, storage: RecordStorage, opened: OpenedShard) {
     const { recovered, derivations, watermarks, size } = opened;
     const { clock, buggify } = parts.env;
     this.#parts = parts;
@@ -130,7 +138,7 @@ export class Store {
       () => this.keysWithSiblings(),
     );
     const upkeep = storage.logUpkeep();
-    void upkeep?.indexDamage().then((detail) => {
+    void upkeep.indexDamage().then((detail) => {
       this.reportIndexDamage(detail);
     });
     const { cacheBytes = 0 } = parts;
@@ -143,7 +151,7 @@ export class Store {
         cache?.invalidate(dataKey);
         this.corruptRecords.note(dataKey);
         this.#distrust(dataKey);
-        upkeep?.checkEntry(dataKey).catch((error: unknown) => {
+        upkeep.checkEntry(dataKey).catch((error: unknown) => {
           parts.env.log.warn('could not check the index entry of a corrupt record', { error });
         });
       },
@@ -162,11 +170,7 @@ export class Store {
         this.counts,
         ...derivations,
       ],
-      markers: new SequenceMarkers(
-        recovered.markers,
-        // A record log finds gaps by its frame numbers, and needs only the last marker.
-        upkeep === undefined ? markerWindowBytes(this.#options.writeBufferBytes) : 0,
-      ),
+      markers: new SequenceMarkers(recovered.markers),
       onFailed: (error) => {
         this.#failed(error);
       },
@@ -181,8 +185,7 @@ export class Store {
    */
   static async open(parts: StoreParts): Promise<Store> {
     const options = parts.options ?? STORE_OPTIONS;
-    const { folder = SHARD_FOLDER } = parts;
-    const { storage, recovered } = await openShard({ ...parts, folder, options });
+    const { storage, recovered } = await openShard({ ...parts, options });
     try {
       const { last } = recovered.markers;
       const size = await RecordBytes.open(storage, last);
@@ -427,7 +430,7 @@ export class Store {
 
   /** The stored size of the records over `recordBytes`. */
   compressionRatio(): number {
-    const savedBytes = this.#storage.logFigures()?.savedBytes ?? 0;
+    const savedBytes = this.#storage.logFigures().savedBytes ?? 0;
     return savedBytes < this.#size.bytes ? 1 - savedBytes / this.#size.bytes : 1;
   }
 
@@ -489,8 +492,8 @@ export class Store {
     if (this.#indexDamage !== undefined) return;
     const { env, readiness } = this.#parts;
     const upkeep = this.#storage.logUpkeep();
-    this.#indexDamage = damagedIndex(detail, upkeep?.isRebuildable() === true);
-    upkeep?.reportIndexDamage(detail);
+    this.#indexDamage = damagedIndex(detail, upkeep.isRebuildable());
+    upkeep.reportIndexDamage(detail);
     readiness.fail(this.#indexDamage);
     this.#damageNoted = noteRun(env.disk, { state: 'damaged', detail }).catch((error: unknown) => {
       env.log.warn('could not record the index damage for the next startup', { error });

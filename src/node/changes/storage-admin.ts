@@ -38,7 +38,7 @@ export class StorageAdmin {
 
   /** The format of the data directory. */
   dataFormat(): number {
-    const isPlain = this.#parts.store.engine.logFigures()?.savedBytes === undefined;
+    const isPlain = this.#parts.store.engine.logFigures().savedBytes === undefined;
     return isPlain ? DATA_FORMAT_NUMBER : COMPRESSED_FORMAT_NUMBER;
   }
 

@@ -1,11 +1,12 @@
 import { KvError } from '../../core/errors.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
+import type { Disk } from '../../env/storage.js';
 import type { TaskGroup } from '../../env/task-group.js';
 import { within } from '../../env/within.js';
 import { awaitedShortage } from '../../host/descriptors.js';
 import { SystemClock } from '../../host/system-clock.js';
 import type { PinoLogger } from '../../server/process/pino-logger.js';
-import { stallText, type LogDisk } from '../../store/api/open.js';
+import { stallText } from '../../store/api/open.js';
 import type { KvNode } from '../node.js';
 import { closeListeners, type Listeners } from './listeners.js';
 
@@ -16,7 +17,7 @@ interface DrainParts {
   readonly listeners: Listeners;
   /** The work of the process around the node, such as filling the ballast. */
   readonly tasks: TaskGroup;
-  readonly disk: LogDisk;
+  readonly disk: Disk;
   readonly log: PinoLogger;
 }
 
@@ -46,7 +47,7 @@ export async function drainNode(parts: DrainParts): Promise<void> {
 }
 
 /** Waits for `work`, however long a working disk needs. If the disk stalls, returns why. */
-async function unlessStalled(disk: LogDisk, work: Promise<void>): Promise<string | undefined> {
+async function unlessStalled(disk: Disk, work: Promise<void>): Promise<string | undefined> {
   const done = work.then(() => true);
   for (;;) {
     let hasResponded = false as boolean;

@@ -87,8 +87,8 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   const settings = (): DescribedSettings => describeSized(context.settings, sized, node);
   const state = { settings, node: () => node, starting: () => starting };
   const listeners = await openListeners(config, { base, metrics, ...state });
-  const files = new LevelDisk(config.dataDir, config.openSegments);
-  const disk = new LogDisk({ ...base, setStartingError, disk: files });
+  const disk = new LevelDisk(config.dataDir, config.openSegments);
+  const records = new LogDisk({ ...base, setStartingError, disk });
   const ballast = new Ballast({ ...base, disk }, config);
   try {
     clearReadyFile(config.readyFile);
@@ -96,6 +96,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
     const env: NodeEnv = {
       ...base,
       disk,
+      records,
       transport: listeners.peers,
       tls: listeners.tls,
       audit: listeners.audit,
@@ -177,7 +178,7 @@ function serve(parts: {
   readonly fatal: Deferred<KvError>;
   readonly tasks: TaskGroup;
   readonly ballast: Ballast;
-  readonly disk: LogDisk;
+  readonly disk: LevelDisk;
 }): RunningNode {
   const { config, log, listeners, node, fatal, tasks, ballast, disk } = parts;
   announceRedis(node, listeners, config);

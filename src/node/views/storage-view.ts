@@ -69,11 +69,11 @@ async function shardView({ store, hashTree, scrubber }: StorageViewParts): Promi
  * compaction that includes them.
  */
 export function amplification(
-  { levels, log }: Pick<StorageFigures, 'levels'> & { readonly log: LogFigures | undefined },
+  { levels, log }: Pick<StorageFigures, 'levels'> & { readonly log: LogFigures },
   writtenBytes: number,
 ): number | undefined {
   if (writtenBytes < MIN_WRITTEN_BYTES) return undefined;
-  const logs = log === undefined ? writtenBytes : log.writtenBytes + log.indexedBytes;
+  const logs = log.writtenBytes + log.indexedBytes;
   const tables = levels.reduce((sum, level) => sum + level.writtenBytes, 0);
   return (logs + tables) / writtenBytes;
 }

@@ -2,7 +2,6 @@ import { KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import { pause } from '../../env/pause.js';
-import { assert } from '../../stdx/assert.js';
 import { BackupService, type BackupEnv } from '../backup/backup-service.js';
 import { registerScheduleMetrics } from '../backup/schedule-status.js';
 import type { Recovery } from '../repair/recovery.js';
@@ -24,7 +23,6 @@ export function wireBackup(
   const { env, directory, store, backupFiles: files } = resources;
   if (files === undefined) return undefined;
   const upkeep = store.engine.logUpkeep();
-  assert(upkeep !== undefined, 'a node that makes backups has a record log');
   registerScheduleMetrics(env, () => parts.metadata.current()?.metadata.backup);
   return new BackupService({
     ...parts,
@@ -43,7 +41,7 @@ export function wireBackup(
       if (resources.readiness.notReady() !== undefined) return 'is not ready';
       if (!parts.recovery().isOver()) return 'is recovering from data loss';
       if (upkeep.isRebuildable()) return undefined;
-      const waitsFor = store.engine.logFigures()?.migration?.waitsFor;
+      const waitsFor = store.engine.logFigures().migration?.waitsFor;
       if (waitsFor === undefined) return 'is rewriting a damaged log';
       return `is still moving its data into the record log${waitsFor && ` (waiting for ${waitsFor})`}`;
     },

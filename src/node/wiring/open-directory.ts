@@ -3,11 +3,11 @@ import { epochOf } from '../../core/metadata/metadata-log.js';
 import type { VoterState } from '../../core/metadata/voter.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { NodeEnv } from '../../env/env.js';
-import type { Disk, Storage, StorageOptions } from '../../env/storage.js';
+import type { Disk, RecordDisk, Storage, StorageOptions } from '../../env/storage.js';
 import { StoreDamage, WriteLogDamage } from '../../env/store-damage.js';
 import type { PeerAddress } from '../../env/transport.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import { CEILING_KEY, checkFormat, SHARD_FOLDER, STORE_OPTIONS } from '../../store/api/format.js';
+import { CEILING_KEY, checkFormat, STORE_OPTIONS } from '../../store/api/format.js';
 import { refuseUnreadable } from '../../store/api/open.js';
 import { countBoot, type Boot } from '../identity/boot-counter.js';
 import { readIdentity } from '../identity/identity-file.js';
@@ -56,7 +56,7 @@ export interface OpenedDirectory {
   close(): Promise<void>;
 }
 
-type DirectoryEnv = Pick<NodeEnv, 'disk' | 'random' | 'log' | 'clock'>;
+type DirectoryEnv = Pick<NodeEnv, 'disk' | 'records' | 'random' | 'log' | 'clock'>;
 
 export const META_FOLDER = 'meta';
 /** The metadata log is small and rarely accessed. */
@@ -95,7 +95,7 @@ export async function openDirectory(
       env.log.warn(`converting the data directory: ${notice}`, { code: 'KV_NO_WAY_BACK' });
     meta = await openMeta(env, { mustExist: isKnown, checksWriteLog: !acceptRollback });
     const stored = await loadMetadata(meta);
-    if (isKnown && epochOf(stored.log) === 0 && (await hasServed(disk)))
+    if (isKnown && epochOf(stored.log) === 0 && (await hasServed(env.records)))
       throw lostMemory('The metadata log is missing');
     const peers = await loadPeers(meta);
     if (peers.damaged.length > 0)
@@ -161,10 +161,10 @@ function lostMemory(what: string, cause?: unknown): KvError {
  * Whether the store shows that the node had joined. Only a member persists a clock ceiling. A
  * damaged store also counts as joined.
  */
-async function hasServed(disk: Disk): Promise<boolean> {
+async function hasServed(records: RecordDisk): Promise<boolean> {
   let storage: Storage | undefined;
   try {
-    storage = await disk.openStorage(SHARD_FOLDER, STORE_OPTIONS);
+    storage = await records.open(STORE_OPTIONS);
     return (await storage.get(CEILING_KEY)) !== undefined;
   } catch (error) {
     if (error instanceof StoreDamage) return true;

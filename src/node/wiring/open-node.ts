@@ -86,7 +86,7 @@ export async function openNode(
           : undefined,
     });
     disk.reclaimFrom(store.engine);
-    const rebuilt = store.engine.logFigures()?.rebuilt;
+    const { rebuilt } = store.engine.logFigures();
     if (rebuilt !== undefined) reportRebuilt(events, rebuilt);
     if (store.droppedFrames.atMs !== undefined) reportDroppedFrame(events);
     const membership = (): Membership | undefined => services()?.membership;

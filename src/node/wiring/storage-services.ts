@@ -65,10 +65,10 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
     disk: env.disk,
     onTableDamage: (detail) => store.reportIndexDamage(detail),
     log: store.engine.logUpkeep(),
-    sizeBytes: () => Math.max(store.diskBytes(), store.engine.logFigures()?.bytes ?? 0),
+    sizeBytes: () => Math.max(store.diskBytes(), store.engine.logFigures().bytes),
     keysOf: (namespace) => store.counts.of(namespace)?.keys,
   });
-  store.engine.logUpkeep()?.onCorruptRecord((dataKey) => {
+  store.engine.logUpkeep().onCorruptRecord((dataKey) => {
     scrubber.suspect(decodeDataKey(dataKey));
   });
   const jobs = new StorageJobs({

@@ -6,7 +6,7 @@ import { encodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import { compareVersions, formatVersion } from '../../core/version/version.js';
 import type { NodeEnv } from '../../env/env.js';
-import type { BatchOperation, Storage } from '../../env/storage.js';
+import type { BatchOperation, RecordStorage } from '../../env/storage.js';
 import { encodeMarkKey } from '../../node/hints/dirty-slots.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { equalBytes, utf8Decode } from '../../stdx/bytes.js';
@@ -16,7 +16,7 @@ import type { NodeRun } from '../node-run.js';
 import type { SimCluster } from '../sim-cluster.js';
 import type { SimMachine } from '../sim-machine.js';
 import type { Findings } from './findings.js';
-import { replacing } from './replacing.js';
+import { replacing, watchedRecords } from './replacing.js';
 import { watermarkOnDisk } from './watermark-on-disk.js';
 
 /** Time allowed, once the cluster is healthy, to deliver every hint or mark its slot dirty. */
@@ -39,12 +39,8 @@ export class HintWatch {
 
   /** Wraps a node's env to observe hint deletions. */
   watch({ machine }: NodeRun, env: NodeEnv): NodeEnv {
-    const { disk } = env;
-    const openStorage: NodeEnv['disk']['openStorage'] = async (folder, options) => {
-      const storage = await disk.openStorage(folder, options);
-      return folder === SHARD_FOLDER ? this.#watchStorage(machine, storage) : storage;
-    };
-    return { ...env, disk: replacing(disk, { openStorage }) };
+    const records = watchedRecords(env.records, (storage) => this.#watchStorage(machine, storage));
+    return { ...env, records };
   }
 
   /** Runs the final check, after the cluster has converged. */
@@ -60,21 +56,8 @@ export class HintWatch {
       );
   }
 
-  #watchStorage(machine: SimMachine, storage: Storage): Storage {
-    return {
-      get: (key) => storage.get(key),
-      getMany: (keys) => storage.getMany(keys),
-      getHead: (key, forWrite) => storage.getHead(key, forWrite),
-      iterate: (range) => storage.iterate(range),
-      iterateHeads: (range) => storage.iterateHeads(range),
-      approximateSize: (range) => storage.approximateSize(range),
-      properties: () => storage.properties(),
-      figures: () => storage.figures(),
-      logFigures: () => storage.logFigures(),
-      logUpkeep: () => storage.logUpkeep(),
-      compact: (range) => storage.compact(range),
-      flush: () => storage.flush(),
-      close: () => storage.close(),
+  #watchStorage(machine: SimMachine, storage: RecordStorage): RecordStorage {
+    return replacing(storage, {
       write: async (batch, options) => {
         for (const { type, key } of batch) {
           if (key[0] !== HINT_KEYS.gte[0]) continue;
@@ -83,7 +66,7 @@ export class HintWatch {
         }
         await storage.write(batch, options);
       },
-    };
+    });
   }
 
   /** Checks a hint that is about to be deleted. */

@@ -7,7 +7,6 @@ import { formatVersion } from '../../core/version/version.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { utf8Decode, utf8Encode, equalBytes } from '../../stdx/bytes.js';
-import { SHARD_FOLDER } from '../../store/api/format.js';
 import type { NodeRun } from '../node-run.js';
 import { delegating, withHandler } from './handler-tap.js';
 import { replacing } from './replacing.js';
@@ -46,13 +45,12 @@ export class KeyWatch {
         });
       },
     }));
-    const openStorage: NodeEnv['disk']['openStorage'] = (folder, options) =>
-      observed(env.disk.openStorage(folder, options), (storage) => {
+    const open: NodeEnv['records']['open'] = (options) =>
+      observed(env.records.open(options), (storage) => {
         // Change the storage in place, because returning a wrapper would take an `await`.
-        if (folder === SHARD_FOLDER)
-          Object.assign(storage, this.#watchStorage(name, replacing(storage, {})));
+        Object.assign(storage, this.#watchStorage(name, replacing(storage, {})));
       });
-    return { ...env, transport, disk: replacing(env.disk, { openStorage }) };
+    return { ...env, transport, records: replacing(env.records, { open }) };
   }
 
   #count(name: string, by: number): void {

@@ -1,3 +1,4 @@
+import type { RecordDisk, RecordStorage } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 
 /**
@@ -13,6 +14,14 @@ export function replacing<T extends object>(target: T, methods: Partial<T>): T {
     copy[name] = member.bind(target);
   }
   return Object.assign(copy as T, methods);
+}
+
+/** Wraps each storage that `records` opens. */
+export function watchedRecords(
+  records: RecordDisk,
+  wrap: (storage: RecordStorage) => RecordStorage,
+): RecordDisk {
+  return replacing(records, { open: async (options) => wrap(await records.open(options)) });
 }
 
 /** Names of own and inherited members, excluding those of `Object.prototype`. */

@@ -424,7 +424,6 @@ class Simulation {
 function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster {
   const { seed, graceMs, hosts, racks, dcs = 1 } = options;
   const cluster = new SimCluster(scheduler, chanceOf(seed, 'cluster').nextU32());
-  cluster.hasRecordLog = true;
   cluster.startOptions = { cacheBytes: options.cacheBytes ?? cacheBytesOf(seed) };
   cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
   cluster.network.options = networkOf(chanceOf(seed, 'network'));

@@ -3,7 +3,7 @@ import { decodeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { compareVersions, formatVersion } from '../../core/version/version.js';
 import type { NodeEnv } from '../../env/env.js';
-import type { BatchOperation, Storage } from '../../env/storage.js';
+import type { BatchOperation, RecordStorage } from '../../env/storage.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import { SHARD_FOLDER, WATERMARKS } from '../../store/api/format.js';
 import type { MemoryDisk } from '../memory-disk.js';
@@ -11,7 +11,7 @@ import { ownersOfData } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';
 import type { SimMachine } from '../sim-machine.js';
 import type { Findings } from './findings.js';
-import { replacing } from './replacing.js';
+import { replacing, watchedRecords } from './replacing.js';
 import { watermarkOnDisk, watermarksIn } from './watermark-on-disk.js';
 import type { World } from './world.js';
 
@@ -59,15 +59,11 @@ export class WatermarkWatch {
 
   /** Wraps a node's env to observe its writes. */
   watch({ machine }: NodeRun, env: NodeEnv): NodeEnv {
-    const { disk } = env;
-    const openStorage: NodeEnv['disk']['openStorage'] = async (folder, options) => {
-      const storage = await disk.openStorage(folder, options);
-      return folder === SHARD_FOLDER ? this.#watchStorage(machine, storage) : storage;
-    };
-    return { ...env, disk: replacing(disk, { openStorage }) };
+    const records = watchedRecords(env.records, (storage) => this.#watchStorage(machine, storage));
+    return { ...env, records };
   }
 
-  #watchStorage(machine: SimMachine, storage: Storage): Storage {
+  #watchStorage(machine: SimMachine, storage: RecordStorage): RecordStorage {
     return replacing(storage, {
       write: async (batch, options) => {
         if (!this.#parts.isWrongDisk(machine.disk)) this.#check(machine, batch);

@@ -3,7 +3,7 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import { DATA_KEYS } from '../../core/version/data-key.js';
 import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
-import type { BatchOperation, Storage } from '../../env/storage.js';
+import type { BatchOperation, RecordStorage } from '../../env/storage.js';
 import { concatBytes, readU48be, writeU48be } from '../../stdx/bytes.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { seal, unseal } from '../system-keys.js';
@@ -30,7 +30,7 @@ export class SpanSearch {
   }
 
   /** Reads the position. A hash tree with another `since` starts over. @throws KvError */
-  static async open(storage: Storage, since: number): Promise<SpanSearch> {
+  static async open(storage: RecordStorage, since: number): Promise<SpanSearch> {
     const stored = await storage.get(SEARCH_KEY);
     const body = stored && unseal(SEARCH_KEY, stored);
     if (body !== undefined && body.length >= SINCE_BYTES && readU48be(body, 0) === since) {

@@ -4,7 +4,7 @@ import type { LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Metrics } from '../../env/metrics.js';
-import type { BatchOperation, Storage } from '../../env/storage.js';
+import type { BatchOperation, RecordStorage } from '../../env/storage.js';
 import { TaskGroup } from '../../env/task-group.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 import { ReadLimit } from '../read-limit.js';
@@ -23,7 +23,7 @@ import { TreeVerifier, type TreeVerdict, type VerifiedRange } from './tree-verif
 
 export interface HashTreeParts {
   readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics' | 'buggify'>;
-  readonly storage: Storage;
+  readonly storage: RecordStorage;
   /** Page cache size. Defaults to `STORE_LIMITS.treeCacheBytes`. */
   readonly cacheBytes?: number | undefined;
   /** Defaults to those of `STORE_LIMITS`. */

@@ -2,8 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
-import type { HeadEntry, KeyRange, Storage } from '../../env/storage.js';
-import { wholeHeads } from '../../env/whole-head.js';
+import type { HeadEntry, KeyRange, RecordStorage, StorageEntry } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
 import { checkServed, writeSystemKeys } from '../background-store.js';
 import type { ApplyOutcome, SystemWrite } from '../mutation.js';
@@ -28,7 +27,7 @@ export async function requestBatch(store: TreeStore): Promise<void> {
 
 export interface PageScannerParts {
   readonly clock: Clock;
-  readonly storage: Storage;
+  readonly storage: RecordStorage;
   readonly store: TreeStore;
   readonly pages: TreePages;
   /** Aborts scans in progress. */
@@ -152,4 +151,12 @@ export class PageScanner {
   #refuseStop(): void {
     if (this.#parts.signal.aborted) throw new KvError('KV_NOT_READY', 'the store is closing');
   }
+}
+
+/** Uses each whole value as its own head, so that the scan verifies its checksum. */
+async function* wholeHeads(
+  entries: AsyncIterable<StorageEntry>,
+): AsyncGenerator<HeadEntry, void, undefined> {
+  for await (const { key, value } of entries)
+    yield { key, head: { length: value.length, bytes: value } };
 }

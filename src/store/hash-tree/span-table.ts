@@ -2,7 +2,7 @@ import { NO_RECORDS, xorOf } from '../../core/hash-tree/leaf-hashes.js';
 import { depthOfBound, type KeyBounds, type Span } from '../../core/hash-tree/spans.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { DATA_KEY_HEADER, DATA_KEYS } from '../../core/version/data-key.js';
-import type { BatchOperation, Storage } from '../../env/storage.js';
+import type { BatchOperation, RecordStorage } from '../../env/storage.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { concatBytes, equalBytes, readU32be, writeU32be } from '../../stdx/bytes.js';
 import type { Hash64 } from '../../stdx/hash64.js';
@@ -52,7 +52,7 @@ export class SpanTable implements Watch {
   }
 
   /** Reads the stored spans, and discards damaged ones. @throws KvError */
-  async load(storage: Storage): Promise<void> {
+  async load(storage: RecordStorage): Promise<void> {
     let spans: Span[] = [];
     for await (const { key, head } of storage.iterateHeads(SPANS)) {
       const start = key.subarray(SPANS.gte.length);

@@ -4,7 +4,7 @@ import { PAGE_LEAVES } from '../../core/hash-tree/leaf.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
-import type { KeyRange, Storage } from '../../env/storage.js';
+import type { KeyRange, RecordStorage } from '../../env/storage.js';
 import { dataOfSlots } from '../data-range.js';
 import type { PageScan } from './page-scan.js';
 import type { PageScanner } from './page-scanner.js';
@@ -46,7 +46,7 @@ type Tally = { -readonly [K in keyof TreeVerdict]: TreeVerdict[K] } & {
 export interface TreeVerifierParts {
   readonly pages: TreePages;
   readonly scanner: PageScanner;
-  readonly storage: Storage;
+  readonly storage: RecordStorage;
   readonly clock: Clock;
   /** Aborts the verification. */
   readonly signal: AbortSignal;
@@ -60,7 +60,7 @@ export class TreeVerifier {
   readonly #parts: TreeVerifierParts;
   readonly #pages: TreePages;
   readonly #scanner: PageScanner;
-  readonly #storage: Storage;
+  readonly #storage: RecordStorage;
 
   constructor(parts: TreeVerifierParts) {
     this.#parts = parts;
@@ -129,7 +129,7 @@ export class TreeVerifier {
     return (await compareSlot(this.#parts, keys.namespaceOf(id), leaf)) === 'differs';
   }
 
-  #first(range: KeyRange): ReturnType<Storage['iterate']> {
+  #first(range: KeyRange): ReturnType<RecordStorage['iterate']> {
     return this.#storage.iterate({ ...range, limit: 1 });
   }
 

@@ -1,5 +1,5 @@
 import type { NodeEnv } from '../../env/env.js';
-import type { Disk, Storage, StorageOptions, TableCheck } from '../../env/storage.js';
+import type { Disk, RecordDisk, RecordStorage, StorageOptions } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { hasRecordLog, LOG_FOLDER, noteRecordLog, SHARD_FOLDER } from '../format.js';
 import { checkBeforeOpen, TableDamage } from '../loss/check-tables.js';
@@ -19,10 +19,10 @@ type LogDiskEnv = Pick<NodeEnv, 'disk' | 'random'> &
   Partial<Pick<NodeEnv, 'buggify'>>;
 
 /**
- * A data directory whose store keeps its values in a record log. Opening a format 1 store adds a
+ * Opens the record log and its index in a data directory. Opening a format 1 store adds a
  * log. A damaged index is rebuilt from the log, unless the log is incomplete too.
  */
-export class LogDisk implements Disk {
+export class LogDisk implements RecordDisk {
   readonly #env: LogDiskEnv;
   readonly #disk: Disk;
   readonly #limits: LogLimits | undefined;
@@ -34,8 +34,7 @@ export class LogDisk implements Disk {
     this.#limits = limits;
   }
 
-  async openStorage(folder: string, options: StorageOptions): Promise<Storage> {
-    if (folder !== SHARD_FOLDER) return await this.#disk.openStorage(folder, options);
+  async open(options: StorageOptions): Promise<RecordStorage> {
     const hasLog = await hasRecordLog(this.#disk);
     const storage = await this.#open(options, hasLog);
     try {
@@ -103,53 +102,12 @@ export class LogDisk implements Disk {
     }
   }
 
-  /** Makes later opens proceed without the lost data. */
-  async salvageStorage(folder: string): Promise<void> {
-    if (folder === SHARD_FOLDER && (await hasRecordLog(this.#disk))) this.#acceptsLoss = true;
+  async salvage(): Promise<void> {
+    if (await hasRecordLog(this.#disk)) this.#acceptsLoss = true;
     else {
-      await this.#disk.salvageStorage(folder);
-      if (folder === SHARD_FOLDER) await noteRun(this.#disk, NOT_CHECKED);
+      await this.#disk.salvageStorage(SHARD_FOLDER);
+      await noteRun(this.#disk, NOT_CHECKED);
     }
-  }
-
-  clearStorage(folder: string): Promise<void> {
-    return this.#disk.clearStorage(folder);
-  }
-
-  checkTables(folder: string, after?: string): AsyncIterable<TableCheck> {
-    return this.#disk.checkTables(folder, after);
-  }
-
-  lock(): Promise<void> {
-    return this.#disk.lock();
-  }
-
-  unlock(): Promise<void> {
-    return this.#disk.unlock();
-  }
-
-  readFile(name: string): Promise<Uint8Array | undefined> {
-    return this.#disk.readFile(name);
-  }
-
-  replaceFile(name: string, content: Uint8Array): Promise<void> {
-    return this.#disk.replaceFile(name, content);
-  }
-
-  openLog(folder: string): ReturnType<Disk['openLog']> {
-    return this.#disk.openLog(folder);
-  }
-
-  probe(): Promise<void> {
-    return this.#disk.probe();
-  }
-
-  shortage(): ReturnType<Disk['shortage']> {
-    return this.#disk.shortage();
-  }
-
-  freeBytes(): Promise<number | undefined> {
-    return this.#disk.freeBytes();
   }
 }
 

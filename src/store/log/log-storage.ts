@@ -10,6 +10,7 @@ import type {
   KeyRange,
   LogFolder,
   LogUpkeep,
+  RecordStorage,
   SealedLog,
   SegmentHold,
   Storage,
@@ -106,7 +107,7 @@ interface Write extends BackgroundWrite {
  * The index therefore never points to missing data, and any update lost in a crash is in the frames
  * after the last checkpoint.
  */
-export class LogStorage implements Storage, LogUpkeep {
+export class LogStorage implements RecordStorage, LogUpkeep {
   readonly #parts: LogStorageParts;
   readonly #places = new PlaceCache();
   readonly #proposals: ProposalEntries;

@@ -1,16 +1,15 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeEnv } from '../../env/env.js';
-import type { Disk, Storage, StorageOptions } from '../../env/storage.js';
+import type { Disk, RecordStorage, StorageOptions } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
-import { hasRecordLog } from '../format.js';
+import { hasRecordLog, SHARD_FOLDER } from '../format.js';
 import { recoverShard, type RecoveredShard } from '../shard-recovery.js';
 import { noteDamage } from './check-tables.js';
 import { resetAfterDataLoss } from './reset-after-data-loss.js';
 
 export interface ShardParts {
-  readonly env: Pick<NodeEnv, 'disk' | 'random' | 'log' | 'clock' | 'clients'>;
-  readonly folder: string;
+  readonly env: Pick<NodeEnv, 'disk' | 'records' | 'random' | 'log' | 'clock' | 'clients'>;
   readonly options: StorageOptions;
   /** Whether the shard must already exist. If so, an empty shard means total data loss. */
   readonly isExpected?: boolean | undefined;
@@ -25,7 +24,7 @@ export interface ShardParts {
 
 /** A shard that has all its batches, or that was reset after losing some. */
 export interface OpenShard {
-  readonly storage: Storage;
+  readonly storage: RecordStorage;
   readonly recovered: RecoveredShard;
 }
 
@@ -37,7 +36,7 @@ export async function openShard(parts: ShardParts): Promise<OpenShard> {
   const { state } = await readLoss(disk);
   try {
     if (parts.isRolledBack === true) {
-      await noteDamage(parts);
+      await noteDamage({ env: parts.env, folder: SHARD_FOLDER });
       throw new StoreDamage('The data directory was rolled back');
     }
     // A partly reset store must not be treated as intact.
@@ -56,10 +55,10 @@ export async function openShard(parts: ShardParts): Promise<OpenShard> {
 }
 
 async function openWhole(parts: ShardParts): Promise<OpenShard> {
-  const { env, folder, options, isExpected } = parts;
+  const { env, options, isExpected } = parts;
   // Accepting a loss reads the whole store, and reading a damaged table can abort the process.
-  if (parts.acceptLoss !== undefined) await noteDamage(parts);
-  const storage = await env.disk.openStorage(folder, options);
+  if (parts.acceptLoss !== undefined) await noteDamage({ env, folder: SHARD_FOLDER });
+  const storage = await env.records.open(options);
   try {
     return { storage, recovered: await recoverShard(storage, env.random, isExpected) };
   } catch (error) {
@@ -73,14 +72,13 @@ async function openWithout(
   { message }: StoreDamage,
   report: (what: string) => void,
 ): Promise<OpenShard> {
-  const { disk, random } = parts.env;
+  const { disk, records, random } = parts.env;
   const noted = await readLoss(disk);
   // An interrupted reset keeps its count, because the node has not contacted any peer since.
   const count = noted.state === 'begun' ? noted.count : noted.count + 1;
   await noteLoss(disk, { state: 'begun', count });
   // An interrupted reset may have left a log that opens but whose index points to lost values.
-  if (noted.state === 'begun' && (await hasRecordLog(disk)))
-    await disk.salvageStorage(parts.folder);
+  if (noted.state === 'begun' && (await hasRecordLog(disk))) await records.salvage();
   const storage = await openReadable(parts);
   try {
     await resetAfterDataLoss(storage, parts.env, count);
@@ -95,8 +93,7 @@ async function openWithout(
 }
 
 /** Opens the storage, salvaging it if any part is unreadable. */
-async function openReadable({ env, folder, options }: ShardParts): Promise<Storage> {
-  const { disk } = env;
+async function openReadable({ env, options }: ShardParts): Promise<RecordStorage> {
   try {
     return await opened();
   } catch (error) {
@@ -104,12 +101,12 @@ async function openReadable({ env, folder, options }: ShardParts): Promise<Stora
     // The loss is reported only once, after the reset. Salvage can take minutes, so log that it has
     // started.
     env.log.info('salvaging the readable parts of the store');
-    await disk.salvageStorage(folder);
+    await env.records.salvage();
     return await opened();
   }
 
-  async function opened(): Promise<Storage> {
-    const storage = await disk.openStorage(folder, options);
+  async function opened(): Promise<RecordStorage> {
+    const storage = await env.records.open(options);
     await readOrClose(storage);
     return storage;
   }
@@ -121,7 +118,7 @@ const ALL = { gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) };
  * Reads the whole storage, and closes it on failure so that it can be reopened.
  * @throws StoreDamage when any part is unreadable
  */
-async function readOrClose(storage: Storage): Promise<void> {
+async function readOrClose(storage: RecordStorage): Promise<void> {
   try {
     const entries = storage.iterate(ALL)[Symbol.asyncIterator]();
     while ((await entries.next()).done !== true);

@@ -16,7 +16,7 @@ export interface LogPlace {
  * for the next pass: their values were verified when they were written or moved.
  */
 export class LogPass {
-  readonly #log: ScrubbedLog | undefined;
+  readonly #log: ScrubbedLog;
   /** The segments that are not finished, the next one last. */
   readonly #left: { readonly number: number; readonly bytes: number }[];
   readonly #last: number;
@@ -27,10 +27,11 @@ export class LogPass {
   #position = 0;
 
   /** Begins a pass, or resumes one at the start of a segment. */
-  constructor(log: ScrubbedLog | undefined, place?: LogPlace) {
+  constructor(log: ScrubbedLog, place?: LogPlace) {
     const { next = 0, last = Infinity } = place ?? {};
     this.#log = log;
-    this.#left = (log?.segments() ?? [])
+    this.#left = log
+      .segments()
       .filter(({ number }) => number >= next && number <= last)
       .map(({ number, bytes }) => ({ number, bytes }))
       .reverse();
@@ -58,7 +59,7 @@ export class LogPass {
     let sizeBytes = 0;
     while (sizeBytes < STORE_LIMITS.scrubPageBytes) {
       const segment = this.#left.at(-1);
-      if (segment === undefined || this.#log === undefined) break;
+      if (segment === undefined) break;
       const parts = this.#parts ?? this.#log.checkSegment(segment.number)[Symbol.asyncIterator]();
       this.#parts = undefined;
       const next = await parts.next();

@@ -33,8 +33,7 @@ export interface ScrubberParts {
   readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
   readonly tasks: TaskGroup;
   readonly store: BackgroundStore & { readonly watermarks: Pick<PurgeWatermarks, 'resetRun'> };
-  /** The store's record log, if it has one. */
-  readonly log?: (ScrubbedLog & Pick<LogUpkeep, 'isRebuildable' | 'reportIndexDamage'>) | undefined;
+  readonly log: ScrubbedLog & Pick<LogUpkeep, 'isRebuildable' | 'reportIndexDamage'>;
   /** Holds the tables of the index. */
   readonly disk?: Pick<Disk, 'checkTables'>;
   readonly onTableDamage?: (detail: string) => void;
@@ -166,7 +165,7 @@ export class Scrubber {
     let startMs = env.clock.monotonicMs();
     for await (const table of disk?.checkTables(SHARD_FOLDER) ?? []) {
       // If no rebuild is possible, the corrupt values of a readable table are healed instead.
-      if (!table.isReadable || (table.damage !== undefined && log?.isRebuildable() === true)) {
+      if (!table.isReadable || (table.damage !== undefined && log.isRebuildable())) {
         this.#damagedTables.add(table.name);
         onTableDamage?.(damageText(SHARD_FOLDER, table));
       }
@@ -259,7 +258,7 @@ export class Scrubber {
       return page.corrupt;
     } catch (error) {
       if (!(error instanceof StoreDamage)) throw error;
-      if (log?.isRebuildable() === true) {
+      if (log.isRebuildable()) {
         log.reportIndexDamage(error.message);
         throw error;
       }

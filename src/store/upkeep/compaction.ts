@@ -64,19 +64,19 @@ async function reclaim(
     job.advance(more);
   };
   const poll = (): void => {
-    const { freedBytes, movedBytes } = engine.logFigures() ?? before;
+    const { freedBytes, movedBytes } = engine.logFigures();
     reach(freedBytes - before.freedBytes - (movedBytes - before.movedBytes));
     timer = clock.after(RECLAIM_POLL_MS, poll);
   };
   let timer = clock.after(RECLAIM_POLL_MS, poll);
   try {
-    await engine.logUpkeep()?.reclaim(job.signal);
+    await engine.logUpkeep().reclaim(job.signal);
   } finally {
     timer.cancel();
   }
   if (job.signal.aborted) return;
   const fromBytes = doneBytes;
-  await engine.logUpkeep()?.convert(job.signal, (share) => {
+  await engine.logUpkeep().convert(job.signal, (share) => {
     reach(fromBytes + Math.round(share * (workOf(before) - fromBytes)));
   });
 }
@@ -97,7 +97,7 @@ export async function flush(engine: StoreEngine, job: JobProgress): Promise<void
 }
 
 async function storeBytes(engine: StoreEngine): Promise<number> {
-  return tableBytes(await engine.figures()) + (engine.logFigures()?.bytes ?? 0);
+  return tableBytes(await engine.figures()) + engine.logFigures().bytes;
 }
 
 /** The size of all tables. */

@@ -69,7 +69,7 @@ export async function verify(
     job.note({ verdict });
     job.step(sizeBytes);
     const upkeep = engine.logUpkeep();
-    if (found.differingCount > 0 && upkeep?.isRebuildable() === true) {
+    if (found.differingCount > 0 && upkeep.isRebuildable()) {
       // Recomputing the hash tree from an index that hides records would make their loss permanent.
       upkeep.reportIndexDamage('The index does not match the hash tree');
       return;

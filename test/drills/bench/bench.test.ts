@@ -1,30 +1,26 @@
 import { on, once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import {
-  kill,
-  runKv,
-  startKv,
-  TestNodes,
-  type NodeProcess,
-} from '../../support/processes/kv-process.js';
+import { kill, runKv, startKv } from '../../support/processes/kv-process.js';
+import { RealCluster } from '../../support/processes/real-cluster.js';
 import { FAST_GOSSIP } from '../../support/processes/real-node.js';
+import { Stage } from '../../support/processes/stage.js';
 
 const BENCH = 'bench --keys 50 --rate 100 --warmup 0 --jobs 2 --json --duration';
-const nodes = new TestNodes(FAST_GOSSIP);
-let running: readonly NodeProcess[];
-const kv = (line: string) => runKv([...line.split(' '), '-e', running[0]!.listen]);
+const stage = new Stage();
+let cluster: RealCluster;
+const kv = (line: string) => runKv([...line.split(' '), '-e', cluster.node('n1').ready.listen]);
 const leftOver = async () => /kv-bench\.[\w.]+/.exec((await kv('namespace list')).stdout)?.[0];
 
 beforeAll(async () => {
-  running = await nodes.start(3);
+  cluster = await RealCluster.start(stage, 3, FAST_GOSSIP);
   await kv('status --until healthy --nodes 3 --timeout 30s');
 });
-afterAll(() => nodes.stop());
+afterAll(() => stage.clear());
 
 /** `closed` waits for the jobs too, because they share standard error. */
-async function measuring(node = running[0]!) {
-  const child = startKv([...BENCH.split(' '), '1h', '-e', node.listen]);
+async function measuring(name = 'n1') {
+  const child = startKv([...BENCH.split(' '), '1h', '-e', cluster.node(name).ready.listen]);
   onTestFinished(() => kill(child));
   const closed = once(child, 'close');
   for await (const chunk of on(child.stderr, 'data')) if (String(chunk).includes('50 of 50')) break;
@@ -56,8 +52,8 @@ it('drops its namespace after a hangup that closes its output', async () => {
 });
 
 it('reports and drops its namespace after Ctrl-C, even if its endpoint has died', async () => {
-  const { child, closed } = await measuring(running[2]);
-  await kill(running[2]!.child);
+  const { child, closed } = await measuring('n3');
+  await cluster.node('n3').process.kill();
   child.kill('SIGINT');
   expect(JSON.parse(await text(child.stdout))).toMatchObject({ result: { complete: false } });
   expect(await closed).toEqual([130, null]);

@@ -1,19 +1,14 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { openSync } from 'node:fs';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import {
-  kill,
-  runKv,
-  startKv,
-  TestNodes,
-  type NodeProcess,
-} from '../../support/processes/kv-process.js';
+import { kill, runKv, startKv } from '../../support/processes/kv-process.js';
+import { RealCluster } from '../../support/processes/real-cluster.js';
 import { FAST_GOSSIP } from '../../support/processes/real-node.js';
+import { Stage } from '../../support/processes/stage.js';
 import { drainSuite } from './drain-suite.js';
 import { eventsSuite } from './events-suite.js';
 import { namespaceSuite } from './namespace-suite.js';
@@ -35,23 +30,20 @@ interface Document {
 }
 
 describe('commands against three nodes', () => {
-  const nodes = new TestNodes(FAST_GOSSIP);
-  let running: readonly NodeProcess[];
-  let folder: string;
+  const stage = new Stage();
+  const folder = stage.dir;
+  let cluster: RealCluster;
 
   beforeAll(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'kv-commands-'));
-    running = await nodes.start(3);
+    cluster = await RealCluster.start(stage, 3, FAST_GOSSIP);
     const ready = await kv('status', '--until', 'healthy', '--nodes', '3', '--timeout', '30s');
     expect(ready).toMatchObject({ code: 0, stderr: '' });
   });
 
-  afterAll(async () => {
-    await nodes.stop();
-    await rm(folder, { recursive: true });
-  });
+  afterAll(() => stage.clear());
 
-  const env = (): NodeJS.ProcessEnv => ({ KV_ENDPOINTS: running[0]!.listen });
+  const listen = (name: string): string => cluster.node(name).ready.listen;
+  const env = (): NodeJS.ProcessEnv => ({ KV_ENDPOINTS: listen('n1') });
   const kv = (...args: readonly string[]) => runKv(args, { env: env() });
 
   async function json(...args: readonly string[]): Promise<Document> {
@@ -365,7 +357,7 @@ describe('commands against three nodes', () => {
 
   // These run late because they add and remove nodes. They leave the original three.
   drainSuite({ kv, json });
-  topologySuite({ kv, json, add: (name) => nodes.add(name) });
+  topologySuite({ kv, json, add: (name) => cluster.startNode(name, ['--join', listen('n1')]) });
 
   // This runs last because it kills a node.
   describe('when the contacted node is killed', () => {
@@ -376,7 +368,7 @@ describe('commands against three nodes', () => {
       let seenFrom: string | undefined;
       for await (const line of createInterface({ input: watch.stdout })) {
         const document = JSON.parse(line) as Document;
-        if (seenFrom === undefined) await kill(running[0]!.child);
+        if (seenFrom === undefined) await cluster.node('n1').process.kill();
         seenFrom = document.viewedFrom;
         const rows = document.result['nodes'] as readonly { name: string; state: string }[]; // the nodes of a status result
         if (seenFrom !== 'n1' && rows.some(({ name, state }) => name === 'n1' && state === 'down'))
@@ -385,7 +377,7 @@ describe('commands against three nodes', () => {
       await kill(watch);
       expect(seenFrom).not.toBe('n1');
 
-      const other = { KV_ENDPOINTS: `${running[0]!.listen},${running[1]!.listen}` };
+      const other = { KV_ENDPOINTS: `${listen('n1')},${listen('n2')}` };
       const run = (...args: readonly string[]) => runKv(args, { env: other });
       const all = await run('put', 'cart:9', 'v', '-c', 'all');
       expect(all.code).toBe(75);

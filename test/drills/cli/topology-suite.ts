@@ -1,6 +1,6 @@
-import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import type { KvRun, NodeProcess } from '../../support/processes/kv-process.js';
+import type { KvRun } from '../../support/processes/kv-process.js';
+import type { RealNode } from '../../support/processes/real-node.js';
 
 /** Functions that run commands against the cluster, as text or JSON, and add nodes to it. */
 export interface TopologySuiteParts {
@@ -8,7 +8,7 @@ export interface TopologySuiteParts {
   readonly json: (
     ...args: readonly string[]
   ) => Promise<{ readonly result: Readonly<Record<string, unknown>> }>;
-  readonly add: (name: string) => Promise<NodeProcess>;
+  readonly add: (name: string) => Promise<RealNode>;
 }
 
 /** Serialises the moves without their size and time estimates, which vary between calls. */
@@ -19,12 +19,11 @@ function shares({ moves }: Readonly<Record<string, unknown>>): string {
 
 /** Defines the tests of the plan commands against a running three-node cluster that holds data. */
 export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
-  let n4: NodeProcess;
+  let n4: RealNode;
 
   /** Waits for a node to exit, and returns its exit code. */
-  async function ended({ child }: NodeProcess): Promise<number | null> {
-    if (child.exitCode === null) await once(child, 'exit');
-    return child.exitCode;
+  async function ended({ process }: RealNode): Promise<number | null> {
+    return (await process.ended).code;
   }
 
   // Moving data is slow when nodes and commands share the CPU with other tests.
@@ -97,7 +96,7 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
       expect(other.code).toBe(6);
       expect(other.stderr).toMatch(/^Error: another change is staged: /);
       expect(status.stdout).toMatch(/\nn4 is staged to join\n[^]*try: kv node join n4\n/);
-      expect(n4.notes()).toMatch(
+      expect(n4.process.stderr).toMatch(
         /^n4 is waiting to join kv: it owns no data until a plan adds it\ntry: kv node join n4 -e /,
       );
 
@@ -147,7 +146,9 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
       expect(lines[0]).toMatchObject({ event: 'progress', job, changes: [{ text: 'n4 leaves' }] });
       expect(lines.at(-1)).toMatchObject({ command: 'job watch', result: { job, end: 'done' } });
       expect(await ended(n4)).toBe(0);
-      expect(n4.notes()).toContain('n4 has left cluster kv: the other nodes have all its data');
+      expect(n4.process.stderr).toContain(
+        'n4 has left cluster kv: the other nodes have all its data',
+      );
       expect((await kv('get', 'moved', '-c', 'all')).stdout).toBe('v');
     });
 

@@ -1,33 +1,23 @@
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import {
-  kill,
-  runKv,
-  startKv,
-  TestNodes,
-  type NodeProcess,
-} from '../../support/processes/kv-process.js';
+import { runKv, startKv } from '../../support/processes/kv-process.js';
+import { RealCluster } from '../../support/processes/real-cluster.js';
+import { Stage } from '../../support/processes/stage.js';
 
 /**
  * Even rows have a key of their own, so no later row hides a lost one. Odd rows share 1,000 keys,
  * which shows rows that are written out of order.
  */
 const ROWS = Array.from({ length: 8_000 }, (_, i) => [i % 2 === 0 ? i : i % 2_000, i] as const);
-const cluster = new TestNodes();
-const dir = mkdtempSync(join(tmpdir(), 'kv-import-'));
+const stage = new Stage();
+const { dir } = stage;
 const table = join(dir, 'rows.csv');
-let nodes: readonly NodeProcess[];
+let cluster: RealCluster;
+let endpoints: string;
 
-const words = (line: string): string[] => [
-  ...line.split(' '),
-  '--timeout',
-  '8s',
-  '-e',
-  nodes.map(({ listen }) => listen).join(),
-];
+const words = (line: string): string[] => [...line.split(' '), '--timeout', '8s', '-e', endpoints];
 const kv = (line: string, input?: string) => runKv(words(line), { input });
 const load = (prefix: string): string => `import ${table} --key ${prefix}:{k} --value v`;
 const underWay = (): Promise<boolean> =>
@@ -52,14 +42,12 @@ async function expectLoaded(prefix: string): Promise<void> {
 
 beforeAll(async () => {
   writeFileSync(table, `k,v\n${ROWS.map((row) => `${row.join()}\n`).join('')}`);
-  nodes = await cluster.start(3);
+  cluster = await RealCluster.start(stage, 3);
+  endpoints = cluster.endpoints();
   await kv('status --until healthy');
 });
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(dir, { recursive: true });
-});
+afterAll(() => stage.clear());
 
 it('previews, imports, exports, deletes and restores the sample', async () => {
   const sample = 'import examples/products.csv --key product:{sku}';
@@ -114,7 +102,7 @@ it('answers a line of a batch before the next arrives', async () => {
 it('stops when too few replicas are left, rejects nothing, and resumes', async () => {
   const running = kv(`${load('outage')} -c all`);
   await underWay();
-  await kill(nodes[2]!.child);
+  await cluster.node('n3').process.kill();
   expect((await running).stderr).toMatch(/rows written.*run the same command to resume/);
   expect(existsSync(`${table}.rejected`)).toBe(false);
 

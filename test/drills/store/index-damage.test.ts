@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { recordOf } from '../../../bench/size/start-log.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
-import type { BatchOperation, DamageCut, Storage } from '../../../src/env/storage.js';
+import type { BatchOperation, DamageCut, RecordStorage } from '../../../src/env/storage.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
 import { compareBytes, toHex } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
@@ -29,17 +29,17 @@ let table = '';
 let expected: readonly string[];
 let log: LogRecorder;
 
-function open(disk: LevelDisk): Promise<Storage> {
+function open(disk: LevelDisk): Promise<RecordStorage> {
   log = new LogRecorder();
   const env = { ...storeEnv(disk), log: log.logger('store') };
-  return new LogDisk(env).openStorage(SHARD_FOLDER, OPTIONS);
+  return new LogDisk(env).open(OPTIONS);
 }
 
 function tablesIn(directory: string): string[] {
   return readdirSync(join(directory, SHARD_FOLDER)).filter((name) => name.endsWith('.ldb'));
 }
 
-async function contentOf(storage: Storage): Promise<readonly string[]> {
+async function contentOf(storage: RecordStorage): Promise<readonly string[]> {
   const found: string[] = [];
   try {
     for await (const { key, value } of storage.iterate(DATA_KEYS))
@@ -67,7 +67,7 @@ async function expectRepaired(how: RegExp): Promise<void> {
   const again = await open(new LevelDisk(path));
   await again.compact({ gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) });
   expect(await contentOf(again)).toEqual(expected);
-  expect(again.logFigures()?.rebuilt).toBeUndefined();
+  expect(again.logFigures().rebuilt).toBeUndefined();
 }
 
 beforeAll(async () => {

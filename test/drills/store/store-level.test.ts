@@ -11,7 +11,7 @@ import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import type { ReadOutcome } from '../../../src/store/mutation.js';
 import type { Store } from '../../../src/store/store.js';
-import { openSmall, openSmallWithTree } from '../../support/store/store-env.js';
+import { openFormatOne, openSmall, openSmallWithTree } from '../../support/store/store-env.js';
 import { mutation } from '../../support/store/store-harness.js';
 
 let path: string;
@@ -142,7 +142,7 @@ it('two stores with the same records report the same size, in memory or in table
   for (const disk of [one, other]) await disk.unlock();
 });
 
-describe('damage to the log', () => {
+describe("damage to LevelDB's log", () => {
   /** Returns the path and content of the newest log. */
   async function logOf(): Promise<{ file: string; bytes: Uint8Array }> {
     const folder = join(path, SHARD_FOLDER);
@@ -151,9 +151,10 @@ describe('damage to the log', () => {
     return { file, bytes: new Uint8Array(await readFile(file)) };
   }
 
-  it('is detected at the next open, anywhere before the tail', async () => {
+  it('is detected at the next open of a format 1 store, anywhere before the tail', async () => {
     const disk = new LevelDisk(path);
-    const store = await openSmall(disk);
+    const { store, hashTree } = await openFormatOne(disk);
+    await hashTree.stop();
     for (let ms = 1; ms <= 330; ms++) await apply(store, `key-${ms}-${'x'.repeat(100)}`, ms);
     const sequence = store.sequence();
     const { file, bytes } = await logOf();

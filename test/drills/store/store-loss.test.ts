@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import type { OpenedStore } from '../../../src/store/open-store.js';
-import { openSmallWithTree } from '../../support/store/store-env.js';
+import { openFormatOne, openSmallWithTree } from '../../support/store/store-env.js';
 import { mutation } from '../../support/store/store-harness.js';
 
 const RECORDS = 600;
@@ -20,7 +20,8 @@ beforeEach(async () => {
   path = await mkdtemp(join(tmpdir(), 'kv-loss-'));
   disk = new LevelDisk(path);
   lost = [];
-  const { store, hashTree } = await openSmallWithTree(disk);
+  // Only in format 1 can damage to LevelDB's files lose records.
+  const { store, hashTree } = await openFormatOne(disk);
   for (let i = 0; i < RECORDS; i += 50)
     await Promise.all(
       Array.from({ length: 50 }, (_, k) => {
@@ -100,7 +101,7 @@ describe.each([
   { what: 'without its CURRENT', pattern: /^CURRENT$/, change: remove, left: RECORDS },
   { what: 'without one of its tables', pattern: /\.ldb$/, change: remove, left: 0 },
   { what: 'with a gap in its log', pattern: /\.log$/, change: cutLog, left: RECORDS },
-])('a store $what', ({ pattern, change, left }) => {
+])('a format 1 store $what', ({ pattern, change, left }) => {
   beforeEach(async () => {
     await damage(pattern, change);
   });

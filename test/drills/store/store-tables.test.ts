@@ -6,10 +6,9 @@ import type { Disk } from '../../../src/env/storage.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
-import { LogDisk } from '../../../src/store/log/log-disk.js';
 import type { OpenedStore } from '../../../src/store/open-store.js';
 import type { Store } from '../../../src/store/store.js';
-import { openSmallWithTree, storeEnv } from '../../support/store/store-env.js';
+import { openFormatOne, openSmallWithTree } from '../../support/store/store-env.js';
 import { mutation } from '../../support/store/store-harness.js';
 
 const RECORDS = 2_000;
@@ -18,12 +17,10 @@ const SECTOR = 4_096;
 
 const LARGE = Uint8Array.from({ length: 20_000 }, (_, i) => (i * i) >>> 7);
 
-/** Returns a disk with a record log, as a node uses it. */
-const nodeDisk = (directory: string): Disk => new LogDisk(storeEnv(new LevelDisk(directory)));
 /** An old store predates the record log and keeps its values in LevelDB. */
 const STORES = [
-  { kind: 'old', diskOf: (directory: string): Disk => new LevelDisk(directory) },
-  { kind: 'logged', diskOf: nodeDisk },
+  { kind: 'old', open: openFormatOne },
+  { kind: 'logged', open: openSmallWithTree },
 ] as const;
 
 let path: string;
@@ -31,10 +28,10 @@ let images = 0;
 
 beforeAll(async () => {
   path = await mkdtemp(join(tmpdir(), 'kv-tables-'));
-  for (const { kind, diskOf } of STORES) {
+  for (const { kind, open } of STORES) {
     const running = join(path, `${kind}-closed`);
     await mkdir(running);
-    const opened = await openSmallWithTree(diskOf(running));
+    const opened = await open(new LevelDisk(running));
     await fill(opened.store);
     // Copy the files as a kill at this point would leave them.
     await cp(running, join(path, `${kind}-killed`), { recursive: true });
@@ -82,7 +79,7 @@ async function withZeros(directory: string, share: number): Promise<Disk> {
   const at = SECTOR * Math.floor((share * (content.length - 1)) / SECTOR);
   content.subarray(at, at + SECTOR).fill(0);
   await writeFile(join(folder, largest), content);
-  return nodeDisk(image);
+  return new LevelDisk(image);
 }
 
 async function recordsIn({ store }: OpenedStore): Promise<number> {
@@ -100,7 +97,7 @@ describe('4 KiB of zeros in a table', () => {
     'at %d of its length cause an index rebuild after a kill, with no data loss',
     async (share) => {
       const opened = await openSmallWithTree(await withZeros('logged-killed', share));
-      expect(opened.store.engine.logFigures()?.rebuilt).toMatch(/^The file shard-0\/\d+\.ldb has /);
+      expect(opened.store.engine.logFigures().rebuilt).toMatch(/^The file shard-0\/\d+\.ldb has /);
       expect(await recordsIn(opened)).toBe(RECORDS);
       await closed(opened);
     },
@@ -166,7 +163,7 @@ it('a store that predates the record log opens despite a damaged value, and repo
     changed += 1;
   }
   expect(changed).toBeGreaterThan(0);
-  const opened = await openSmallWithTree(nodeDisk(image));
+  const opened = await openSmallWithTree(new LevelDisk(image));
   const { kind } = await new Promise<{ kind: string }>((resolve) =>
     opened.store.read(mutation({ key: 'large', ms: 1 }), resolve),
   );
@@ -176,7 +173,7 @@ it('a store that predates the record log opens despite a damaged value, and repo
 
 it('a killed or closed store with intact tables opens without a rebuild', async () => {
   for (const ended of ['killed', 'closed']) {
-    const opened = await openSmallWithTree(nodeDisk(join(path, `logged-${ended}`)));
+    const opened = await openSmallWithTree(new LevelDisk(join(path, `logged-${ended}`)));
     expect(opened.store.engine.logFigures()).toMatchObject({ rebuilt: undefined });
     await closed(opened);
   }

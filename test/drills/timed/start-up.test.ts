@@ -4,7 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { cleanEnv, runKv, TestNodes } from '../../support/processes/kv-process.js';
+import { cleanEnv, runKv } from '../../support/processes/kv-process.js';
+import { startNode } from '../../support/processes/real-node.js';
+import { Stage } from '../../support/processes/stage.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -25,15 +27,15 @@ describe('the program', () => {
 
 describe('a key command', () => {
   const CACHE = `dist/.key-commands-${process.version}.cache`;
-  const nodes = new TestNodes();
+  const stage = new Stage();
   let endpoint: string;
 
   beforeAll(async () => {
-    endpoint = (await nodes.start(1))[0]!.listen;
+    endpoint = (await startNode(stage, 'n1', ['--init'])).ready.listen;
     await runKv(['put', 'colour', 'grün', '-c', 'one', '-e', endpoint]);
   });
 
-  afterAll(() => nodes.stop());
+  afterAll(() => stage.clear());
 
   /** Copies the launcher and the bundle to a folder that has no other modules. */
   function bareCopy(): string {

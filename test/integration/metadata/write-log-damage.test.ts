@@ -11,6 +11,7 @@ import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
+import { LogDisk } from '../../../src/store/log/log-disk.js';
 import { defined } from '../../support/defined.js';
 
 const RECORD_BYTES = 925;
@@ -24,7 +25,10 @@ function open(acceptRollback = false): ReturnType<typeof openDirectory> {
     log: new LogRecorder().logger('n1'),
   };
   const intent = { kind: 'init', clusterName: 'kv', settings: DEFAULT_SETTINGS } as const;
-  return openDirectory(env, { name: 'n1', intent, acceptRollback });
+  return openDirectory(
+    { ...env, records: new LogDisk(env) },
+    { name: 'n1', intent, acceptRollback },
+  );
 }
 
 beforeEach(async () => {

@@ -8,7 +8,7 @@ import { Prng } from '../../../src/stdx/prng.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import { Scrubber } from '../../../src/store/scrub/scrubber.js';
-import { openSmallWithTree, storeEnv } from '../../support/store/store-env.js';
+import { openFormatOne, openSmallWithTree, storeEnv } from '../../support/store/store-env.js';
 import { mutation } from '../../support/store/store-harness.js';
 
 const RECORDS = 400;
@@ -44,8 +44,8 @@ async function flipBytes(): Promise<void> {
   }
 }
 
-it('the scrub finds corrupt records in a table, and repairing them restores the store', async () => {
-  const first = await openSmallWithTree(disk);
+it('the scrub finds corrupt records in a format 1 table, and repairing them restores the store', async () => {
+  const first = await openFormatOne(disk);
   for (let i = 0; i < RECORDS; i += 50)
     await Promise.all(
       Array.from(

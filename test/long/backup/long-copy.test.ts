@@ -17,7 +17,6 @@ const RESTARTS = [['n3'], ['n1'], ['n2'], ['n1', 'n2', 'n3'], ['n2']];
 it('a copy of many hours with a restart every hour restores the moment at which it began', async () => {
   const cluster = new BackupCluster(new Scheduler(eachTurn), 1);
   const { mount } = cluster;
-  cluster.hasRecordLog = true;
   cluster.startOptions = {
     vnodes: 2,
     repairCycleMs: 24 * HOUR_MS,

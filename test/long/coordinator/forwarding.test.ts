@@ -138,7 +138,7 @@ describe('a write to three replicas in another data centre', SLOW, () => {
     const cluster = await LinkedCentres.open(6);
     cluster.network.options = { ...cluster.network.options, bytesPerMs: 600 };
     // Replies to later writes overtake this replica's.
-    cluster.diskDelayMs = (name) => (name === 'n5' ? 15 : 0);
+    cluster.diskDelayMs = (name, step) => (name === 'n5' && step === 'sync' ? 15 : 0);
     const writes = [];
     for (const key of KEYS) {
       writes.push(cluster.write(key, { level: 'all' }));

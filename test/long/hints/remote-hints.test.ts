@@ -63,7 +63,7 @@ describe('the hints for three replicas in another data centre', { timeout: 60_00
 
   it('cross once to a replica that is slow with background work', async () => {
     const cluster = await partitioned();
-    cluster.diskDelayMs = (name) => (name === 'n5' ? 150 : 0);
+    cluster.diskDelayMs = (name, step) => (name === 'n5' && step === 'sync' ? 150 : 0);
     const resends = cluster.total('kv_coordinator_forward_resends_total');
     cluster.network.healAll();
     await drained(cluster);

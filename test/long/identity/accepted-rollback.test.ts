@@ -14,7 +14,6 @@ let images: Map<string, MemoryDisk>;
 
 async function boot(size = 3, settings = DEFAULT_SETTINGS): Promise<void> {
   cluster = new ChangingCluster(new Scheduler(eachTurn), 1);
-  cluster.hasRecordLog = true;
   cluster.settings = settings;
   images = new Map();
   await cluster.boot(size);

@@ -19,7 +19,6 @@ let key: string;
 /** Stores a value in each mode on n2, n3 and n4. */
 async function boot(value: string): Promise<void> {
   cluster = await ChangingCluster.of(5, 1, (one) => {
-    one.hasRecordLog = true;
     one.startOptions = { repairCycleMs: 86_400_000 };
     for (let n = 1; n <= 5; n++) one.machine(`n${n}`).disk.setDefaultFreeBytes(2 ** 40);
   });

@@ -21,7 +21,7 @@ export const KEPT_MS = REPAIR_LIMITS.jobKeepMs + 500;
  * on n1 sends for each group, until the test releases it.
  */
 export class HeldRepairs {
-  readonly cluster = new BootedCluster(new Scheduler(eachTurn), 5);
+  readonly cluster: BootedCluster;
   /** The groups that repair jobs have completed on all owners, as a job's `at` shows them. */
   ended: string[] = [];
   /** The nodes that took part in a group although they did not own it when the job was planned. */
@@ -31,8 +31,12 @@ export class HeldRepairs {
   /** The steps of each group for which a run of n1 has already sent a request. */
   readonly #sent = new WeakMap<NodeRun, Set<string>>();
 
-  static async open(): Promise<HeldRepairs> {
-    const held = new HeldRepairs();
+  private constructor(seed: number) {
+    this.cluster = new BootedCluster(new Scheduler(eachTurn), seed);
+  }
+
+  static async open(seed = 5): Promise<HeldRepairs> {
+    const held = new HeldRepairs(seed);
     faultyLinks(held.#steer)(held.cluster);
     await held.cluster.boot(4);
     await held.cluster.execute('n1', { kind: 'put', key: 'before', value: 'v' });

@@ -1,8 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { REPAIR_LIMITS } from '../../../src/core/repair/repair-limits.js';
 import type { RepairJobView } from '../../../src/core/repair/repair-views.js';
-import { SHARD_FOLDER } from '../../../src/store/format.js';
-import { MARKERS, REPAIR_JOBS } from '../../../src/store/system-keys.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../../src/store/format.js';
+import { REPAIR_JOBS } from '../../../src/store/system-keys.js';
+import { loseSegment } from '../../support/store/lost-segment.js';
 import { HeldRepairs, KEPT_MS } from './held-repairs.js';
 
 let held: HeldRepairs;
@@ -38,7 +39,8 @@ describe('a persisted repair job', () => {
     await held.cluster.scheduler.advance(1_000);
     const second = await held.begin({ key: Uint8Array.of(2) });
     await held.cluster.scheduler.advance(1_000);
-    held.kill();
+    // After a crash, the start would restore the job from the record log.
+    await held.cluster.run(held.cluster.drain('n1'));
     const { disk } = held.cluster.machine('n1');
     const [key] = disk.keys(SHARD_FOLDER, REPAIR_JOBS);
     disk.damage(SHARD_FOLDER, key ?? Uint8Array.of(), (value) => value.with(3, value[3]! ^ 1));
@@ -51,7 +53,7 @@ describe('a persisted repair job', () => {
 describe('a repair job that cannot be persisted', () => {
   /** Fails the driver's writes until it restarts. */
   const failDisk = (): void => {
-    held.cluster.machine('n1').disk.failWrites(SHARD_FOLDER, 'write');
+    held.cluster.machine('n1').disk.failWrites(LOG_FOLDER, 'write');
   };
 
   it('does not start', async () => {
@@ -96,8 +98,7 @@ describe('a repair job that cannot be persisted', () => {
     await held.cutOff(2);
     held.kill();
     const { disk } = held.cluster.machine('n1');
-    const markers = disk.keys(SHARD_FOLDER, MARKERS);
-    disk.damage(SHARD_FOLDER, markers[markers.length >> 1] ?? Uint8Array.of(), () => undefined);
+    loseSegment(disk);
     expect(disk.keys(SHARD_FOLDER, REPAIR_JOBS)).toHaveLength(1);
     held.cluster.startOptions = { acceptLoss: true };
     await held.cluster.start('n1');

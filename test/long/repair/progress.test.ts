@@ -48,7 +48,8 @@ describe('background repairs', () => {
       const before = repaired(cluster);
       await cluster.scheduler.advance(CYCLE_MS);
       expect(repaired(cluster) - before).toBeGreaterThanOrEqual(groups);
-      expect(oldestMs(cluster)).toBeLessThan(CYCLE_MS);
+      // Each turn starts a little after it is due.
+      expect(oldestMs(cluster)).toBeLessThan(1.05 * CYCLE_MS);
     }
   });
 

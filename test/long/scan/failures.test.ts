@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { expected } from '../../../src/core/errors.js';
-import { SHARD_FOLDER } from '../../../src/store/format.js';
+import { loseStore } from '../../../src/sim/faults/data-loss.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
 import { keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const KEYS = keysOf(20);
 
 async function filled(size: number, valueBytes = 1): Promise<ScanCluster> {
-  const cluster = await ScanCluster.of(size, 1, (one) => (one.hasRecordLog = valueBytes > 1));
+  const cluster = await ScanCluster.of(size, 1);
   await cluster.fill(KEYS, 'v'.repeat(valueBytes));
   return cluster;
 }
@@ -127,7 +127,7 @@ describe('a scan never takes damage for absence', () => {
   it('it does not count a replica that is recovering from a lost disk', async () => {
     const cluster = await filled(3);
     cluster.kill('n2');
-    cluster.machine('n2').disk.loseFolder(SHARD_FOLDER);
+    loseStore(cluster.machine('n2').disk);
     cluster.startOptions = { ...cluster.startOptions, acceptLoss: true };
     await cluster.start('n2');
     expect(await cluster.keys('n2', { level: 'one' })).toEqual(KEYS);

@@ -7,7 +7,7 @@ const KEYS = keysOf(120);
 it.each([1, 2, 3])(
   'each page equals the model while nodes miss writes, crash, join and leave (seed %i)',
   async (seed) => {
-    const cluster = await ScanCluster.of(4, seed, (one) => (one.hasRecordLog = seed === 1));
+    const cluster = await ScanCluster.of(4, seed);
     const random = new SeededRandom(seed);
     const pick = <T>(items: readonly T[]): T => items[random.nextU32() % items.length]!;
     const model = new Map<string, string>();

@@ -32,7 +32,6 @@ it('the status estimates one copy of each namespace, also with a node down', asy
 
 it('a killed node knows its counts at once, also after it has rebuilt its index', async () => {
   const cluster = await ScanCluster.of(1, 1, (one) => {
-    one.hasRecordLog = true;
     one.startOptions = { ...one.startOptions, countsKeys: true };
   });
   await cluster.fill(keysOf(50));

@@ -14,7 +14,7 @@ import { watermarkOnDisk } from '../../../src/sim/run/watermark-on-disk.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
-import { SHARD_FOLDER } from '../../../src/store/format.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../../src/store/format.js';
 import { STATE_KEY } from '../../../src/store/hash-tree/tree-keys.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
@@ -30,7 +30,6 @@ let dataKey: Uint8Array;
 
 async function boot(size = 3, prepare?: () => void): Promise<void> {
   cluster = new ChangingCluster(new Scheduler(eachTurn), 1);
-  cluster.hasRecordLog = true;
   prepare?.();
   await cluster.boot(size);
   const namespace = {
@@ -266,13 +265,13 @@ it('siblings expire one by one, and the empty set is purged', async () => {
 it('repair restores a sibling that a replica lost below its watermark', async () => {
   await boot(3, () => {
     cluster.settings = SHORT_GRACE;
-    cluster.hasRecordLog = false;
   });
   const { version } = await put('n1', 'a', { level: 'all' });
   const { disk } = cluster.machine('n3');
   await cluster.scheduler.advance(120_000);
   expect(watermarkOnDisk(disk, dataKey)).toBeGreaterThan(version.ms);
-  cluster.kill('n3');
+  // After a crash, the start would restore both keys from the record log.
+  await cluster.run(cluster.drain('n3'));
   for (const key of [dataKey, STATE_KEY]) disk.damage(SHARD_FOLDER, key, () => undefined);
   await put('n1', 'b');
   await cluster.start('n3');
@@ -280,7 +279,7 @@ it('repair restores a sibling that a replica lost below its watermark', async ()
 });
 
 it('a set that is too large to send fails only its own reads, and can be deleted', async () => {
-  await boot(3, () => (cluster.hasRecordLog = false));
+  await boot(3);
   const { version } = await put('n1', 'a', { level: 'all' });
   const write = {
     request: '0'.repeat(16),
@@ -358,10 +357,10 @@ describe('an owner becomes a new writer', () => {
   });
 
   it('after it loses its store', async () => {
-    await boot(3, () => (cluster.hasRecordLog = false));
+    await boot(3);
     await put('n1', 'a', { level: 'all' });
     await cluster.run(cluster.drain('n1'));
-    cluster.machine('n1').disk.loseFolder(SHARD_FOLDER);
+    for (const folder of [SHARD_FOLDER, LOG_FOLDER]) cluster.machine('n1').disk.loseFolder(folder);
     cluster.startOptions = { acceptLoss: true };
     await cluster.start('n1');
     await cluster.scheduler.advance(1_000);

@@ -1,10 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { DATA_KEYS, decodeDataKey } from '../../../src/core/version/data-key.js';
+import { loseStore } from '../../../src/sim/faults/data-loss.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
-import { DELTAS, STATE_KEY } from '../../../src/store/hash-tree/tree-keys.js';
-import { MARKERS } from '../../../src/store/system-keys.js';
+import { STATE_KEY } from '../../../src/store/hash-tree/tree-keys.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { loseSegment } from '../../support/store/lost-segment.js';
 
 let cluster: BootedCluster;
 
@@ -29,15 +30,12 @@ async function startAfter(damage: () => void): Promise<void> {
   cluster.startOptions = {};
 }
 
-/** Removes a batch from the middle of n2's log. */
 function loseBatch(): void {
-  const { disk } = cluster.machine('n2');
-  const markers = disk.keys(SHARD_FOLDER, MARKERS);
-  disk.damage(SHARD_FOLDER, markers[markers.length >> 1]!, () => undefined);
+  loseSegment(cluster.machine('n2').disk);
 }
 
 function loseAll(): void {
-  cluster.machine('n2').disk.loseFolder(SHARD_FOLDER);
+  loseStore(cluster.machine('n2').disk);
 }
 
 /**
@@ -46,7 +44,8 @@ function loseAll(): void {
  */
 async function forget(name: string, key: string): Promise<void> {
   const { disk } = cluster.machine(name);
-  cluster.kill(name);
+  // After a crash, the start would restore both keys from the record log.
+  await cluster.run(cluster.drain(name));
   for (const dataKey of disk.keys(SHARD_FOLDER, DATA_KEYS))
     if (utf8Decode(decodeDataKey(dataKey).key) === key)
       disk.damage(SHARD_FOLDER, dataKey, () => undefined);
@@ -84,7 +83,7 @@ describe('a node that accepted data loss', () => {
 });
 
 it('recovery of a lost store does not deadlock with a corrupt record on another node', async () => {
-  cluster.kill('n3');
+  await cluster.run(cluster.drain('n3'));
   const { disk } = cluster.machine('n3');
   disk.damage(SHARD_FOLDER, disk.keys(SHARD_FOLDER, DATA_KEYS)[0]!, (record) => {
     record[record.length - 5]! ^= 1;
@@ -117,10 +116,9 @@ describe('a node that loses its store again', () => {
     await cluster.execute('n2', put);
     await receiveSequences();
     await startAfter(() => {
-      const { disk } = cluster.machine('n2');
-      for (const key of [MARKERS, DELTAS].flatMap((range) => disk.keys(SHARD_FOLDER, range)))
-        disk.damage(SHARD_FOLDER, key, () => undefined);
-      void disk.replaceFile('loss', utf8Encode(left));
+      // The store has no trace of its sequence, as after a reset that deleted the markers.
+      loseAll();
+      void cluster.machine('n2').disk.replaceFile('loss', utf8Encode(left));
     });
     await cluster.execute('n2', put);
   });

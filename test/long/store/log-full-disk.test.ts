@@ -66,7 +66,7 @@ class SmallDisk {
     this.reserve = new DiskReserve({ tasks, env, events: { emit: () => undefined }, reserveBytes });
     await this.reserve.start();
     const opening = Store.open({
-      env: { ...env, disk: new LogDisk(env, LIMITS) },
+      env: { ...env, records: new LogDisk(env, LIMITS) },
       readiness: { fail: () => undefined },
       options: { ...STORE_OPTIONS, reserveBytes },
       refuses: (use, bytes) => this.reserve.refuse(use, bytes),

@@ -13,7 +13,6 @@ import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
 
 async function withLogs(seed: number, size = 3): Promise<BootedCluster> {
   const cluster = new BootedCluster(new Scheduler(eachTurn), seed);
-  cluster.hasRecordLog = true;
   await cluster.boot(size);
   return cluster;
 }
@@ -177,7 +176,6 @@ it('a node that lost its store is refilled without pausing between ranges', asyn
 describe('the scrub of a record log', () => {
   it('heals a value that nobody reads, and alerts while it is late', async () => {
     const cluster = new BootedCluster(new Scheduler(eachTurn), 83);
-    cluster.hasRecordLog = true;
     cluster.startOptions = { scrubCycleMs: 20_000 };
     await cluster.boot(3);
     const value = 'v'.repeat(100_000);

@@ -1,5 +1,5 @@
 import { describe, it, vi } from 'vitest';
-import type { Storage } from '../../../src/env/storage.js';
+import type { RecordStorage } from '../../../src/env/storage.js';
 import { Coordinator } from '../../../src/node/coordinator/coordinator.js';
 import type * as WriteQuorumModule from '../../../src/node/coordinator/write-quorum.js';
 import { WriteQuorum } from '../../../src/node/coordinator/write-quorum.js';
@@ -33,7 +33,7 @@ vi.mock('../../../src/store/store-writer.js', async (importOriginal) => {
 });
 
 /** Wraps a storage so that it reports a write as complete as soon as it starts. */
-function withoutWaiting(storage: Storage): Storage {
+function withoutWaiting(storage: RecordStorage): RecordStorage {
   return overriding(storage, {
     write: (batch, options) => {
       void storage.write(batch, options);

@@ -2,23 +2,12 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { BatchOperation, Storage } from '../../../src/env/storage.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
-import {
-  readMarkers,
-  SequenceMarkers,
-  type MarkerWindow,
-} from '../../../src/store/sequence-markers.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
+import { readMarkers, SequenceMarkers } from '../../../src/store/sequence-markers.js';
 import { markerKey, sequenceOf } from '../../../src/store/system-keys.js';
+import { formatOneRecords } from '../../support/store/format-one.js';
 
-const MB = 1024 * 1024;
-const WINDOW = 8 * MB;
 const OPTIONS = { cacheBytes: 1, writeBufferBytes: 1, maxFileBytes: 1 };
-
-const runs = fc.array(
-  fc.array(fc.oneof(fc.integer({ min: 20, max: 400 }), fc.integer({ min: 1, max: 3 * MB })), {
-    maxLength: 60,
-  }),
-  { minLength: 1, maxLength: 3 },
-);
 
 /** Applies marker operations to a plain set, as the storage does. */
 function applyTo(present: Set<number>, operations: readonly BatchOperation[]): void {
@@ -28,45 +17,33 @@ function applyTo(present: Set<number>, operations: readonly BatchOperation[]): v
   }
 }
 
-it('stored markers are contiguous and cover every batch in the window across restarts', () => {
+it('stored markers stay contiguous across restarts, and a long window shrinks to one', () => {
+  const runs = fc.array(fc.nat(20), { maxLength: 3 });
   fc.assert(
-    fc.property(runs, (lives) => {
-      const present = new Set<number>();
-      const sizes = [0];
-      let found: MarkerWindow = { low: 0, last: 0 };
-      for (const batches of lives) {
-        const markers = new SequenceMarkers(found, WINDOW);
-        for (const sizeBytes of batches) {
-          applyTo(present, markers.stamp(sizeBytes));
-          sizes.push(sizeBytes);
-          expect(markers.last).toBe(sizes.length - 1);
-          const low = Math.min(...present);
-          expect(present.size).toBe(markers.last - low + 1);
-          // Every batch in the window might exist only in a log, so it needs a marker.
-          let newer = 0;
-          for (let sequence = markers.last; sequence > 0 && newer < WINDOW; sequence--) {
-            expect(present.has(sequence)).toBe(true);
-            newer += sizes[sequence]!;
-          }
+    fc.property(fc.nat(40), runs, (stored, batchesOfRuns) => {
+      const present = new Set(Array.from({ length: stored }, (_, i) => i + 1));
+      let last = stored;
+      for (const batches of [...batchesOfRuns, 20]) {
+        const markers = new SequenceMarkers({ low: Math.min(last, ...present), last });
+        for (let i = 0; i < batches; i++) {
+          applyTo(present, markers.stamp());
+          expect(markers.last).toBe(++last);
+          expect(present.size).toBe(last - Math.min(...present) + 1);
         }
-        if (present.size > 0) found = { low: Math.min(...present), last: markers.last };
       }
+      expect([...present]).toEqual([last]);
     }),
   );
 });
 
-it('markers far outside the window are deleted, which bounds their number', () => {
-  const markers = new SequenceMarkers({ low: 0, last: 0 }, WINDOW);
-  const present = new Set<number>();
-  for (let i = 0; i < 20_000; i++) applyTo(present, markers.stamp(2048));
-  expect(present.size).toBeLessThan((WINDOW + 2 * MB) / 2048);
-  expect(present.has(20_000)).toBe(true);
-});
-
+/** Returns a format 1 storage, which keeps a marker for each batch. */
 async function storageWith(batches: number, missing: readonly number[]): Promise<Storage> {
-  const storage = await new MemoryDisk().openStorage('s', OPTIONS);
-  const markers = new SequenceMarkers({ low: 0, last: 0 }, 2 * MB);
-  for (let i = 0; i < batches; i++) await storage.write(markers.stamp(400_000), { sync: true });
+  const disk = new MemoryDisk();
+  const written = await formatOneRecords(disk).open(OPTIONS);
+  const markers = new SequenceMarkers({ low: 0, last: 0 });
+  for (let i = 0; i < batches; i++) await written.write(markers.stamp(), { sync: true });
+  await written.close();
+  const storage = await disk.openStorage(SHARD_FOLDER, OPTIONS);
   const holes: BatchOperation[] = missing.map((at) => ({ type: 'del', key: markerKey(at) }));
   await storage.write(holes, { sync: true });
   return storage;

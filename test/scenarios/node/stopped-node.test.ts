@@ -67,7 +67,6 @@ describe('a stopped node', () => {
     const cluster = await ChangingCluster.of(3, 1, (prepared) => {
       withLittleUpkeep(prepared);
       const backupFiles = new MemoryMount();
-      prepared.hasRecordLog = true;
       prepared.startOptions = { ...prepared.startOptions, backupFiles, countsKeys: true };
       prepared.observer = {
         launched: ({ machine }, env) =>

@@ -27,7 +27,7 @@ it('a long stretch of tombstones gives empty pages with a cursor', async () => {
 });
 
 it('large values come one per page, and stay on the replicas unless they are wanted', async () => {
-  const cluster = await ScanCluster.of(2, 1, (one) => (one.hasRecordLog = true));
+  const cluster = await ScanCluster.of(2, 1);
   await cluster.fill(keysOf(3, '{b}'), 'x'.repeat(MIB));
   await cluster.fill(['{b}small'], 'x'.repeat(400));
   const [keys] = await cluster.pages('n1', { tag: 'b', keysOnly: true });

@@ -35,7 +35,8 @@ describe('a small namespace on more nodes than a page plans for', () => {
   it('keeps its order in short pages, whose cursors work on any node', async () => {
     expect(await cluster.keys('n1', { pageSize: 3 })).toEqual(KEYS);
     const [first] = await cluster.pages('n1', { pageSize: 35 });
-    expect(await cluster.keys('n2', { cursor: first?.cursor })).toEqual(KEYS.slice(35));
+    const rest = await cluster.keys('n2', { cursor: first?.cursor });
+    expect(rest).toEqual(KEYS.slice(first?.entries.length));
   });
 
   it('takes one page for the Redis commands on a whole database', async () => {

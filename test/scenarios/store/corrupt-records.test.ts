@@ -45,7 +45,7 @@ describe('a key that is corrupt on two of three replicas', () => {
 
 describe('a large value that is corrupt on one replica', () => {
   it.each(['n1', 'n2', 'n3'])('is healed on %s by a read at level all', async (name) => {
-    const cluster = await BootedCluster.of(3, 13, (one) => (one.hasRecordLog = true));
+    const cluster = await BootedCluster.of(3, 13);
     await cluster.execute('n1', { kind: 'put', key: KEY, value: 'v'.repeat(8192), level: 'all' });
     const stored = () => cluster.machine(name).disk.valueOf(SHARD_FOLDER, DATA_KEY);
     const intact = stored()?.slice();

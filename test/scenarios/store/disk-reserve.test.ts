@@ -163,7 +163,8 @@ describe('a node whose disk is nearly full', () => {
     const cluster = await BootedCluster.of(3, 34);
     const { client } = cluster.client('c1');
     cluster.kill('n2');
-    cluster.machine('n2').disk.setFreeBytes(0);
+    // A start appends to the log. A real node deletes its ballast file to make room for that.
+    cluster.machine('n2').disk.setFreeBytes(100_000);
     await cluster.start('n2');
     await cluster.scheduler.advance(10_000);
     const put = await cluster.run(client.put(KEY, utf8Encode('1')));

@@ -16,7 +16,6 @@ const NEW = 'new'.repeat(2_000);
 
 function clusterOf(size: number): Promise<ChangingCluster> {
   return ChangingCluster.of(size, 1, (cluster) => {
-    cluster.hasRecordLog = true;
     cluster.startOptions = { vnodes: 4 };
   });
 }

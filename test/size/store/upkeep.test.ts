@@ -34,8 +34,12 @@ beforeEach(async () => {
   };
   const random = new SeededRandom(1);
   const env = { clock, metrics, random, log: under.log.logger('store'), buggify: () => false };
-  const disk = new LogDisk({ ...env, disk: { ...memory, openLog } });
-  under.store = await Store.open({ env: { ...env, disk }, readiness: { fail: () => undefined } });
+  const disk = { ...memory, openLog };
+  const records = new LogDisk({ ...env, disk });
+  under.store = await Store.open({
+    env: { ...env, disk, records },
+    readiness: { fail: () => undefined },
+  });
   const value = new Uint8Array(10_000);
   for (let i = 0; i < KEYS; i++)
     await under.apply({ key: `k${i}`, ms: 1, value, expiresAtMs: 1e12 });

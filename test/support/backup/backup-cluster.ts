@@ -118,7 +118,6 @@ export class BackupCluster extends ChangingCluster {
 
   static override async of(size: number): Promise<BackupCluster> {
     const cluster = new BackupCluster(new Scheduler(eachTurn), 1);
-    cluster.hasRecordLog = true;
     cluster.startOptions = { vnodes: 4, repairCycleMs: 86_400_000, backupFiles: cluster.mount };
     await cluster.boot(size);
     await cluster.put('n1', 'k', 'v');

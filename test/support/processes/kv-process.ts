@@ -1,9 +1,5 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 
@@ -57,70 +53,6 @@ export async function runKv(args: readonly string[], options: RunOptions = {}): 
   const [code] = (await once(child, 'close')) as [number | null];
   const bytes = Buffer.concat(out);
   return { code, bytes, stdout: bytes.toString(), stderr: Buffer.concat(err).toString() };
-}
-
-/** A node in its own process. */
-export interface NodeProcess {
-  readonly name: string;
-  readonly child: ChildProcess;
-  /** `host:port` for clients. */
-  readonly listen: string;
-  /** Returns its standard error so far. */
-  readonly notes: () => string;
-}
-
-/** Nodes on free ports, with their data in a temporary directory that `stop` deletes. */
-export class TestNodes {
-  readonly #running: NodeProcess[] = [];
-  readonly #flags: readonly string[];
-  #folder: string | undefined;
-
-  /** Every node starts with `flags`. */
-  constructor(flags: readonly string[] = []) {
-    this.#flags = flags;
-  }
-
-  /** Creates a cluster of `count` nodes and waits until all of them are serving. */
-  async start(count: number): Promise<readonly NodeProcess[]> {
-    this.#folder = await mkdtemp(join(tmpdir(), 'kv-nodes-'));
-    const first = await this.#startOne('n1', ['--init']);
-    const others = Array.from({ length: count - 1 }, (_, i) =>
-      this.#startOne(`n${i + 2}`, ['--join', first.listen]),
-    );
-    await Promise.all(others);
-    return this.#running.sort((a, b) => a.name.localeCompare(b.name));
-  }
-
-  /** Starts another node, which joins the running cluster. */
-  async add(name: string): Promise<NodeProcess> {
-    return await this.#startOne(name, ['--join', this.#running[0]!.listen]);
-  }
-
-  async stop(): Promise<void> {
-    await Promise.all(this.#running.map(({ child }) => kill(child)));
-    if (this.#folder !== undefined) await rm(this.#folder, { recursive: true, force: true });
-  }
-
-  async #startOne(name: string, how: readonly string[]): Promise<NodeProcess> {
-    const dataDir = join(this.#folder ?? '', name);
-    const child = startKv([
-      ...['node', 'start', '--name', name, '--host', name, '--data-dir', dataDir],
-      ...['--listen', '127.0.0.1:0', '--log-format', 'json', ...this.#flags, ...how],
-    ]);
-    const [message, notes]: [string[], string[]] = [[], []];
-    child.stderr.on('data', (chunk: Buffer) => notes.push(chunk.toString()));
-    for await (const line of createInterface({ input: child.stdout })) {
-      message.push(line);
-      const listen = /"listen":"([^"]+)"/.exec(line)?.[1];
-      if (listen === undefined) continue;
-      // Its log must not fill the pipe.
-      child.stdout.resume();
-      const node = { name, child, listen, notes: () => notes.join('') };
-      this.#running.push(node);
-      return node;
-    }
-    throw new Error(`${name} did not start:\n${[...message, ...notes].join('\n')}`);
-  }
 }
 
 /** Sends SIGKILL to a process and waits until it exits. */

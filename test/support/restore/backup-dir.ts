@@ -37,7 +37,7 @@ import {
 import { eachTurn } from '../../../src/host/turn.js';
 import { withBackup, type BackupRequest } from '../../../src/restore/io/open-backup.js';
 import type { NodeRun } from '../../../src/sim/node-run.js';
-import { replacing } from '../../../src/sim/run/replacing.js';
+import { watchedRecords } from '../../../src/sim/run/replacing.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import type { ClusterObserver } from '../../../src/sim/sim-cluster.js';
 import { assert } from '../../../src/stdx/assert.js';
@@ -60,13 +60,9 @@ const upkeeps = new WeakMap<NodeRun, LogUpkeep>();
 const LOG_FINDER: ClusterObserver = {
   launched: (run, env) => ({
     ...env,
-    disk: replacing(env.disk, {
-      openStorage: async (folder, options) => {
-        const storage = await env.disk.openStorage(folder, options);
-        const log = storage.logUpkeep();
-        if (log !== undefined) upkeeps.set(run, log);
-        return storage;
-      },
+    records: watchedRecords(env.records, (storage) => {
+      upkeeps.set(run, storage.logUpkeep());
+      return storage;
     }),
   }),
   up: () => undefined,
@@ -79,7 +75,6 @@ export async function loggedCluster(
   { seed = 1, graceMs = 0, dc = 'dc1' } = {},
 ): Promise<ChangingCluster> {
   const cluster = new ChangingCluster(new Scheduler(eachTurn), seed);
-  cluster.hasRecordLog = true;
   cluster.observer = LOG_FINDER;
   cluster.startOptions = { vnodes: 2, repairCycleMs: graceMs || 3_600_000 };
   cluster.locationOf = (host) => ({ host, rack: 'rack1', dc });

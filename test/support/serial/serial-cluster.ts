@@ -65,7 +65,6 @@ export class SerialCluster extends BootedCluster {
     ...spec
   }: Partial<NamespaceSpec> & { readonly graceMs?: number } = {}): Promise<SerialCluster> {
     const stage = new SerialCluster(new Scheduler(eachTurn), 1);
-    stage.hasRecordLog = true;
     stage.startOptions = { vnodes: 4, repairCycleMs: graceMs ?? 3_600_000 };
     if (graceMs !== undefined)
       stage.settings = { ...stage.settings, graceMs, hintWindowMs: graceMs };

@@ -12,7 +12,6 @@ export class BadBlockDisk extends MemoryDisk {
     const storage = await super.openStorage(folder, options);
     return replacing(storage, {
       iterate: (range) => this.#upToBadKey(storage.iterate(range)),
-      iterateHeads: (range) => this.#upToBadKey(storage.iterateHeads(range)),
     });
   }
 

@@ -2,24 +2,21 @@ import type { NodeEnv } from '../../../src/env/env.js';
 import type { Disk } from '../../../src/env/storage.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
+import { LogDisk } from '../../../src/store/log/log-disk.js';
 import { openStore, type OpenedStore } from '../../../src/store/open-store.js';
 import { Store } from '../../../src/store/store.js';
+import { formatOneRecords } from './format-one.js';
 
-/**
- * Small buffers, so that logs are switched and tables written within a test. On a plain `LevelDisk`
- * the values exist only in the tables, as in format 1.
- */
-const SMALL = {
-  cacheBytes: 1 << 20,
-  writeBufferBytes: 128 * 1024,
-  maxFileBytes: 1 << 20,
-  usesDamagedBlocks: () => true,
-};
+/** Small buffers, so that LevelDB switches its logs and writes tables within a test. */
+const SMALL = { cacheBytes: 1 << 20, writeBufferBytes: 128 * 1024, maxFileBytes: 1 << 20 };
 
 /** Each open gets a different seed, as a new process would. */
 let seed = 1;
 
-type StoreEnv = Pick<NodeEnv, 'clock' | 'random' | 'disk' | 'metrics' | 'log' | 'buggify'>;
+type StoreEnv = Pick<
+  NodeEnv,
+  'clock' | 'random' | 'disk' | 'records' | 'metrics' | 'log' | 'buggify'
+>;
 
 /** Returns the environment for a store, with the real disk and clock. */
 export function storeEnv(disk: Disk): StoreEnv {
@@ -33,7 +30,8 @@ export function storeEnv(disk: Disk): StoreEnv {
   };
   const log = new LogRecorder().logger('store');
   const [metrics, random] = [new MetricsRecorder(), new SeededRandom(seed++)];
-  return { clock, disk, log, metrics, random, buggify: () => false };
+  const records = new LogDisk({ clock, disk, log, random });
+  return { clock, disk, records, log, metrics, random, buggify: () => false };
 }
 
 /** A disk failure fails the test. */
@@ -54,4 +52,10 @@ export async function openSmallWithTree(
   acceptLoss?: (what: string) => void,
 ): Promise<OpenedStore> {
   return await openStore({ env: storeEnv(disk), readiness, options: SMALL, acceptLoss });
+}
+
+/** Like `openSmallWithTree`, but the store writes format 1. */
+export async function openFormatOne(disk: Disk): Promise<OpenedStore> {
+  const env = { ...storeEnv(disk), records: formatOneRecords(disk) };
+  return await openStore({ env, readiness, options: SMALL });
 }

@@ -4,7 +4,10 @@ import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord, encodeRecord } from '../../../src/core/version/record-codec.js';
 import type { StoredRecord } from '../../../src/core/version/record.js';
+import type { NodeEnv } from '../../../src/env/env.js';
+import type { RecordDisk, RecordStorage } from '../../../src/env/storage.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import { followedLog } from '../../../src/sim/log-view.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import type { DiskStep } from '../../../src/sim/memory-storage.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
@@ -13,6 +16,8 @@ import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import { LogDisk } from '../../../src/store/log/log-disk.js';
+import { GAP_KEY } from '../../../src/store/log/own-keys.js';
 import type {
   ApplyOutcome,
   Mutation,
@@ -20,7 +25,9 @@ import type {
   SystemWrite,
 } from '../../../src/store/mutation.js';
 import type { Derivation } from '../../../src/store/record-change.js';
+import { STORE_OPTIONS } from '../../../src/store/store-options.js';
 import { Store, type StoreParts } from '../../../src/store/store.js';
+import { sealU48 } from '../../../src/store/system-keys.js';
 import { UnlikelyBranches } from '../unlikely-branches.js';
 
 /** Resolves when all microtasks have run. */
@@ -108,6 +115,13 @@ export function copyOf(shape: Shape): StoredRecord {
   return record;
 }
 
+/** The record log and index of a node, on a memory disk that can then inspect and damage them. */
+export function memoryRecords(
+  env: Pick<NodeEnv, 'clock' | 'random' | 'log'> & { readonly disk: MemoryDisk },
+): RecordDisk {
+  return followedLog(env.disk, new LogDisk(env));
+}
+
 /** A store on an in-memory disk, with its dependencies. */
 export class StoreUnderTest {
   gate = new Gate();
@@ -121,6 +135,8 @@ export class StoreUnderTest {
   readonly derivations: Derivation[] = [];
   openDerivations: NonNullable<StoreParts['derivations']> = async () => this.derivations;
   disk = new MemoryDisk({ hold: this.gate.hold });
+  /** The records on `disk`. A test may replace them, for example to write format 1. */
+  records = memoryRecords;
   store!: Store;
   recordCacheBytes = 0;
   #seed = 1;
@@ -135,14 +151,9 @@ export class StoreUnderTest {
   async reopen(): Promise<Store> {
     const { clock, disk, metrics } = this;
     const { buggify } = this.unlikely;
-    const env = {
-      clock,
-      disk,
-      metrics,
-      buggify,
-      random: new SeededRandom(this.#seed++),
-      log: this.log.logger('store'),
-    };
+    const [random, log] = [new SeededRandom(this.#seed++), this.log.logger('store')];
+    const records = this.records({ clock, disk, random, log });
+    const env = { clock, disk, records, metrics, buggify, random, log };
     const readiness = { fail: (error: KvError) => void this.failures.push(error) };
     this.store = await Store.open({
       env,
@@ -153,9 +164,32 @@ export class StoreUnderTest {
     return this.store;
   }
 
+  /** Opens the records without a store, to change them behind its back. */
+  async openRecords(): Promise<RecordStorage> {
+    const { clock, disk } = this;
+    const [random, log] = [new SeededRandom(this.#seed++), this.log.logger('store')];
+    return await this.records({ clock, disk, random, log }).open(STORE_OPTIONS);
+  }
+
   async crash(underWay: 'lost' | 'kept' = 'lost'): Promise<Store> {
     this.disk.crash(underWay);
+    // A start syncs too. The operations of the crashed store never settle.
+    await this.gate.open();
     return await this.reopen();
+  }
+
+  /** Restarts from a checkpoint, so that the next start restores no damaged key from the record log. */
+  async checkpoint(): Promise<void> {
+    await this.crash('kept');
+  }
+
+  /**
+   * Records a gap in the log, so that the index cannot be rebuilt. The store then lives with an
+   * unreadable index block, instead of stopping for a rebuild.
+   */
+  async ruleOutRebuild(): Promise<void> {
+    const gap = { type: 'put', key: GAP_KEY, value: sealU48(GAP_KEY, 2 ** 32) } as const;
+    await this.writeSystem({ operations: [gap], priority: 'live' });
   }
 
   apply(shape: Shape): Promise<ApplyOutcome> {

@@ -244,6 +244,7 @@ describe('the sweeper', () => {
   });
 
   it('skips a record in an unreadable block, and sweeps it once it is readable', async () => {
+    await under.ruleOutRebuild();
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() });
     under.disk.failReads(SHARD_FOLDER, dataKeyOf());
     await store.advance(MARGIN_MS + SWEPT_MS);

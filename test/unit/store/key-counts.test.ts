@@ -3,7 +3,6 @@ import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
-import { STORE_OPTIONS } from '../../../src/store/store-options.js';
 import { KEY_COUNTS, markerKey, sealU48 } from '../../../src/store/system-keys.js';
 import {
   coordinates,
@@ -90,7 +89,7 @@ it('keys are counted again after a release that stores no counts has written', a
   const marker = markerKey(under.store.sequence() + 1);
   const value = sealU48(marker, under.store.sequence() + 1);
   await under.store.close();
-  const storage = await under.disk.openStorage(SHARD_FOLDER, STORE_OPTIONS);
+  const storage = await under.openRecords();
   const key = encodeDataKey({ ...coordinates('k'), namespace: 2 });
   const batch = [{ type: 'put', key: marker, value } as const, { type: 'del', key } as const];
   await storage.write(batch, { sync: true });

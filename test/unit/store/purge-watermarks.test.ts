@@ -144,6 +144,7 @@ describe('a purge watermark', () => {
 
   it('that is damaged on disk is reset to 0 and logged', async () => {
     await under.store.watermarks.raise(NAMESPACE, [runOf()], 10);
+    await under.checkpoint();
     const key = Uint8Array.of(0x6d, 0x66, 0, 0, 0, NAMESPACE);
     under.disk.damage(SHARD_FOLDER, key, (value) => {
       value[0]! ^= 4;

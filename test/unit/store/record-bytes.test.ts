@@ -1,7 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
-import { SHARD_FOLDER } from '../../../src/store/format.js';
-import { STORE_OPTIONS } from '../../../src/store/store-options.js';
 import { SIZE_KEY } from '../../../src/store/system-keys.js';
 import { StoreUnderTest } from '../../support/store/store-harness.js';
 
@@ -51,7 +49,7 @@ it('the count is recomputed after batches that did not store it', async () => {
   await under.apply({ key: 'a', ms: 1, value: new Uint8Array(1000) });
   const size = await counted();
   await under.store.close();
-  const storage = await under.disk.openStorage(SHARD_FOLDER, STORE_OPTIONS);
+  const storage = await under.openRecords();
   await storage.write([{ type: 'del', key: SIZE_KEY }], { sync: true });
   await storage.close();
   await under.reopen();

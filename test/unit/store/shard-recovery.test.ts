@@ -1,7 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { CEILING_KEY, markerKey, sealU48, WRITER_KEY } from '../../../src/store/system-keys.js';
-import { StoreUnderTest } from '../../support/store/store-harness.js';
+import { formatOneRecords } from '../../support/store/format-one.js';
+import { memoryRecords, StoreUnderTest } from '../../support/store/store-harness.js';
 
 let under: StoreUnderTest;
 
@@ -28,7 +29,16 @@ beforeEach(async () => {
   await under.store.close();
 });
 
-describe('a store refuses to open', () => {
+describe('a format 1 store refuses to open', () => {
+  beforeEach(async () => {
+    under = new StoreUnderTest();
+    under.records = ({ disk }) => formatOneRecords(disk);
+    await under.reopen();
+    for (let ms = 1; ms <= 9; ms++) await under.apply({ ms });
+    await under.store.close();
+    under.records = memoryRecords;
+  });
+
   it('with a batch missing in the middle, and names the batch and the fix', async () => {
     damage(markerKey(5), lose);
     await failsWith('Batch 5 is missing');
@@ -39,7 +49,9 @@ describe('a store refuses to open', () => {
     for (const sequence of [1, 2, 3]) damage(markerKey(sequence), lose);
     await failsWith('Batches 1 to 3 are missing');
   });
+});
 
+describe('a store refuses to open', () => {
   it('with all markers missing', async () => {
     for (let sequence = 1; sequence <= 10; sequence++) damage(markerKey(sequence), lose);
     await failsWith("The store's batch sequence is damaged");

@@ -9,7 +9,7 @@ const LOG: LogFigures = {
   ...{ migration: { leftBytes: 7, waitsFor: '' }, rebuilt: 'a table was missing' },
 };
 
-const reported = (log: LogFigures | undefined): readonly number[] => {
+const reported = (log: LogFigures): readonly number[] => {
   const metrics = new MetricsRecorder();
   const corrupt = { rotten: 0, unhealed: 0 };
   storeMetrics(metrics, {
@@ -23,5 +23,4 @@ const reported = (log: LogFigures | undefined): readonly number[] => {
 
 it('store metrics export the record log statistics', () => {
   expect(reported(LOG)).toEqual([140, 100, 2, 7, 1, 170, 60, 30]);
-  expect(reported(undefined)).toEqual([0, 0, 0, 0, 0, 0, 0, 0]);
 });

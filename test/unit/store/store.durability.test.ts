@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
-import { SHARD_FOLDER } from '../../../src/store/format.js';
+import { LOG_FOLDER } from '../../../src/store/format.js';
 import { StoreUnderTest, turn } from '../../support/store/store-harness.js';
 
 let under: StoreUnderTest;
@@ -85,7 +85,7 @@ describe('a store that cannot take a write', () => {
     'after a failed %s acknowledges nothing, notifies the node once and still serves reads',
     async (how) => {
       await under.apply({ ms: 5 });
-      under.disk.failWrites(SHARD_FOLDER, how);
+      under.disk.failWrites(LOG_FOLDER, how);
       under.gate.shut('sync');
       const underWay = under.apply({ ms: 6 });
       await turn();

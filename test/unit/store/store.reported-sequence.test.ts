@@ -22,7 +22,6 @@ describe('the sequence that a store reports', () => {
           await under.crash(ends[prng.int(2)]);
           expect(under.store.openedSequence()).toBeGreaterThanOrEqual(reported);
           expect(under.store.sequence()).toBe(under.store.openedSequence());
-          await under.gate.open();
         } else if (dice < 4) under.gate.shut('sync');
         else if (dice < 9 && under.gate.waiting > 0) await under.gate.release();
         else void under.apply({ key: `k${prng.int(5)}`, ms: step + 1 });

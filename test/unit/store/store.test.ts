@@ -137,7 +137,8 @@ describe('an unreadable record', () => {
     expect(await under.textOf()).toBe('v6');
   });
 
-  it('in a bad block does not affect other keys', async () => {
+  it('in a bad block does not affect other keys, if no rebuild is possible', async () => {
+    await under.ruleOutRebuild();
     await Promise.all(['a', 'b', 'c'].map((key) => under.apply({ key, ms: 5 })));
     under.disk.failReads(SHARD_FOLDER, dataKeyOf('b'));
     const texts = ['a', 'b', 'c', 'd'].map((key) => under.textOf(key));
@@ -209,7 +210,7 @@ describe('concurrent mutations', () => {
   it('in one event-loop turn share one synced batch', async () => {
     under.gate.steps.length = 0;
     await Promise.all(Array.from({ length: 100 }, (_, i) => under.apply({ key: `k${i}`, ms: 5 })));
-    expect(under.gate.steps.filter((step) => step !== 'read')).toEqual(['sync']);
+    expect(under.gate.steps.filter((step) => step === 'sync')).toHaveLength(1);
     expect(under.metrics.value('kv_store_batches_total')).toBe(1);
     expect(under.metrics.value('kv_store_batch_mutations')).toBe(100);
   });
@@ -221,7 +222,9 @@ describe('small mutations of large values', () => {
     const value = new Uint8Array(300 * 1024);
     for (const key of keys) await under.apply({ key, ms: 1, value });
     const before = under.metrics.value('kv_store_batches_total');
-    await Promise.all(keys.map((key) => under.apply({ key, ms: 2, tombstone: true })));
+    // Only a repair reads the value that it replaces.
+    const repair = { ms: 2, tombstone: true, repair: true };
+    await Promise.all(keys.map((key) => under.apply({ key, ...repair })));
     expect(under.metrics.value('kv_store_batches_total') - before).toBe(2);
   });
 });

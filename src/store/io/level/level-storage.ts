@@ -3,20 +3,17 @@ import { ClassicLevel } from 'classic-level';
 import { KvError } from '../../../core/errors.js';
 import type {
   BatchOperation,
-  HeadEntry,
   KeyRange,
   Storage,
   StorageEntry,
   StorageFigures,
   StorageOptions,
-  ValueHead,
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
-import { wholeHead, wholeHeads } from '../../../env/whole-head.js';
 import { syncDirectory } from '../../../host/directories.js';
 import { isIoLate } from '../../../host/pending-io.js';
 import { Deferred } from '../../../stdx/deferred.js';
-import { whenReady, type Eventually } from '../../../stdx/eventually.js';
+import type { Eventually } from '../../../stdx/eventually.js';
 import { TaskQueue } from '../../../stdx/task-queue.js';
 import { noteDamage, refuseNotedDamage } from './damage-note.js';
 import { flushLog } from './flush-log.js';
@@ -140,10 +137,6 @@ export class LevelStorage implements Storage {
     return this.#stopped === undefined ? this.#reader.getMany(keys) : Promise.reject(this.#stopped);
   }
 
-  getHead(key: Uint8Array): Eventually<ValueHead | undefined> {
-    return whenReady(this.get(key), wholeHead);
-  }
-
   async write(
     operations: readonly BatchOperation[],
     options: { readonly sync: boolean },
@@ -198,10 +191,6 @@ export class LevelStorage implements Storage {
     return this.#reader.iterate(range);
   }
 
-  iterateHeads(range: KeyRange): AsyncIterable<HeadEntry> {
-    return wholeHeads(this.iterate(range));
-  }
-
   async approximateSize({ gte, lt }: KeyRange): Promise<number> {
     try {
       if (this.#reopening !== undefined) await this.#reopening.promise;
@@ -235,14 +224,6 @@ export class LevelStorage implements Storage {
     } catch (error) {
       throw failed('read its statistics', error);
     }
-  }
-
-  logUpkeep(): undefined {
-    return undefined;
-  }
-
-  logFigures(): undefined {
-    return undefined;
   }
 
   /** Data blocks decoded and bytes read from tables so far, by lookups and iterations. */

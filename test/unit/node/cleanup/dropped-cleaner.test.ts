@@ -102,6 +102,7 @@ describe('the dropped namespace cleaner', () => {
   });
 
   it('also removes corrupt records and late writes', async () => {
+    await under.ruleOutRebuild();
     const { key, token } = coordinates('k7');
     under.disk.failReads(SHARD_FOLDER, encodeDataKey({ namespace: 2, token, key }));
     cleaner.start();

@@ -74,6 +74,7 @@ describe('clearing ranges', () => {
   });
 
   it('removes unreadable and newer-format records, and counts the corrupt ones as healed', async () => {
+    await under.ruleOutRebuild();
     await fill(6);
     const [corrupt, unknown] = [keyAt({ token: inRun(2), name: 'k2' }), { token: inRun(3) }];
     under.corrupt({ token: inRun(2), name: 'k2' });
@@ -226,12 +227,12 @@ describe('a clear', () => {
     expect(under.scheduler.nowMs()).toBe(0);
   });
 
-  it('removes fewer records per page when they are large', async () => {
+  it('sizes a page by the index entries, so large values take no extra pages', async () => {
     const value = new Uint8Array(50 * 1024);
     for (let i = 0; i < 9; i++) await under.put({ token: inRun(i), value });
     const clearing = under.clear([RUN]);
     await under.scheduler.until(() => under.removed > 0, 60_000);
-    expect(under.removed).toBe(6);
+    expect(under.removed).toBe(9);
     expect(await under.scheduler.settle(clearing, 600_000)).toBe(9);
   });
 

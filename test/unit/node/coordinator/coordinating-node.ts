@@ -25,6 +25,7 @@ import type { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 import { ExpiryClock } from '../../../../src/store/expiry-clock.js';
 import { Store } from '../../../../src/store/store.js';
+import { memoryRecords } from '../../../support/store/store-harness.js';
 import { UnlikelyBranches } from '../../../support/unlikely-branches.js';
 
 /** Sees a request before the replica does. Returns true if it handles or drops the request. */
@@ -164,7 +165,7 @@ export class CoordinatingNode {
         this.notReady = error;
       },
     };
-    this.store = await Store.open({ env, readiness });
+    this.store = await Store.open({ env: { ...env, records: memoryRecords(env) }, readiness });
     const expiry = new ExpiryClock({
       clock: process,
       hlc,

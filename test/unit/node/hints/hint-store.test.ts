@@ -186,7 +186,6 @@ describe('a slot is marked for repair', () => {
     const removed = hints.remove(await hints.page(N2, ALL), true);
     await turn();
     await under.crash('lost');
-    await under.gate.open();
     await restart();
     expect([hints.tallies.count, marks.count]).toEqual([2, 0]);
 

@@ -8,6 +8,7 @@ it('repair times are read again after a failed read', async () => {
   const disk = new BadBlockDisk();
   const under = Object.assign(new StoreUnderTest(), { disk });
   const store = await under.reopen();
+  await under.ruleOutRebuild();
   const { clock, log } = under;
   const parts = { store, clock, log: log.logger('repair') };
   const runs = [{ from: 0, to: 8 }];

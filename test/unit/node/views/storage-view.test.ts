@@ -19,10 +19,6 @@ it('write amplification counts both logs, including moved values, and the tables
   expect(amplification({ levels, log }, 100 * MIB)).toBe((170 + 10 + 5 + 15) / 100);
 });
 
-it('write amplification without a record log counts the bytes put and the tables', () => {
-  expect(amplification({ levels, log: undefined }, 100 * MIB)).toBe((100 + 5 + 15) / 100);
-});
-
 it('write amplification is not reported until enough data is written', () => {
   expect(amplification({ levels, log }, 10 * MIB)).toBeUndefined();
 });

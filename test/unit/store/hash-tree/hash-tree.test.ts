@@ -204,6 +204,7 @@ describe('the hash tree', () => {
     await fill(10, 2);
     // The page stays on disk, but no record will lead the rebuild to it.
     expect(await under.swap('any', undefined, 'k4')).toEqual(WRITTEN);
+    await under.checkpoint();
     under.disk.damage(SHARD_FOLDER, which(), (value) => value.fill(9, 0, 3));
     await under.crash();
     expect(under.hashTree.isComplete()).toBe(false);

@@ -18,6 +18,7 @@ let disk: BadBlockDisk;
 async function filled<T extends StoreUnderTest>(store: T): Promise<T> {
   store.disk = disk = new BadBlockDisk();
   await store.reopen();
+  await store.ruleOutRebuild();
   for (const key of KEYS) await store.apply({ key, ms: 1 });
   return store;
 }

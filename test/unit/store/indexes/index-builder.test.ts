@@ -22,6 +22,7 @@ function build(signal = new AbortController().signal): Promise<void> {
 
 /** Makes the store look as if it predates the indexes. */
 async function forgetIndexes(): Promise<void> {
+  await under.checkpoint();
   for (const prefix of [0x74, 0x78]) {
     const range = { gte: Uint8Array.of(prefix), lt: Uint8Array.of(prefix + 1) };
     for (const key of under.disk.keys(SHARD_FOLDER, range))

@@ -3,7 +3,7 @@ import type { Disk, Storage } from '../../../../src/env/storage.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { Deferred } from '../../../../src/stdx/deferred.js';
-import { LOG_FOLDER, SHARD_FOLDER } from '../../../../src/store/format.js';
+import { LOG_FOLDER } from '../../../../src/store/format.js';
 import { HashTree } from '../../../../src/store/hash-tree/hash-tree.js';
 import { LogDisk } from '../../../../src/store/log/log-disk.js';
 import { LOG_LIMITS } from '../../../../src/store/log/log-limits.js';
@@ -45,7 +45,7 @@ function envOn(raw: Disk, { clock, log, metrics, unlikely } = new StoreUnderTest
     log: log.logger('store'),
     random: new SeededRandom(1),
   };
-  return { ...base, disk: new LogDisk({ ...base, disk: raw }) };
+  return { ...base, disk: raw, records: new LogDisk({ ...base, disk: raw }) };
 }
 
 it('a segment outlives two checkpoints, so the last one can be lost', async () => {
@@ -107,7 +107,6 @@ it('--accept-loss removes lost values from the index, wherever it was interrupte
   const open = (raw: Disk) =>
     openShard({
       env: envOn(raw),
-      folder: SHARD_FOLDER,
       options: INDEX_OPTIONS,
       acceptLoss: () => undefined,
     });
@@ -158,7 +157,7 @@ it('a verification finds no mismatch when the collector frees a value in its sna
 
   async function* afterCollection<T>(snapshot: AsyncIterable<T>): AsyncGenerator<T> {
     await under.apply({ ms: 2, value });
-    await under.store.engine.logUpkeep()?.reclaim(NEVER);
+    await under.store.engine.logUpkeep().reclaim(NEVER);
     yield* snapshot;
   }
   const iterate = storage.iterate.bind(storage);
@@ -167,6 +166,6 @@ it('a verification finds no mismatch when the collector frees a value in its sna
     range.limit === undefined ? afterCollection(iterate(range)) : iterate(range),
   );
   const verdict = await under.scheduler.settle(tree.verify(), 60_000);
-  expect(under.store.engine.logFigures()?.freedSegments).toBe(1);
+  expect(under.store.engine.logFigures().freedSegments).toBe(1);
   expect(verdict).toMatchObject({ pages: 1, differingCount: 0, unreadable: 0, unknown: 0 });
 });

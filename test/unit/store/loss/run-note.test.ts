@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
-import type { Storage, TableCheck } from '../../../../src/env/storage.js';
+import type { RecordStorage, TableCheck } from '../../../../src/env/storage.js';
 import { StoreDamage } from '../../../../src/env/store-damage.js';
 import { TaskGroup } from '../../../../src/env/task-group.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
@@ -19,13 +19,13 @@ describe('a partly unreadable index', () => {
   const key = dataKeyOf('a');
   let under: StoreUnderTest;
   let disk: MemoryDisk;
-  let storage: Storage;
+  let storage: RecordStorage;
 
   async function open(): Promise<string | undefined> {
     const [random, log] = [new SeededRandom(1), under.log.logger('store')];
     const logDisk = new LogDisk({ disk, clock: under.clock, random, log });
-    storage = await logDisk.openStorage(SHARD_FOLDER, OPTIONS);
-    return storage.logFigures()?.rebuilt;
+    storage = await logDisk.open(OPTIONS);
+    return storage.logFigures().rebuilt;
   }
 
   beforeEach(async () => {
@@ -66,6 +66,7 @@ describe('a partly unreadable index', () => {
       env: { clock, metrics, log: under.log.logger('scrub') },
       ...{ store, disk, cycleMs: STORE_LIMITS.scrubCycleMs, sizeBytes: () => 0 },
       ...{ namespaces: () => [1], events: { emit: () => undefined }, heal: () => undefined },
+      log: store.engine.logUpkeep(),
       onTableDamage: (detail) => messages.push(detail),
     });
     const value = (): number => metrics.value('kv_store_damaged_tables');

@@ -62,6 +62,7 @@ function scrubberOf(store: BackgroundStore): Scrubber {
       },
     },
     events: { emit: ({ message }) => messages.push(message) },
+    log: kept.engine.logUpkeep(),
     cycleMs: CYCLE_MS,
     sizeBytes: () => 0,
     namespaces: () => namespaces,
@@ -138,6 +139,7 @@ describe('a scrub', () => {
   });
 
   it('skips an unreadable region, reports it and resets its watermarks', async () => {
+    await under.ruleOutRebuild();
     const broken = { gte: dataBound(1, 0x40000000), lt: dataBound(1, 0x48000000) };
     await under.scheduler.settle(tasks.stop(), 60_000);
     scrubber = scrubberOf(withBadBlock(under.store, broken));
@@ -155,6 +157,13 @@ describe('a scrub', () => {
     expect(zero[0]?.to).toBeGreaterThan(0x47000);
     expect(zero[0]?.from).toBeGreaterThan(0x30000);
   });
+});
+
+it('a scrub stops the store at an unreadable region if the index can be rebuilt', async () => {
+  await under.scheduler.settle(tasks.stop(), 60_000);
+  scrubber = scrubberOf(withBadBlock(under.store, { gte: dataBound(1, 0), lt: dataBound(2, 0) }));
+  await under.scheduler.until(() => under.store.isIndexDamaged, CYCLE_MS);
+  expect(scrubber.view().unreadable).toBe(0);
 });
 
 describe('a scrub of several namespaces', () => {
@@ -182,6 +191,7 @@ describe('a scrub of several namespaces', () => {
   });
 
   it('resets the watermarks of one that lies inside an unreadable region', async () => {
+    await under.ruleOutRebuild();
     const broken = { gte: dataBound(1, 0xc0000000), lt: dataBound(9, 0x40000000) };
     await under.scheduler.settle(tasks.stop(), 60_000);
     scrubber = scrubberOf(withBadBlock(under.store, broken));

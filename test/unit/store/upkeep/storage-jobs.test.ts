@@ -32,6 +32,7 @@ beforeEach(async () => {
   [compacted, messages] = [[], []];
   [memoryBytes, tableBytes, flushes] = [23 * MIB, 4 * MIB, 0];
   const { clock, metrics } = under;
+  const { engine } = under.store;
   tasks = new TaskGroup(clock);
   jobs = new StorageJobs({
     tasks,
@@ -43,8 +44,8 @@ beforeEach(async () => {
         levels: [{ level: 1, files: 1, bytes: tableBytes, readBytes: 0, writtenBytes: 0 }],
         memoryBytes,
       }),
-      logFigures: () => undefined,
-      logUpkeep: () => undefined,
+      logFigures: () => ({ ...engine.logFigures(), bytes: 0, neededBytes: 0 }),
+      logUpkeep: () => engine.logUpkeep(),
       flush: async () => {
         [memoryBytes, tableBytes] = [0, tableBytes + memoryBytes];
         flushes += 1;
@@ -173,7 +174,8 @@ describe('a verification', () => {
     expect(verdict?.pages).toBeGreaterThan(100);
   });
 
-  it('finds a mismatched slot and has it recomputed', async () => {
+  it('finds a mismatched slot and has it recomputed, if no rebuild is possible', async () => {
+    await under.ruleOutRebuild();
     const dataKey = dataKeyOf('k7');
     under.disk.damage('shard-0', dataKey, () => undefined);
     start('verify');
@@ -189,6 +191,7 @@ describe('a verification', () => {
   });
 
   it('recomputes all mismatched slots in a part, even more than it lists', async () => {
+    await under.ruleOutRebuild();
     // Keys in the first of the 128 parts.
     const names = Array.from({ length: 20_000 }, (_, i) => `n${i}`);
     const keys = names.filter((key) => coordinates(key).token < 2 ** 25);
@@ -269,7 +272,7 @@ describe('the progress of a job', () => {
 
   it('weighs the namespaces of a verification by their values', async () => {
     const parts = {
-      engine: { approximateSize: async () => 0, logUpkeep: () => undefined },
+      engine: { approximateSize: async () => 0, logUpkeep: () => under.store.engine.logUpkeep() },
       counts: { of: (id: number) => ({ keys: 1, bytes: id === 1 ? 99 * MIB : MIB }) },
       hashTree: under.hashTree,
       checkpoint: () => {
