@@ -26,7 +26,7 @@ export class TaskGroup {
   readonly #stopping = new AbortController();
   readonly #running = new Map<Promise<unknown>, string>();
   /** Aborts when the group begins to stop. A task must pass it to every long wait. */
-  readonly signal = this.#stopping.signal;
+  readonly signal: AbortSignal = this.#stopping.signal;
 
   /** @param parent a group that stops this one too, and waits for its tasks */
   constructor(clock: Pick<Clock, 'after'>, parent?: TaskGroup) {
