@@ -20,11 +20,8 @@ export function wayBackNotice(
   to: number,
 ): string | undefined {
   const lost = EARLIER_RELEASES.filter(
-    // A node that changes the metadata has already converted its data.
-    (one) =>
-      from <= one[kind] &&
-      one[kind] < to &&
-      (kind === 'data' || one.data === EARLIER_RELEASES[0].data),
+    // A node that changes the metadata has already converted its data from format 1.
+    (one) => from <= one[kind] && one[kind] < to && (kind === 'data' || one.data > 1),
   );
   if (lost.length === 0) return undefined;
   const releases = lost.map(({ release }) => release).join(' and ');
