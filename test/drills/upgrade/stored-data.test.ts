@@ -47,8 +47,9 @@ async function contents(node: RealNode, namespaces: readonly string[]) {
   await using kv = await connect(node.ready.listen, { timeoutMs: 30_000 });
   const reads = namespaces.flatMap((namespace) =>
     KEYS.map(async (key) => {
-      const { found, values, version, expiresAtMs } = await kv.get(key, { namespace });
-      return { namespace, key, found, values, expiresAtMs, version: found ? version : undefined };
+      const { values } = await kv.get(key, { namespace });
+      const stored = values.map((one) => [one.text(), one.version, one.expiresAtMs]);
+      return { namespace, key, stored };
     }),
   );
   return await Promise.all(reads);
@@ -90,19 +91,21 @@ it.each(Object.entries(RELEASES))(
     await kv.close();
     if (hasRedis) expect(await redis(old, 'HSET user name ana')).toBe(':1\r\n');
     if (hasBackups) await oldCommand('backup', 'create', backups);
-    const stored = await contents(old, namespaces);
-    expect(stored.filter(({ found }) => found)).toHaveLength(namespaces.length * VALUES.length);
+    const before = await contents(old, namespaces);
+    expect(before.filter(({ stored }) => stored.length > 0)).toHaveLength(
+      namespaces.length * VALUES.length,
+    );
     await old.process.kill();
 
     const nodes = [await startNode(stage, 'n1', REDIS)];
     if (hasBackups) {
       const fresh = await startNode(stage, 'fresh', ['--init', ...REDIS]);
-      const restore = await stage.command(['restore', backups, '--yes', '-e', fresh.ready.listen]);
+      const restore = await stage.command(['restore', backups, '-e', fresh.ready.listen]);
       expect(restore.code, restore.stderr).toBe(0);
       nodes.push(fresh);
     }
     for (const node of nodes) {
-      expect(await contents(node, namespaces)).toEqual(stored);
+      expect(await contents(node, namespaces)).toEqual(before);
       if (hasRedis) expect(await redis(node, 'HGET user name')).toBe('$3\r\nana\r\n');
     }
   },
