@@ -102,6 +102,55 @@ const whereabouts = {
   message: 'File locations differ between machines.',
 };
 
+const SEARCHES =
+  /^(includes|startsWith|endsWith|(last)?[iI]ndexOf|match(All)?|search|split|replace(All)?)$/;
+const SENTENCE =
+  /\b(message|brief|reason|note|warning|detail|why|problem|refusal)\b(?!\??\.\w+$)|errorMessage\(/;
+
+/** Whether a pattern has words of its own. One that only holds a name or punctuation has none. */
+function hasWords({ type, name, quasis, regex, value }, program) {
+  if (type === 'Identifier') {
+    const constants = program.body.flatMap((one) => (one.declaration ?? one).declarations ?? []);
+    const own = constants.find(({ id }) => id.name === name)?.init;
+    return own ? hasWords(own, program) : /^[A-Z_]{2,}$/.test(name);
+  }
+  const text = quasis?.map((one) => one.value.cooked).join(' ') ?? regex?.pattern ?? value;
+  return typeof text === 'string' && /[a-z]{2}/.test(text.replaceAll(/\\.|\[.*?\]/g, ''));
+}
+
+/** Reports a search for words in a message, and a comparison of a message with a sentence. */
+const noMessageSearch = {
+  create(context) {
+    const check = (node, text, pattern) => {
+      if (!text || !pattern || !hasWords(pattern, context.sourceCode.ast)) return;
+      if (!SENTENCE.test(context.sourceCode.getText(text))) return;
+      const message = 'Rewording would change behaviour: add a reason to core/error-reasons.ts.';
+      context.report({ node, message });
+    };
+    return {
+      'CallExpression[callee.type="MemberExpression"]'(node) {
+        const { object, property } = node.callee;
+        if (/^(test|exec)$/.test(property.name)) check(node, node.arguments[0], object);
+        else if (SEARCHES.test(property.name)) check(node, object, node.arguments[0]);
+      },
+      'BinaryExpression[operator=/^[!=]==$/][right.value=/ /]'(node) {
+        if ((node.left.property ?? node.left).name === 'message')
+          check(node, node.left, node.right);
+      },
+    };
+  },
+};
+
+/** These read the messages of older releases, or of oclif, TOML, LevelDB and the system. */
+const readOthersMessages = [
+  'src/core/older-sentences.ts',
+  'src/cli/{kv-help,errors/usage-error,data/file-errors}.ts',
+  'src/host/{config-file,descriptors,full-disk,secret-file}.ts',
+  'src/store/io/level/level-errors.ts',
+  // The wording of its note is a stored format.
+  'src/store/loss/run-note.ts',
+];
+
 const everywhere = {
   eqeqeq: 'error',
   'no-constant-condition': ['error', { checkLoops: 'allExceptWhileTrue' }],
@@ -166,6 +215,12 @@ export default defineConfig(
     files: ['src/**'],
     ignores: ['src/commands/**'],
     rules: { 'no-restricted-exports': ['error', noDefaultExport] },
+  },
+  {
+    files: ['src/**'],
+    ignores: readOthersMessages,
+    plugins: { kv: { rules: { 'no-message-search': noMessageSearch } } },
+    rules: { 'kv/no-message-search': 'error' },
   },
   {
     ...deterministic,

@@ -1,6 +1,7 @@
 import { abridge } from '../stdx/abridge.js';
 import { errorMessage } from '../stdx/as-error.js';
 import { boundedText } from '../stdx/nearest.js';
+import type { ErrorFacts, ErrorReason } from './error-reasons.js';
 import type { Version } from './version/version.js';
 import type { TraceView } from './views/trace-views.js';
 
@@ -369,7 +370,7 @@ export interface FailedCondition {
   readonly version: Version | undefined;
 }
 
-export interface KvErrorOptions {
+export interface KvErrorOptions extends ErrorFacts {
   readonly outcome?: Outcome | undefined;
   readonly replicas?: readonly ReplicaReport[] | undefined;
   /** Suggested next commands, ready to paste. */
@@ -408,6 +409,11 @@ export class KvError extends Error {
   declare readonly limitScope: LimitScope | undefined;
   /** If set, `row.retryable` is false whatever the code, and this says what to do instead. */
   declare readonly unsafeRetry: string | undefined;
+  /** See `ErrorFacts`. An error that wraps one of the same code keeps its reason and subject. */
+  declare readonly reason: ErrorReason | undefined;
+  declare readonly subject: string | undefined;
+  declare readonly brief: string | undefined;
+  declare readonly highestBoot: number | undefined;
 
   constructor(code: ErrorCode, message: string, options: KvErrorOptions = {}) {
     const { cause } = options;
@@ -424,6 +430,13 @@ export class KvError extends Error {
     if (options.retryAfterMs !== undefined) this.retryAfterMs = options.retryAfterMs;
     if (options.limitScope !== undefined) this.limitScope = options.limitScope;
     if (options.unsafeRetry !== undefined) this.unsafeRetry = options.unsafeRetry;
+    const wrapped =
+      this.cause instanceof KvError && this.cause.code === code ? this.cause : options;
+    const { reason, subject } = options.reason === undefined ? wrapped : options;
+    if (reason !== undefined) this.reason = reason;
+    if (subject !== undefined) this.subject = subject;
+    if (options.brief !== undefined) this.brief = boundedText(options.brief, TEXT_MAX);
+    if (options.highestBoot !== undefined) this.highestBoot = options.highestBoot;
     if (this.replicas.length > 0) abridge(this, 'replicas');
     if (this.condition !== undefined) abridge(this, 'condition');
     if (this.trace !== undefined) abridge(this, 'trace');
@@ -434,6 +447,17 @@ export class KvError extends Error {
     const { code, unsafeRetry: next } = this;
     return next === undefined ? ERRORS[code] : { ...ERRORS[code], retryable: false, next };
   }
+}
+
+/** Adds a clause to an error's message and brief. The result keeps the replicas and hints. */
+export function withClause(
+  error: KvError,
+  clause: string,
+  { code = error.code, ...options }: KvErrorOptions & { readonly code?: ErrorCode } = {},
+): KvError {
+  const { message, replicas, hints } = error;
+  const brief = error.brief && `${error.brief}; ${clause}`;
+  return new KvError(code, `${message}; ${clause}`, { replicas, hints, brief, ...options });
 }
 
 /** Returns a KvError unchanged. Any other thrown value is a bug and becomes KV_INTERNAL. */

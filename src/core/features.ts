@@ -46,9 +46,5 @@ export function explainMissingMethod<E>(error: E, node: string, feature: Feature
 
 /** Whether a direct or forwarded call failed because the node does not have its method. */
 export function isMissingMethod(error: unknown): boolean {
-  if (!(error instanceof KvError)) return false;
-  if (error.code === 'KV_NOT_A_KV_NODE')
-    return error.message.includes('does not serve this kv API');
-  // Older nodes have no code for this.
-  return error.code === 'KV_USAGE' && error.message.includes('does not accept forwarded');
+  return error instanceof KvError && error.reason === 'missing-method';
 }

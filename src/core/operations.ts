@@ -128,6 +128,8 @@ export type ClientResult =
       readonly tookMs: number;
       /** Warnings for stderr, such as fewer members than the replication factor. */
       readonly warnings: readonly string[];
+      /** The code of each warning. Absent if there is none, or if the node is older than 0.5.0. */
+      readonly warningCodes?: readonly string[] | undefined;
       /** `siblings` only: the context for the next write, if this one left no other sibling. */
       readonly context?: Uint8Array | undefined;
       /** `serial` only: the counter after each addition, in the order of the writes. */
@@ -138,6 +140,22 @@ export type ClientResult =
       readonly idExpiresAtMs?: number | undefined;
       readonly trace: TraceView | undefined;
     };
+
+/** Something that the caller of a successful write should know. */
+export interface WriteWarning {
+  readonly code: 'KV_FEWER_COPIES' | 'KV_HINTED_ONLY' | 'KV_SIBLINGS';
+  readonly message: string;
+}
+
+/** Adds a write's warnings to its result. Most writes have none, and keep their shape. */
+export function withWarnings(
+  result: Extract<ClientResult, { readonly kind: 'written' }>,
+  warnings: readonly WriteWarning[],
+): typeof result {
+  if (warnings.length === 0) return result;
+  const warningCodes = warnings.map(({ code }) => code);
+  return Object.assign(result, { warnings: warnings.map(({ message }) => message), warningCodes });
+}
 
 /** One of the concurrent values of a key. */
 export interface Sibling {
@@ -199,7 +217,7 @@ export function withEtag(
 export function errorForCaller(request: ClientRequest, error: KvError): KvError {
   if (request.kind !== 'transact' || error.outcome !== 'unknown') return error;
   if ((request.id ?? request.version) !== undefined || request.writes.length === 0) return error;
-  const { code, message, outcome, replicas, hints } = error;
+  const { code, message, brief, outcome, replicas, hints } = error;
   const unsafeRetry = 'Read the keys before you repeat the write; with an id, a retry is safe.';
-  return new KvError(code, message, { outcome, replicas, hints, unsafeRetry, cause: error });
+  return new KvError(code, message, { brief, outcome, replicas, hints, unsafeRetry, cause: error });
 }

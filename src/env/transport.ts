@@ -32,6 +32,7 @@ export function refuseOtherNode(
   return new KvError(
     'KV_UNREACHABLE',
     `${formatAddress({ host, port })}: ${remote.name} has this address now`,
+    { reason: 'other-node' },
   );
 }
 

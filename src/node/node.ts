@@ -22,7 +22,7 @@ import type { HintService } from './hints/hint-service.js';
 import { formatAddresses } from './membership/address-fact.js';
 import { ABSTAINS, FACT } from './membership/fact-names.js';
 import type { AdminForwarder } from './reports/admin-forwarder.js';
-import { forbidden, revokedText } from './security/peer-rules.js';
+import { revoked } from './security/peer-rules.js';
 import { PeerSecurity } from './security/peer-security.js';
 import { ShutOut } from './security/shut-out.js';
 import type { MetadataService } from './services.js';
@@ -400,7 +400,7 @@ export class KvNode {
     const failure = this.readiness.failure();
     if (failure !== undefined) throw failure;
     this.#checkPeersAccept();
-    if (this.#shutOut.isRevoked()) throw forbidden(revokedText(this.name));
+    if (this.#shutOut.isRevoked()) throw revoked(this.name);
     if (!compared) this.#options.env.log.warn('too few peers responded to verify the local clock');
     await this.#opened.hlc.start();
   }

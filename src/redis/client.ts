@@ -20,9 +20,6 @@ export interface ClientParts {
   readonly lockedOut: () => void;
 }
 
-/** Refusals that Redis's own text already states. */
-const PLAIN_REFUSAL = /requires a login|^wrong user name or password/;
-
 /** The state of one connection that commands read and change. */
 export class Client {
   readonly parts: ClientParts;
@@ -89,6 +86,6 @@ export class Client {
 /** Returns the reply to a failed login: Redis's text for a refusal, with any reason that it lacks. */
 export function loginFailure(error: KvError, refusalText: string): Reply {
   if (error.code !== 'KV_FORBIDDEN') return failureReply(error);
-  const isPlain = PLAIN_REFUSAL.test(error.message);
+  const isPlain = error.reason === 'login-required' || error.reason === 'wrong-password';
   return errorReply(isPlain ? refusalText : `${refusalText} (${error.message})`);
 }

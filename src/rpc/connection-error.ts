@@ -1,25 +1,26 @@
 import { status as codes, type StatusObject } from '@grpc/grpc-js';
+import type { ErrorReason } from '../core/error-reasons.js';
 import { KvError } from '../core/errors.js';
-import { isTlsRequired, tlsRequiredAt } from '../core/security/tls-required.js';
+import { tlsRequiredAt } from '../core/security/tls-required.js';
 import { formatAddress } from '../stdx/address.js';
 import { decodeError, ERROR_TRAILER } from './wire/error-message.js';
 
-/** Maps gRPC dial errors to readable reasons. */
-const REASONS: readonly (readonly [pattern: RegExp, reason: string])[] = [
-  [/ECONNREFUSED/, 'connection refused'],
-  [/ECONNRESET/, 'connection reset'],
-  [/EHOSTUNREACH|ENETUNREACH/, 'no route to host'],
-  [/ETIMEDOUT/, 'no response'],
-  [/ENOTFOUND|EAI_AGAIN|Name resolution failed/, 'the host name does not resolve'],
-  [/Failed to connect|before starting HTTP/, 'the connection closed without a response'],
-  [/Channel closed before/, 'no response'],
-  [/Connection dropped/, 'the connection dropped'],
+/** Maps gRPC dial errors to readable text and a reason. */
+const REASONS: readonly (readonly [pattern: RegExp, text: string, reason: ErrorReason])[] = [
+  [/ECONNREFUSED/, 'connection refused', 'refused'],
+  [/ECONNRESET/, 'connection reset', 'closed'],
+  [/EHOSTUNREACH|ENETUNREACH/, 'no route to host', 'no-route'],
+  [/ETIMEDOUT/, 'no response', 'no-response'],
+  [/ENOTFOUND|EAI_AGAIN|Name resolution failed/, 'the host name does not resolve', 'unresolved'],
+  [/Failed to connect|before starting HTTP/, 'the connection closed without a response', 'closed'],
+  [/Channel closed before/, 'no response', 'no-response'],
+  [/Connection dropped/, 'the connection dropped', 'closed'],
 ];
 
 /** A connection that was established, and then lost before the call ended. */
 export class ConnectionDropped extends KvError {
-  constructor(message: string) {
-    super('KV_UNREACHABLE', message);
+  constructor({ message, reason }: KvError) {
+    super('KV_UNREACHABLE', message, { reason });
   }
 }
 
@@ -38,13 +39,17 @@ export function connectionError(
   const address = formatAddress(target);
   if (trailer instanceof Buffer) return serverError(trailer, address);
   if (code === codes.UNIMPLEMENTED)
-    return new KvError('KV_NOT_A_KV_NODE', `${address} responds, but does not serve this kv API`);
+    return new KvError('KV_NOT_A_KV_NODE', `${address} responds, but does not serve this kv API`, {
+      reason: 'missing-method',
+    });
   if (code === codes.UNAVAILABLE && NOT_HTTP2.test(details))
     return new KvError('KV_NOT_A_KV_NODE', `${address} does not speak gRPC`);
-  if (code === codes.UNAVAILABLE)
-    return new KvError('KV_UNREACHABLE', `${address}: ${reasonIn(details)}`);
+  if (code === codes.UNAVAILABLE) {
+    const [, text = details, reason] = REASONS.find(([pattern]) => pattern.test(details)) ?? [];
+    return new KvError('KV_UNREACHABLE', `${address}: ${text}`, { reason });
+  }
   if (code === codes.DEADLINE_EXCEEDED || code === codes.CANCELLED)
-    return new KvError('KV_UNREACHABLE', `${address}: no response`);
+    return new KvError('KV_UNREACHABLE', `${address}: no response`, { reason: 'no-response' });
   if (code === codes.OK)
     return new KvError('KV_UNREACHABLE', `${address}: the server closed the stream`);
   return new KvError('KV_UNREACHABLE', `${address}: ${codes[code]}: ${details}`);
@@ -94,14 +99,10 @@ export function mutationError(
 function serverError(trailer: Buffer, address: string): KvError {
   try {
     const error = decodeError(trailer);
-    return isTlsRequired(error) ? tlsRequiredAt(address, error) : error;
+    return error.reason === 'tls-required' ? tlsRequiredAt(address) : error;
   } catch (cause) {
     return new KvError('KV_INTERNAL', 'the node sent a malformed error response', {
       cause,
     });
   }
-}
-
-function reasonIn(details: string): string {
-  return REASONS.find(([pattern]) => pattern.test(details))?.[1] ?? details;
 }

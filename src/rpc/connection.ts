@@ -147,7 +147,7 @@ export class Connection {
     if (failure.code !== 'KV_UNREACHABLE' || hasServerError(status)) return failure;
     const socket = this.#dialledWith.get(call)?.socket;
     if (socket?.destroyed === true || (socket !== undefined && isCutOff(status)))
-      return new ConnectionDropped(failure.message);
+      return new ConnectionDropped(failure);
     const isGivenUp = status.code === codes.CANCELLED || status.code === codes.DEADLINE_EXCEEDED;
     return isGivenUp ? this.dialTimeout('no response') : failure;
   }
@@ -156,7 +156,7 @@ export class Connection {
   dialTimeout(why: string): KvError {
     const message = `${formatAddress(this.target)}: ${why}`;
     return this.#isDialLimitChosen
-      ? new KvError('KV_UNREACHABLE', message)
+      ? new KvError('KV_UNREACHABLE', message, { reason: 'no-response' })
       : new NoResponse(message);
   }
 

@@ -7,7 +7,7 @@ import {
   type TLSSocket,
 } from 'node:tls';
 import { ChannelCredentials } from '@grpc/grpc-js';
-import { HandshakeError } from '../core/security/handshake-error.js';
+import { HandshakeError, type TlsProblem } from '../core/security/handshake-error.js';
 import type { Clock } from '../env/clock.js';
 import { certificateProblem, protocolProblem, type Handshake } from './handshake-problem.js';
 import { trustAnchors } from './trust-anchors.js';
@@ -18,9 +18,10 @@ export interface DialTls {
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
   /** Replaces the host check, for peers. Returns what is wrong with a verified certificate. */
-  readonly checkServer?: ((certificate: DetailedPeerCertificate) => string | undefined) | undefined;
+  readonly checkServer?:
+    ((certificate: DetailedPeerCertificate) => TlsProblem | undefined) | undefined;
   /** For peers: explains why the other end hangs up as soon as it has seen the certificate. */
-  readonly explainRejection?: (() => string) | undefined;
+  readonly explainRejection?: (() => TlsProblem) | undefined;
 }
 
 /** How a connection is encrypted, and who makes its calls. */
@@ -115,7 +116,7 @@ export class DialCredentials extends ChannelCredentials {
     if (explainRejection === undefined) return;
     const hungUp = (): void => {
       if (socket.bytesRead > 0) return;
-      this.#failure = new HandshakeError('REJECTED', `${address}: ${explainRejection()}`);
+      this.#failure = new HandshakeError('REJECTED', at(address, explainRejection()));
     };
     socket.once('end', hungUp).once('error', hungUp);
   }
@@ -169,7 +170,11 @@ async function verdictOn(
   const problem = socket.authorized
     ? tls.checkServer?.(certificate)
     : certificateProblem(about(code), certificate);
-  return problem === undefined ? undefined : new HandshakeError(code, `${address}: ${problem}`);
+  return problem === undefined ? undefined : new HandshakeError(code, at(address, problem));
+}
+
+function at(address: string, { message, reason, subject }: TlsProblem): TlsProblem {
+  return { message: `${address}: ${message}`, reason, subject };
 }
 
 /** Resolves with the code of a TLS error, if any. Rejects if the connection itself is lost. */

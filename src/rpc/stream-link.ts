@@ -1,4 +1,5 @@
 import type { Metadata, StatusObject } from '@grpc/grpc-js';
+import type { ErrorReason } from '../core/error-reasons.js';
 import { KvError } from '../core/errors.js';
 import type { Clock, Timer } from '../env/clock.js';
 import type { Random } from '../env/random.js';
@@ -166,7 +167,7 @@ export class StreamLink {
 
   #awaitLogin(): void {
     this.#timer = this.#clock.after(LOGIN_MS, () => {
-      this.fail(this.#unreachable(`no response to the login in ${LOGIN_MS} ms`));
+      this.fail(this.#unreachable(`no response to the login in ${LOGIN_MS} ms`, 'no-response'));
     });
   }
 
@@ -183,7 +184,7 @@ export class StreamLink {
       if (!(error instanceof BadFrame)) throw error;
       this.#owner.badFrame(error);
       this.#connection.discard();
-      this.fail(this.#unreachable(`sent a malformed frame: ${error.message}`));
+      this.fail(this.#unreachable(`sent a malformed frame: ${error.message}`, 'not-kv'));
     }
   }
 
@@ -195,7 +196,9 @@ export class StreamLink {
     call?.cancel();
   }
 
-  #unreachable(why: string): KvError {
-    return new KvError('KV_UNREACHABLE', `${formatAddress(this.#connection.target)}: ${why}`);
+  #unreachable(why: string, reason?: ErrorReason): KvError {
+    return new KvError('KV_UNREACHABLE', `${formatAddress(this.#connection.target)}: ${why}`, {
+      reason,
+    });
   }
 }

@@ -1,3 +1,4 @@
+import type { ErrorReason } from '../core/error-reasons.js';
 import { KvError, refusesIdentity } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type {
@@ -205,7 +206,7 @@ export class SimLink implements PeerLink, Connection {
 
   broken(why: string): void {
     this.#own.process.run(() => {
-      this.#break(this.#unreachable(why));
+      this.#break(this.#unreachable(why, 'closed'));
     });
   }
 
@@ -281,7 +282,7 @@ export class SimLink implements PeerLink, Connection {
     if (this.#state === 'idle') this.#state = 'connecting';
     const deadline = this.#own.process.after(LIMITS.dialMs, () => {
       if (attempt === this.#attempt && this.#state !== 'ready')
-        this.#break(this.#unreachable('the connection attempt timed out'));
+        this.#break(this.#unreachable('the connection attempt timed out', 'no-response'));
     });
     const server = this.#network.listenerAt(this.address);
     if (server === undefined) {
@@ -289,7 +290,8 @@ export class SimLink implements PeerLink, Connection {
       this.#own.process.after(
         this.#network.latencyMs(this.#own.process.name, this.address.host),
         () => {
-          if (attempt === this.#attempt) this.#break(this.#unreachable('connection refused'));
+          if (attempt === this.#attempt)
+            this.#break(this.#unreachable('connection refused', 'refused'));
         },
       );
       return;
@@ -316,7 +318,7 @@ export class SimLink implements PeerLink, Connection {
     // The peer exited while its hello was in flight, so its OS resets the connection. Otherwise the
     // link would stay ready forever, and hints and repairs over it would never finish.
     if (this.#network.listenerAt(this.address) !== server) {
-      this.#break(this.#unreachable('the connection was reset'));
+      this.#break(this.#unreachable('the connection was reset', 'closed'));
       return;
     }
     this.#server = server;
@@ -345,7 +347,9 @@ export class SimLink implements PeerLink, Connection {
     return this.#sent;
   }
 
-  #unreachable(why: string): KvError {
-    return new KvError('KV_UNREACHABLE', `${this.address.host}:${this.address.port}: ${why}`);
+  #unreachable(why: string, reason?: ErrorReason): KvError {
+    return new KvError('KV_UNREACHABLE', `${this.address.host}:${this.address.port}: ${why}`, {
+      reason,
+    });
   }
 }

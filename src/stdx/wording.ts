@@ -28,3 +28,8 @@ export function namesText(
 export function withoutCredentials(text: string): string {
   return text.replace(/:\/+[^/]*:.*@/, '://***@');
 }
+
+/** Drops the label of `label: text`, such as an epoch. */
+export function withoutLabel(text: string): string {
+  return text.replace(/^[^:]*: /, '');
+}

@@ -50,6 +50,27 @@ describe('lint rules', () => {
     );
   });
 
+  it('forbid a search for words in a message, but not for a name', async () => {
+    const searches = [
+      "error.message.includes('is revoked')",
+      'error.message.startsWith(`${name} is down`)',
+      '/not a member/.test(error.message)',
+      'WORDS.exec(error.message)',
+      "error.message.replace(/check the context/, '')",
+      "error.message === 'it is down'",
+      'error.message.startsWith(`${name} `)',
+      "error.message.split('\\n')",
+    ];
+    const text = searches
+      .map((one, at) => `export const f${at} = (error: Error, name: string) => [name, ${one}];\n`)
+      .join('');
+    const found = await lint('src/stdx/assert.ts', `${text}const WORDS = /down/;\n`);
+
+    expect(found.filter((line) => line.includes('kv/'))).toEqual(
+      [1, 2, 3, 4, 5, 6].map((line) => `${line} kv/no-message-search`),
+    );
+  });
+
   it('allow deterministic built-ins', async () => {
     const lines = [
       'queueMicrotask(() => undefined);',

@@ -33,7 +33,7 @@ function backupCallerOf(client: KvClient, { name, endpoint }: QueriedNode): Send
         return await node.backup(call, ms);
       });
     } catch (error) {
-      if (error instanceof KvError && /"s3:.* is not an absolute path/.test(error.message))
+      if (error instanceof KvError && error.reason === 'lacks-objects')
         throw waitsForUpgrade([name], 'objects');
       throw explainMissingMethod(error, name, 'backup');
     }

@@ -9,7 +9,7 @@ import {
   type StoredBackup,
   type StoredPart,
 } from '../../host/backup/read-backups.js';
-import { verifySegment } from '../../restore/io/verify-segment.js';
+import { MISSING, verifySegment } from '../../restore/io/verify-segment.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { shortened } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
@@ -138,14 +138,15 @@ async function verifyPart(
   // A deletion moves the manifest before it removes any segment.
   const left = await listManifests(folder);
   if (!left.some((file) => file.id === id && file.stage === 'manifest')) return undefined;
-  const messages = bad
-    .slice(0, PROBLEMS_SHOWN)
-    .map((segment) => `${segmentPath(folder.path, segment)} ${damageOf(segment) ?? ''}`);
-  if (bad.length > PROBLEMS_SHOWN) {
-    const more = countOf(bad.length - PROBLEMS_SHOWN, 'more segment');
-    messages.push(`${folder.path} has ${more} missing or damaged`);
-  }
-  return messages.map((message) => new KvError('KV_BACKUP_DAMAGED', message));
+  const problems = bad.slice(0, PROBLEMS_SHOWN).map((segment) => {
+    const message = `${segmentPath(folder.path, segment)} ${damageOf(segment) ?? ''}`;
+    const reason = damageOf(segment) === MISSING ? undefined : 'damaged-segment';
+    return new KvError('KV_BACKUP_DAMAGED', message, { reason });
+  });
+  if (bad.length <= PROBLEMS_SHOWN) return problems;
+  const more = countOf(bad.length - PROBLEMS_SHOWN, 'more segment');
+  const rest = new KvError('KV_BACKUP_DAMAGED', `${folder.path} has ${more} missing or damaged`);
+  return [...problems, rest];
 }
 
 export function verifiedLines(

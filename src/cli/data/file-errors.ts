@@ -1,3 +1,4 @@
+import type { ErrorReason } from '../../core/error-reasons.js';
 import { KvError } from '../../core/errors.js';
 import { asError } from '../../stdx/as-error.js';
 
@@ -7,8 +8,8 @@ export class RowError extends Error {
 }
 
 /** Builds the error for input that cannot be read any further. */
-export function invalidInput(message: string): KvError {
-  return new KvError('KV_INPUT_INVALID', message);
+export function invalidInput(message: string, reason?: ErrorReason): KvError {
+  return new KvError('KV_INPUT_INVALID', message, { reason });
 }
 
 /** Builds an error such as `cannot write a.csv: no space left on device`. */

@@ -6,7 +6,7 @@ import { JsonFields } from './json-fields.js';
 import { findWrapper, type RowSearch } from './json-layout.js';
 import { JsonSplitter } from './json-splitter.js';
 import { eachEntry, valueEnd } from './json-syntax.js';
-import { splitRows, TOO_LONG, TOO_MANY_FIELDS, type Fields, type Row } from './rows.js';
+import { splitRows, TOO_MANY_FIELDS, type Fields, type Row } from './rows.js';
 import { readSample, SAMPLE_CHARACTERS, type Table } from './table.js';
 
 export const ENTRIES_ADVICE = 'for one object from key to value, pass --entries';
@@ -17,9 +17,7 @@ export async function openJson(input: Input, search: RowSearch): Promise<Table> 
     return await openRows(input, search);
   } catch (error) {
     if (!(error instanceof KvError) || search.entries === true) throw error;
-    const isLarge = [TOO_LONG, TOO_MANY_FIELDS].some((one) =>
-      error.message.endsWith(`line 1: ${one}`),
-    );
+    const isLarge = error.reason === 'first-row-too-large';
     throw isLarge ? invalidInput(`${error.message}; ${ENTRIES_ADVICE}`) : error;
   }
 }
@@ -38,18 +36,20 @@ async function openRows(input: Input, search: RowSearch): Promise<Table> {
   );
   const fieldsOf = (row: Row): Fields => jsonFields(input, entries ? asRecord(row) : row);
   const sample: Fields[] = [];
-  let problem: string | undefined;
+  let problem: KvError | undefined;
   for (const row of first.sample) {
     try {
       sample.push(fieldsOf(row));
     } catch (error) {
       if (!(error instanceof RowError)) throw error;
-      problem ??= `${input.name}, line ${row.line}: ${error.message}`;
+      const isLarge = row.line === 1 && error.message === TOO_MANY_FIELDS;
+      const message = `${input.name}, line ${row.line}: ${error.message}`;
+      problem ??= invalidInput(message, isLarge ? 'first-row-too-large' : undefined);
     }
   }
   const columns = namesIn(sample);
   if (columns.length === 0 && first.sample.length > 0)
-    throw invalidInput(problem ?? `the rows of ${input.name} have no fields`);
+    throw problem ?? invalidInput(`the rows of ${input.name} have no fields`);
   return {
     layout: { format, rowsPath: wrapper && formatPath(wrapper.path), columns, notes: [] },
     sample,

@@ -4,7 +4,7 @@ import type { Input } from './input.js';
 
 /** Holds the largest value in base64, and bounds what an unclosed quote can swallow. */
 const ROW_BYTES_MAX = 32 * 1024 * 1024;
-export const TOO_LONG = `the row is longer than ${formatSize(ROW_BYTES_MAX)}: look for an unclosed quote or bracket`;
+const TOO_LONG = `the row is longer than ${formatSize(ROW_BYTES_MAX)}: look for an unclosed quote or bracket`;
 /** A field takes far more memory than its separator does, so a row's size alone is no bound. */
 export const FIELDS_MAX = 200_000;
 export const TOO_MANY_FIELDS = `the row has more than ${FIELDS_MAX} fields`;
@@ -127,7 +127,10 @@ async function* rowsOf(
 /** Yields the rows of each chunk. @throws KvError, after all rows before the problem */
 export async function* splitRows(input: Input, splitter: Splitter): AsyncGenerator<readonly Row[]> {
   const problem = yield* rowsOf(input.chunks(), splitter);
-  if (problem !== undefined) throw invalidInput(`${input.name}, ${problem}`);
+  if (problem === undefined) return;
+  const { line, sizeBytes } = splitter.pending;
+  const reason = line === 1 && sizeBytes > ROW_BYTES_MAX ? 'first-row-too-large' : undefined;
+  throw invalidInput(`${input.name}, ${problem}`, reason);
 }
 
 /**

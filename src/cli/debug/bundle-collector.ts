@@ -108,8 +108,8 @@ export class BundleCollector {
 
 /** An older node does not know the method, whether it is called directly or through another. */
 function explainOlder(thrown: unknown): never {
-  const { code, message } = expected(thrown);
-  if (code !== 'KV_NOT_A_KV_NODE' && !message.includes('forwarded Diagnostics')) throw thrown;
+  const { code, reason } = expected(thrown);
+  if (code !== 'KV_NOT_A_KV_NODE' && reason !== 'missing-method') throw thrown;
   throw new KvError('KV_USAGE', 'its release is too old to send settings and metrics');
 }
 

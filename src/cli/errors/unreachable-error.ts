@@ -1,8 +1,5 @@
 import { KvError } from '../../core/errors.js';
 
-/** Matches a per-address failure, which needs a summary in front of it. */
-const ADDRESS = /^\S+:\d+: /;
-
 /** Builds the error for an unreachable cluster. If no endpoint was given, suggests starting one. */
 export function unreachableError(
   error: KvError,
@@ -10,7 +7,8 @@ export function unreachableError(
   context?: string,
 ): KvError {
   const whose = context === undefined ? '' : ` of the context ${context}`;
-  const message = ADDRESS.test(error.message)
+  // A message that starts with an address needs a summary in front of it.
+  const message = /^\S+:\d+: /.test(error.message)
     ? `no node${whose} responded: ${error.message}`
     : error.message;
   return new KvError(error.code, message, {

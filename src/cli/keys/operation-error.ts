@@ -29,17 +29,6 @@ export const DONE = {
   txn: 'applied',
 } as const;
 
-/**
- * The title and outcome that coordinators put around the reason. The CLI prints them, and the
- * replicas, separately.
- */
-const TITLE = /^[a-z ]{1,20}: /;
-const TAILS = [
-  '; it may still apply; a retry is safe',
-  '; it may still apply',
-  '; it was not applied',
-];
-
 /** Prefixes an operation's error with the key and what failed. */
 export function operationError(error: KvError, operation: Operation): KvError {
   // A usage error is not specific to the key.
@@ -48,9 +37,10 @@ export function operationError(error: KvError, operation: Operation): KvError {
   const maybe = operation.id === undefined ? 'may not be' : 'may have been';
   const verb = error.outcome === 'unknown' ? maybe : 'was not';
   const subject = operation.kind === 'txn' ? 'the transaction' : showKey(operation.key);
+  // The replicas and the outcome are printed separately.
+  const brief = (error.replicas.length > 0 ? error.brief : undefined) ?? error.message;
   // The subject already names the key.
-  const reason =
-    operation.kind === 'txn' ? shortReason(error) : withoutKey(shortReason(error), operation.key);
+  const reason = operation.kind === 'txn' ? brief : withoutKey(brief, operation.key);
   const { id } = operation;
   const retryFlag =
     error.outcome === 'unknown' && id?.isGiven === false ? `--id ${id.text}` : undefined;
@@ -70,23 +60,6 @@ export function operationError(error: KvError, operation: Operation): KvError {
 function withoutKey(reason: string, key: Uint8Array): string {
   const name = `${quoteBytes(key)} `;
   return reason.startsWith(name) ? `it ${reason.slice(name.length)}` : reason;
-}
-
-/** Extracts the reason, such as `all needs 3 of 3 replicas, 2 are alive`. */
-function shortReason({ message, replicas }: KvError): string {
-  const [first] = replicas;
-  if (first === undefined) return message;
-  let reason = message.replace(TITLE, '');
-  for (const tail of TAILS) if (reason.endsWith(tail)) reason = reason.slice(0, -tail.length);
-  const list = reason.indexOf(` (${first.node} `);
-  // A replica's own message can contain parentheses, so the list ends after the last of them.
-  let after = list;
-  for (const { detail = '' } of replicas) {
-    const at = reason.indexOf(detail, after);
-    if (at !== -1) after = at + detail.length;
-  }
-  const end = list === -1 ? -1 : reason.indexOf(')', after);
-  return end === -1 ? reason : reason.slice(0, list) + reason.slice(end + 1);
 }
 
 function hintsFor(error: KvError, operation: Operation): readonly string[] {

@@ -27,14 +27,11 @@ export abstract class NamespaceCommand extends TopologyCommand {
         node.changeNamespace(wanted, ms),
       );
     } catch (cause) {
-      // Older nodes have no code for this; they reject the action that carries the mode or limits.
-      const refusal = cause instanceof KvError && cause.code === 'KV_USAGE' ? cause.message : '';
-      if (/action "[a-z-]+-with-compression"/.test(refusal))
-        throw waitsForUpgrade([described.name], 'compression');
-      if (/action "[a-z-]+-with-limits"/.test(refusal))
-        throw waitsForUpgrade([described.name], 'limits');
-      const isOlder = /"create-(?:serial|siblings)"/.test(refusal);
-      throw isOlder ? waitsForUpgrade([described.name], 'modes') : cause;
+      const reason = cause instanceof KvError ? cause.reason : undefined;
+      const lacked = (['compression', 'limits', 'modes'] as const).find(
+        (one) => reason === `lacks-${one}`,
+      );
+      throw lacked === undefined ? cause : waitsForUpgrade([described.name], lacked);
     }
   }
 

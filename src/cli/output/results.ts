@@ -1,5 +1,6 @@
 import type { ReadResult, WriteResult } from '../../client/client.js';
 import type { GetResult } from '../../client/get-result.js';
+import { olderWarningCode } from '../../core/older-sentences.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import { formatVersion } from '../../core/version/version.js';
 import { clustersText, type EndpointCluster } from '../../core/views/describe-views.js';
@@ -69,13 +70,11 @@ export function writtenItem(key: Uint8Array, encoding: KeyEncoding, result: Writ
 
 /** Returns the distinct warnings of a set of writes. */
 export function writeWarnings(results: readonly WriteResult[]): readonly Warning[] {
-  const messages = new Set(results.flatMap(({ warnings }) => warnings));
-  return [...messages].map((message) => ({ code: warningCode(message), message }));
-}
-
-function warningCode(message: string): string {
-  if (message.startsWith('no replica has it yet')) return 'KV_HINTED_ONLY';
-  return message.includes('siblings') ? 'KV_SIBLINGS' : 'KV_FEWER_COPIES';
+  const codes = new Map<string, string>();
+  for (const { warnings, warningCodes } of results)
+    for (const [at, message] of warnings.entries())
+      codes.set(message, warningCodes?.[at] ?? olderWarningCode(message));
+  return [...codes].map(([message, code]) => ({ code, message }));
 }
 
 export function statusFacts(view: StatusView): Facts {

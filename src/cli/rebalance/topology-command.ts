@@ -119,12 +119,11 @@ export abstract class TopologyCommand extends ClientCommand {
         node.changeTopology(request, ms),
       );
     } catch (error) {
-      const message = error instanceof KvError ? error.message : '';
-      // An older node ignores the host, and looks for a node without a name.
+      const reason = error instanceof KvError ? error.reason : undefined;
       const isOlder =
-        ('host' in change && /has no node named\s*$/.test(message)) ||
-        (isInPlace(change) && message.includes('already owns ranges')) ||
-        message.startsWith('unknown topology action');
+        ('host' in change && reason === 'lacks-hosts') ||
+        (isInPlace(change) && reason === 'lacks-in-place') ||
+        reason === 'unknown-action';
       throw isOlder ? waitsForUpgrade([described.name]) : error;
     }
   }

@@ -11,12 +11,13 @@ const MAX_SHOWN = 5;
 export function mergeErrors(errors: readonly KvError[]): KvError {
   const [first] = errors;
   if (first === undefined) return new KvError('KV_UNREACHABLE', 'no endpoint responded in time');
+  const { reason, subject, hints } = first;
   if (errors.every((error) => error instanceof HandshakeError))
-    return new KvError('KV_TLS_FAILED', first.message, { cause: first });
+    return new KvError('KV_TLS_FAILED', first.message, { reason, subject, cause: first });
   if (errors.length === 1) return first;
   const more = errors.length > MAX_SHOWN ? [`and ${errors.length - MAX_SHOWN} more`] : [];
   const message = [...errors.slice(0, MAX_SHOWN).map((error) => error.message), ...more].join('; ');
-  return new KvError(first.code, message, { hints: first.hints, cause: errors });
+  return new KvError(first.code, message, { reason, subject, hints, cause: errors });
 }
 
 /** Whether a certificate, a login or a role was refused. Waiting does not help. */

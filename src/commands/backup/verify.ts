@@ -90,9 +90,7 @@ One command uses one core. To verify a large backup sooner, run one for each nod
         ]),
     });
     if (
-      verified.some(({ problems }) =>
-        problems.some(({ message }) => /\.seg (?!is missing)/.test(message)),
-      )
+      verified.some(({ problems }) => problems.some(({ reason }) => reason === 'damaged-segment'))
     )
       await this.note(
         'New backups would reuse a damaged segment: move it away, then back up again.',

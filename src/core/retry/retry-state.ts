@@ -1,4 +1,4 @@
-import { KvError } from '../errors.js';
+import { withClause, KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import { isWrite, type ClientRequest } from '../operations.js';
 import type { Stamp, Version } from '../version/version.js';
@@ -155,6 +155,7 @@ export class RetryState {
     if (earlier === undefined || last.outcome === 'unknown') return last;
     return new KvError('KV_WRITE_TIMEOUT', `${earlier.message}; then ${last.message}`, {
       outcome: 'unknown',
+      brief: earlier.brief && `${earlier.brief}; then ${last.brief ?? last.message}`,
       replicas: earlier.replicas,
       hints: earlier.hints,
       cause: last,
@@ -170,13 +171,12 @@ export class RetryState {
   }
 
   #superseded(cause: KvError, why: string): KvError {
-    const { message, replicas, hints, supersededBy } = cause;
-    const outcome = this.mayHaveApplied ? 'unknown' : 'not_applied';
-    return new KvError(
-      this.mayHaveApplied ? 'KV_WRITE_TIMEOUT' : 'KV_SUPERSEDED',
-      `${message}; not retried with a newer version: ${why}`,
-      { outcome, replicas, hints, supersededBy, cause },
-    );
+    return withClause(cause, `not retried with a newer version: ${why}`, {
+      code: this.mayHaveApplied ? 'KV_WRITE_TIMEOUT' : 'KV_SUPERSEDED',
+      outcome: this.mayHaveApplied ? 'unknown' : 'not_applied',
+      supersededBy: cause.supersededBy,
+      cause,
+    });
   }
 }
 

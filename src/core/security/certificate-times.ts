@@ -73,3 +73,8 @@ export function timeFault(
   if (isEarly(own)) return 'not yet valid';
   return issuers.some(isEarly) ? 'authority not yet valid' : undefined;
 }
+
+/** Whether a fault is that the certificate or its authority has expired. */
+export function isExpiry(fault: string | undefined): boolean {
+  return fault === 'expired' || fault === 'authority expired';
+}

@@ -1,5 +1,5 @@
 import { unreachable } from '../../stdx/unreachable.js';
-import { KvError } from '../errors.js';
+import { KvError, type KvErrorOptions } from '../errors.js';
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
 import { holderOf } from '../rebalance/in-place.js';
 import { isRevoked } from './certificate-times.js';
@@ -11,7 +11,7 @@ import {
   type Role,
   type User,
 } from './security-state.js';
-import { TLS_REQUIRED_MESSAGE } from './tls-required.js';
+import { tlsRequired } from './tls-required.js';
 
 /** The kinds of request, with one bit each. */
 export const ACTION_BITS = {
@@ -111,8 +111,10 @@ export function rightsOf(proof: Proof, metadata: ClusterMetadata | undefined): R
   switch (proof.kind) {
     case 'none':
       if (stageOf(metadata) !== 'required') return OPEN;
-      if (!proof.tls) return refused(TLS_REQUIRED_MESSAGE);
-      return refused('this node requires a login: pass --cert, or --user with a password');
+      if (!proof.tls) return uniformRights(0, tlsRequired());
+      return refused('this node requires a login: pass --cert, or --user with a password', {
+        reason: 'login-required',
+      });
     case 'certificate':
       return ofCertificate(proof.subject, metadata);
     case 'password': {
@@ -167,20 +169,22 @@ function ofForwarded(
   );
 }
 
-/** Tells a node with `--rejoin` that no range depends on it. */
-export const NOT_A_MEMBER = ', and the node is not a member';
-
 function ofCertificate(subject: Subject, metadata: ClusterMetadata): Rights {
   const { cluster, kind, name, issuedMs } = subject;
   if (cluster !== metadata.clusterName)
     return refused(
       `the certificate is for cluster ${JSON.stringify(cluster)}, but this is ${metadata.clusterName}`,
-      ['kv context list'],
+      { hints: ['kv context list'] },
     );
   if (isRevoked(issuedMs, certsSinceOf(metadata, kind, name))) {
-    const gone = kind === 'node' && holderOf(metadata, name) === undefined ? NOT_A_MEMBER : '';
+    // A node with `--rejoin` learns from this whether any range depends on it.
+    const isSpare = kind === 'node' && holderOf(metadata, name) === undefined;
+    const gone = isSpare ? ', and the node is not a member' : '';
     const text = `the certificate of ${kind} ${name} is revoked${gone}: a new one must be issued`;
-    return refused(text, [`kv help cert ${kind}`]);
+    return refused(text, {
+      reason: isSpare ? 'spare-revoked' : 'login-revoked',
+      hints: [`kv help cert ${kind}`],
+    });
   }
   if (kind === 'user') return ofUser(name, metadata);
   const message = `a ${kind}'s certificate is not a login: use a user's certificate or password`;
@@ -209,6 +213,6 @@ export function uniformRights(everywhere: number, refusal?: KvError): Rights {
   return { everywhere, byNamespace: NOWHERE, refusal };
 }
 
-function refused(message: string, hints: readonly string[] = []): Rights {
-  return uniformRights(0, new KvError('KV_FORBIDDEN', message, { hints }));
+function refused(message: string, options?: KvErrorOptions): Rights {
+  return uniformRights(0, new KvError('KV_FORBIDDEN', message, options));
 }

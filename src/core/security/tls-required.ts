@@ -1,17 +1,15 @@
 import { KvError } from '../errors.js';
 
-const REQUIRES_TLS = 'requires TLS';
-
-/** The KV_FORBIDDEN message for a caller without TLS. Older clients print it unchanged. */
-export const TLS_REQUIRED_MESSAGE = `this node ${REQUIRES_TLS}`;
-
-/** Whether a node refused a call because the connection is not encrypted. */
-export function isTlsRequired({ code, message }: Pick<KvError, 'code' | 'message'>): boolean {
-  return code === 'KV_FORBIDDEN' && message.includes(REQUIRES_TLS);
+/** Builds a server's refusal of a connection that is not encrypted. */
+export function tlsRequired(hints?: readonly string[]): KvError {
+  return new KvError('KV_FORBIDDEN', 'this node requires TLS', { reason: 'tls-required', hints });
 }
 
-/** Adds the node's address and advice to a "requires TLS" error. */
-export function tlsRequiredAt(address: string, { code }: KvError): KvError {
+/** Adds the node's address and a client's advice to that refusal. */
+export function tlsRequiredAt(address: string): KvError {
   const advice = 'Pass --ca and --cert, or choose a context: kv context use NAME.';
-  return new KvError(code, `${address} ${REQUIRES_TLS}. ${advice}`, { hints: ['kv context list'] });
+  return new KvError('KV_FORBIDDEN', `${address} requires TLS. ${advice}`, {
+    reason: 'tls-required',
+    hints: ['kv context list'],
+  });
 }

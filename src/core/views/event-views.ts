@@ -14,6 +14,9 @@ export const EVENT_KINDS = [
   'repair',
 ] as const;
 
+/** A peer's new state in a gossip event, or whether a metadata event is about a plan. */
+export type EventReason = 'up' | 'suspect' | 'down' | 'restarted' | 'plan' | 'entry';
+
 /** An entry in a node's event log. */
 export interface EventView {
   /** Increases by one per event on a node. Gaps mean that events were dropped. */
@@ -24,7 +27,19 @@ export interface EventView {
   readonly kind: (typeof EVENT_KINDS)[number];
   readonly severity: 'info' | 'warn' | 'bad';
   readonly message: string;
+  /** An `EventReason`. Later releases may add reasons, and those before 0.5.0 send none. */
+  readonly reason?: string | undefined;
+  /** The peer that a gossip event is about. */
+  readonly subject?: string | undefined;
 }
+
+/** An event as its source reports it. */
+export interface NewEvent extends Pick<EventView, 'kind' | 'severity' | 'message' | 'subject'> {
+  readonly reason?: EventReason;
+}
+
+/** A change of a peer's state. The message follows the peer's name. */
+export type PeerEvent = Required<Pick<NewEvent, 'severity' | 'message' | 'reason'>>;
 
 /** Which of a node's latest events to return. */
 export interface EventsQuery {
@@ -74,5 +89,5 @@ export function tickIntervalMs(wantedMs: number, members: number): number {
 
 /** The bounded event log (node/admin). */
 export interface EventSink {
-  emit(event: Pick<EventView, 'kind' | 'severity' | 'message'>): void;
+  emit(event: NewEvent): void;
 }

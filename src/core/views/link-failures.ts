@@ -1,6 +1,6 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { namesText } from '../../stdx/wording.js';
-import type { KvError } from '../errors.js';
+import { refusesIdentity, type ErrorCode, type KvError } from '../errors.js';
 
 /** Why one node cannot dial another. */
 export interface LinkFailureView {
@@ -27,8 +27,6 @@ export type LinkFault = 'network' | 'peer' | 'own' | 'either';
 
 interface CauseRow {
   readonly fault: LinkFault;
-  /** Matches `CODE message`. Peers of any release send these texts, so they must not change. */
-  readonly matches: RegExp;
   /**
    * The reason and the next step. FROM and TO stand for the two ends, and DETAIL for the error.
    */
@@ -46,129 +44,118 @@ const TRUST = {
 const FIREWALL = { next: 'check firewalls and routes to the peer port' } as const;
 const ADDRESS = { next: 'check the address that the node advertises' } as const;
 
-/** The first row that matches an error is its cause. */
+/** The causes of failed links. Most have the name of the error's reason. */
 const CAUSES = {
   'own-revoked': {
     fault: 'own',
-    matches: /certificate of this node was revoked/,
     why: 'the certificate of FROM was revoked',
     ...RENEW,
   },
   revoked: {
     fault: 'peer',
-    matches: /was revoked/,
     why: 'the certificate of TO was revoked',
     ...RENEW,
   },
   'own-expired': {
     fault: 'own',
-    matches: /this node's certificate has expired/,
     why: 'the certificate of FROM has expired',
     ...RENEW,
   },
   'authority-expired': {
     fault: 'either',
-    matches: /authority's certificate has expired/,
     why: 'the certificate authority has expired',
     next: 'replace it',
     hint: 'kv help cert rotate',
   },
   expired: {
     fault: 'peer',
-    matches: /certificate expired/,
     why: 'the certificate of TO has expired',
     ...RENEW,
   },
   'not-yet-valid': {
     fault: 'either',
-    matches: /certificate is valid from|is not valid yet/,
     why: 'the certificate of TO is not valid yet',
     next: 'set the clocks',
   },
   untrusted: {
     fault: 'either',
-    matches: /from another authority/,
     why: 'the certificate of TO is from an authority that is not trusted by FROM',
     ...TRUST,
   },
   'own-untrusted': {
     fault: 'own',
-    matches: /does not accept this node's certificate/,
     why: 'the certificate of FROM is not accepted by TO',
     ...TRUST,
   },
   'wrong-name': {
     fault: 'either',
-    matches: /presented for another node|certificate (names no node|is for |is not valid for)/,
     why: 'DETAIL',
     next: "install each node's own certificate",
     hint: 'kv help cert node',
   },
   'own-no-tls': {
     fault: 'own',
-    matches: /requires TLS/,
     why: 'the cluster requires TLS, but there is no certificate on FROM',
     ...INSTALL,
   },
   'no-tls': {
     fault: 'peer',
-    matches: /does not speak TLS\./,
     why: 'the cluster uses TLS, but there is no certificate on TO',
     ...INSTALL,
   },
   version: {
     fault: 'either',
-    matches: /^KV_FORMAT_UNKNOWN/,
     why: 'DETAIL',
     hint: 'kv cluster upgrade',
   },
-  'other-history': { fault: 'either', matches: /have different histories/, why: 'DETAIL' },
+  'other-history': { fault: 'either', why: 'DETAIL' },
   'other-cluster': {
     fault: 'network',
-    matches: /^KV_CLUSTER_MISMATCH/,
     why: 'a node of another cluster has the address of TO',
     next: 'check its data directory',
   },
   identity: {
     fault: 'network',
-    matches: /^KV_(CLONE|ROLLED_BACK|IDENTITY_REMOVED)/,
     why: 'DETAIL',
   },
-  'other-node': { fault: 'network', matches: /has this address now/, why: 'DETAIL', ...ADDRESS },
+  'other-node': { fault: 'network', why: 'DETAIL', ...ADDRESS },
   'not-kv': {
     fault: 'network',
-    matches: /^KV_NOT_A_KV_NODE|does not speak TLS|malformed frame/,
     why: 'another service has the peer port of TO',
     ...ADDRESS,
   },
-  starting: { fault: 'network', matches: /^KV_NOT_READY/, why: 'DETAIL' },
+  starting: { fault: 'network', why: 'DETAIL' },
   refused: {
     fault: 'network',
-    matches: /connection refused/,
     why: 'connection refused',
     next: 'check that the node runs, and that no firewall rejects its peer port',
   },
   unresolved: {
     fault: 'network',
-    matches: /does not resolve/,
     why: 'the host name does not resolve',
     next: 'check DNS, and the address that the node advertises',
   },
-  'no-route': { fault: 'network', matches: /no route/, why: 'no route to host', ...FIREWALL },
+  'no-route': { fault: 'network', why: 'no route to host', ...FIREWALL },
   'no-response': {
     fault: 'network',
-    matches: /no response|timed out/,
     why: 'no response',
     ...FIREWALL,
   },
   closed: {
     fault: 'network',
-    matches: /connection (reset|was reset|closed|dropped)/,
     why: 'the connection is closed without a response',
     next: 'check firewalls and proxies in front of the peer port',
   },
-  other: { fault: 'network', matches: /^/, why: 'DETAIL', ...FIREWALL },
+  other: { fault: 'network', why: 'DETAIL', ...FIREWALL },
 } as const satisfies Readonly<Record<string, CauseRow>>;
+
+/** The causes of errors that have no reason of their own. */
+const CAUSE_OF_CODE: Partial<Record<ErrorCode, keyof typeof CAUSES>> = {
+  KV_FORMAT_UNKNOWN: 'version',
+  KV_CLUSTER_MISMATCH: 'other-cluster',
+  KV_NOT_A_KV_NODE: 'not-kv',
+  KV_NOT_READY: 'starting',
+};
 
 const ROWS: ReadonlyMap<string, CauseRow> = new Map(Object.entries(CAUSES));
 /** A peer chooses the text of its refusal, and it is repeated in every report. */
@@ -176,14 +163,15 @@ const MAX_DETAIL_LENGTH = 500;
 
 /** Classifies the error that broke a link of the node named `ownName`. */
 export function linkFailureOf(
-  { code, message }: Pick<KvError, 'code' | 'message'>,
+  { code, message, reason, subject }: KvError,
   ownName = '',
 ): Omit<LinkFailureView, 'forMs'> {
   const detail = message.slice(0, MAX_DETAIL_LENGTH);
   // Both ends check both certificates, so only the name shows which one was revoked.
-  const text = `${code} ${detail.replace(`of ${ownName} was revoked`, 'of this node was revoked')}`;
-  for (const [cause, { matches }] of ROWS) if (matches.test(text)) return { cause, detail };
-  return { cause: 'other', detail };
+  if (reason === 'revoked' && subject === ownName) return { cause: 'own-revoked', detail };
+  if (reason === 'tls-required') return { cause: 'own-no-tls', detail };
+  if (reason !== undefined && ROWS.has(reason)) return { cause: reason, detail };
+  return { cause: refusesIdentity(code) ? 'identity' : (CAUSE_OF_CODE[code] ?? 'other'), detail };
 }
 
 function rowOf({ cause }: Pick<LinkFailureView, 'cause'>): CauseRow {

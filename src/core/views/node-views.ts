@@ -37,6 +37,8 @@ export interface PeerLivenessView {
   readonly forMs: number;
   /** The reason for the state, such as `phi 1.6` or failed probes. */
   readonly reason: string;
+  /** For a peer that is down: whether it announced its stop or was removed. Only the Gossip view sends it. */
+  readonly hasLeft?: boolean | undefined;
   readonly boot: number;
   readonly heartbeat: number;
   readonly heartbeatAgeMs: number;

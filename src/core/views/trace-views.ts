@@ -5,6 +5,8 @@ export interface TraceStep {
   readonly startMs: number;
   readonly tookMs: number | undefined;
   readonly note: string;
+  /** The replica was not alive, so nothing was sent to it. */
+  readonly unsent?: boolean | undefined;
 }
 
 /** The hop-by-hop trace of one operation. Times are in ms since the coordinator received it. */

@@ -9,6 +9,7 @@ import {
   resultValueBytes,
   type ClientRequest,
   type ClientResult,
+  withWarnings,
 } from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { oversizedError } from '../../core/siblings/oversized-set.js';
@@ -348,16 +349,19 @@ export class Coordinator {
     running: Running,
     { version, acks, warnings, route, context, overwrittenBy, isHot }: WriteResult,
   ): ClientResult {
-    const written: ClientResult = {
-      kind: 'written',
-      version,
-      acks,
-      coordinator: this.#name(),
-      tookMs: this.#tookMs(running),
+    const written = withWarnings(
+      {
+        kind: 'written',
+        version,
+        acks,
+        coordinator: this.#name(),
+        tookMs: this.#tookMs(running),
+        warnings: [],
+        context,
+        trace: this.#trace(running, { route, readRepair: 'none' }),
+      },
       warnings,
-      context,
-      trace: this.#trace(running, { route, readRepair: 'none' }),
-    };
+    );
     if (isHot === undefined) return written;
     return overwrittenBy ? { isHot, overwrittenBy, ...written } : { isHot, ...written };
   }

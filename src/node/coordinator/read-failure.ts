@@ -34,11 +34,12 @@ export function explainFailedRead(failed: FailedRead): KvError {
   const usable = outcomes.map((one) => hasReplied(one) || (isPending(one) && !timedOut));
   const levels =
     code === 'KV_READ_TIMEOUT' && failed.route ? levelHints(failed.route, 'read', usable) : [];
-  return new KvError(
-    code,
-    `${title}: ${requirement.level} needs ${describeNeed(group)}, ${replied} answered (${describeReports(replicas)})`,
-    { replicas, hints: [...levels, 'kv status'] },
-  );
+  const brief = `${requirement.level} needs ${describeNeed(group)}, ${replied} answered`;
+  return new KvError(code, `${title}: ${brief} (${describeReports(replicas)})`, {
+    brief,
+    replicas,
+    hints: [...levels, 'kv status'],
+  });
 }
 
 /** Message fragments for each kind of failed write-back. */
@@ -58,10 +59,11 @@ export function explainFailedWriteBack(
   const { requirement, outcomes, timedOut } = failed;
   const replicas = reportOutcomes(outcomes, timedOut);
   const need = requirement.groups.map(describeNeed).join(' and ');
+  const brief = `${WRITE_BACK_TEXTS[what]} ${need} before answering`;
   return new KvError(
     'KV_READ_TIMEOUT',
-    `read ${timedOut ? 'timeout' : 'failed'}: ${WRITE_BACK_TEXTS[what]} ${need} before answering (${describeReports(replicas)})`,
-    { replicas, hints: ['kv status'] },
+    `read ${timedOut ? 'timeout' : 'failed'}: ${brief} (${describeReports(replicas)})`,
+    { brief, replicas, hints: ['kv status'] },
   );
 }
 

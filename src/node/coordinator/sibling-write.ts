@@ -307,10 +307,11 @@ function noOwner(outcomes: readonly ReplicaOutcome[], timedOut: boolean): KvErro
   const replicas = reportOutcomes(outcomes, timedOut);
   const codes = outcomes.map(codeOf);
   const cause = (['KV_OVERLOADED', 'KV_DISK_FULL'] as const).find((code) => codes.includes(code));
+  const brief = 'no replica confirmed';
   return new KvError(
     timedOut ? 'KV_WRITE_TIMEOUT' : (cause ?? 'KV_UNAVAILABLE'),
-    `write ${timedOut ? 'timeout' : 'failed'}: no replica confirmed (${describeReports(replicas)})`,
-    { replicas, hints: ['kv status'] },
+    `write ${timedOut ? 'timeout' : 'failed'}: ${brief} (${describeReports(replicas)})`,
+    { brief, replicas, hints: ['kv status'] },
   );
 }
 
@@ -321,14 +322,17 @@ function resultOf(
 ): WriteResult {
   const set = setOf(record);
   const count = visibleValues(set, 0).length;
-  const warning = `the key has ${count} siblings, and the limit is ${SIBLING_LIMITS.values}; ${MERGE_ADVICE}`;
+  const message = `the key has ${count} siblings, and the limit is ${SIBLING_LIMITS.values}; ${MERGE_ADVICE}`;
   // The clock covers every value of the set, so the client may have it only if it knows them all.
   const knowsAll = set.values.every(({ request }) => request === write.request);
   return {
     version: dotOfRequest(set, write.request) ?? record.version,
     acks,
     route,
-    warnings: count >= SIBLING_LIMITS.warnValues ? [...warnings, warning] : warnings,
+    warnings:
+      count >= SIBLING_LIMITS.warnValues
+        ? [...warnings, { code: 'KV_SIBLINGS', message }]
+        : warnings,
     context: knowsAll ? encodeContext(dataKey, set.clock) : undefined,
   };
 }

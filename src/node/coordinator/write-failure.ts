@@ -45,16 +45,17 @@ export function explainFailedWrite(failed: FailedWrite): KvError {
   const code = codeOf(group, failed, outcome);
   const title = code === 'KV_WRITE_TIMEOUT' && !timedOut ? 'write failed' : TITLES[code];
   const replicas = reportOutcomes(outcomes, timedOut);
-  const parts = [
-    `${title}: ${requirement.level} needs ${describeNeed(group)}, ${countIn(group, outcomes, wasConfirmed)} confirmed (${describeReports(replicas)})`,
-    ...(reason === undefined ? [] : [reason]),
-    tailOf(code, outcome),
-  ];
+  const count = `${requirement.level} needs ${describeNeed(group)}, ${countIn(group, outcomes, wasConfirmed)} confirmed`;
+  const why = reason === undefined ? '' : `; ${reason}`;
+  const tail = `; ${tailOf(code, outcome)}`;
+  // The outcome alone does not say that a superseded write may apply to only some replicas.
+  const brief = count + why + (code === 'KV_SUPERSEDED' && outcome === 'unknown' ? tail : '');
+  const message = `${title}: ${count} (${describeReports(replicas)})${why}${tail}`;
   const usable = outcomes.map((one) => wasConfirmed(one) || (isPending(one) && !timedOut));
   const lacksReplicas = code !== 'KV_SUPERSEDED' && code !== 'KV_OVERLOADED';
   const levels = lacksReplicas && failed.route ? levelHints(failed.route, 'write', usable) : [];
   const hints = [...levels, 'kv status'];
-  return new KvError(code, parts.join('; '), { outcome, replicas, hints, supersededBy });
+  return new KvError(code, message, { brief, outcome, replicas, hints, supersededBy });
 }
 
 type WriteFailureCode = Extract<

@@ -24,9 +24,12 @@ class Writer extends FlightWaiter<WriteResult, WriteTask> {
   flights = 0;
 
   onTimer(): void {
-    const message = 'write timeout: it waited for another write of this hot key, and was not sent';
+    const brief = 'it waited for another write of this hot key, and was not sent';
     const replicas = this.winner?.reports();
-    this.end(this.superseded ?? new KvError('KV_WRITE_TIMEOUT', message, { replicas }));
+    this.end(
+      this.superseded ??
+        new KvError('KV_WRITE_TIMEOUT', `write timeout: ${brief}`, { brief, replicas }),
+    );
   }
 }
 

@@ -1,5 +1,5 @@
 import type { KvError } from '../../core/errors.js';
-import type { ClientRequest } from '../../core/operations.js';
+import type { ClientRequest, WriteWarning } from '../../core/operations.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
 import type { Route } from '../routing/route.js';
@@ -12,7 +12,7 @@ export interface WriteResult {
   readonly version: Version;
   /** Names of the replicas that confirmed before the acknowledgement. */
   readonly acks: readonly string[];
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WriteWarning[];
   readonly route: Route;
   /** `siblings` only: the context for the client's next write. */
   readonly context?: Uint8Array | undefined;

@@ -1,4 +1,4 @@
-import { KvError, type ReplicaReport } from '../../core/errors.js';
+import { withClause, KvError, type ReplicaReport } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
@@ -222,7 +222,9 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
     this.#handoff.keep(attempt, (kept) => {
       if (attempt !== this.#attempt) return;
       const { version, route } = attempt;
-      const warnings = [hintWarning(this.context, attempt)];
+      const warnings = [
+        { code: 'KV_HINTED_ONLY', message: hintWarning(this.context, attempt) } as const,
+      ];
       const acks = confirmedBy(this.context, attempt);
       if (kept) this.#finish({ version, route, acks, warnings });
       else if (attempt.quorum.verdict() === 'impossible')
@@ -243,7 +245,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
       version,
       route,
       acks: confirmedBy(this.context, attempt),
-      warnings: shortfall === undefined ? [] : [shortfall],
+      warnings: shortfall === undefined ? [] : [{ code: 'KV_FEWER_COPIES', message: shortfall }],
       isNew: this.#task.reportsNew && isNewlyStored(route.requirement, attempt.replies),
     });
     this.#handoff.follow(attempt, this.#task.deadlineMs);
@@ -305,15 +307,8 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
       this.#finish(error);
       return;
     }
-    const { message, replicas, hints } = error;
-    this.#finish(
-      new KvError('KV_WRITE_TIMEOUT', `${message}; an earlier attempt may still apply`, {
-        outcome: 'unknown',
-        replicas,
-        hints,
-        cause: error,
-      }),
-    );
+    const options = { code: 'KV_WRITE_TIMEOUT', outcome: 'unknown', cause: error } as const;
+    this.#finish(withClause(error, 'an earlier attempt may still apply', options));
   }
 
   #fail({

@@ -58,6 +58,7 @@ export function refuseHistory(
     'KV_CLUSTER_MISMATCH',
     `${remote.name} and this node have different histories of ${metadata.clusterName}: one side recovered with new voters while the other kept running; ` +
       'keep one side, and start the other nodes with empty data directories',
+    { reason: 'other-history' },
   );
 }
 
@@ -101,6 +102,7 @@ function rolledBackError(remote: Hello, seen: SeenStart): KvError {
     `${remote.name} (${remote.nodeId}) ${what}: it reports boot ${start.boot}, ` +
       `sequence ${start.sequence ?? 0}, epoch ${start.epoch ?? 0}, but was seen at boot ${seen.boot}, sequence ${seen.sequence}, epoch ${seen.epoch ?? 0}. ` +
       rollbackAdvice(remote.name),
+    { highestBoot: Math.max(start.boot, seen.boot) },
   );
 }
 
@@ -110,6 +112,7 @@ export function repeatedBootError(node: Pick<Hello, 'nodeId' | 'name' | 'boot'>)
     'KV_CLONE',
     `another process has started as ${node.name} (${node.nodeId}) with boot ${node.boot}, ` +
       `so this one runs from a copy or an old disk image. ${rollbackAdvice(node.name)}`,
+    { highestBoot: node.boot },
   );
 }
 
@@ -125,9 +128,4 @@ export function cloneError({ name, nodeId }: Pick<Hello, 'nodeId' | 'name'>): Kv
 /** Says what to do with a refused data directory. */
 export function rollbackAdvice(name: string): string {
   return `Use the newest data directory of ${name}; if that is lost, start this one with --accept-rollback --confirm ${name}`;
-}
-
-/** Returns the highest boot that a refusal names, or 0. Every release gives it in this form. */
-export function highestBootIn({ message }: { readonly message: string }): number {
-  return Math.max(0, ...[...message.matchAll(/ boot (\d+)/g)].map(([, boot]) => Number(boot)));
 }

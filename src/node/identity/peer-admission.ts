@@ -152,6 +152,7 @@ export class PeerAdmission {
             'KV_ROLLED_BACK',
             `this node is at boot ${own.boot}, but its peers have seen boot ${claim.boot}: ` +
               `it started from an old disk image, or a copy has taken its place. ${rollbackAdvice(own.name)}`,
+            { highestBoot: claim.boot },
           ),
     );
   }

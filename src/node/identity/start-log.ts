@@ -11,10 +11,10 @@ import {
   optional,
   text,
 } from '../../core/metadata/json-reader.js';
+import { olderErrorFacts } from '../../core/older-sentences.js';
 import type { Disk } from '../../env/storage.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { Semaphore } from '../../stdx/semaphore.js';
-import { highestBootIn } from './hello-validation.js';
 import type { SeenStart } from './peer-memory.js';
 
 /** Name of the file in the data directory. Release 0.3.0 ignores it. */
@@ -30,7 +30,12 @@ interface Stored {
   readonly acceptedBoot: number;
   readonly abstains: boolean;
   readonly refusal?:
-    { readonly code: (typeof REFUSALS)[number]; readonly message: string } | undefined;
+    | {
+        readonly code: (typeof REFUSALS)[number];
+        readonly message: string;
+        readonly highestBoot?: number | undefined;
+      }
+    | undefined;
 }
 
 const EMPTY: Stored = { starts: [], acceptedBoot: 0, abstains: false };
@@ -56,7 +61,7 @@ export class StartLog {
     const log = new StartLog(disk, bytes === undefined ? EMPTY : parse(bytes));
     const { refusal } = log.#stored;
     if (refusal !== undefined && (!acceptsRollback || refusal.code === 'KV_IDENTITY_REMOVED'))
-      throw new KvError(refusal.code, refusal.message);
+      throw new KvError(refusal.code, refusal.message, { highestBoot: highestBootOf(refusal) });
     return log;
   }
 
@@ -79,7 +84,7 @@ export class StartLog {
     const refusal =
       this.#stored.refusal ?? unknownAge('a start with --accept-rollback was interrupted');
     await this.#update({ refusal, abstains: true });
-    const highest = Math.max(lastBoot, highestBootIn(refusal));
+    const highest = Math.max(lastBoot, highestBootOf(refusal) ?? 0);
     return (Math.floor(highest / BOOT_LEAP) + 1) * BOOT_LEAP;
   }
 
@@ -106,7 +111,8 @@ export class StartLog {
   async noteRefusal(error: KvError): Promise<void> {
     const code = REFUSALS.find((one) => one === error.code);
     const message = `this data directory was refused earlier: ${error.message}`;
-    if (code !== undefined) await this.#update({ refusal: { code, message } });
+    const highestBoot = error.highestBoot ?? 0;
+    if (code !== undefined) await this.#update({ refusal: { code, message, highestBoot } });
   }
 
   /** @throws KvError KV_STORE_FAILED */
@@ -123,6 +129,10 @@ export class StartLog {
   }
 }
 
+function highestBootOf(refusal: NonNullable<Stored['refusal']>): number | undefined {
+  return refusal.highestBoot ?? olderErrorFacts(refusal).highestBoot;
+}
+
 function unknownAge(why: string): NonNullable<Stored['refusal']> {
   const message = `${why}, so this data directory may be an old disk image: start it with --accept-rollback --confirm NAME`;
   return { code: 'KV_ROLLED_BACK', message };
@@ -136,7 +146,9 @@ function parse(bytes: Uint8Array): Stored {
       starts: listOf(objectOf(start)),
       acceptedBoot: count,
       abstains: flag,
-      refusal: optional(objectOf({ code: oneOf(REFUSALS), message: text })),
+      refusal: optional(
+        objectOf({ code: oneOf(REFUSALS), message: text, highestBoot: optional(count) }),
+      ),
     });
   } catch (error) {
     if (!(error instanceof KvError)) throw error;

@@ -11,7 +11,6 @@ import type { RawSettings } from '../../server/settings/gather-settings.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { LateTableDamage } from '../../store/api/open.js';
 import { LevelDisk } from '../../store/io/api.js';
-import { highestBootIn } from '../identity/hello-validation.js';
 import { readIdentity } from '../identity/identity-file.js';
 import { namedTilde, nodeConfig } from './config/node-config.js';
 import { isRevocation } from './seeds.js';
@@ -79,7 +78,7 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   try {
     running = await startNode(config, context);
   } catch (error) {
-    if (acceptRollback && error instanceof KvError && highestBootIn(error) > 0)
+    if (acceptRollback && error instanceof KvError && (error.highestBoot ?? 0) > 0)
       log.info('peers have seen a later boot of this node: accepting the rollback above it');
     else if (config.rejoin && isShutOut(error)) {
       log.warn(`${error.message}; standing by until ${name} has a new certificate`);

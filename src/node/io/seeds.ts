@@ -1,7 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { HandshakeError } from '../../core/security/handshake-error.js';
-import { isTlsRequired } from '../../core/security/tls-required.js';
 import { clustersText, type DescribeView } from '../../core/views/describe-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
@@ -49,7 +48,10 @@ export async function querySeeds(
         return { address, view: await describeAt(endpoint, env, timeoutMs) };
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
-        return { address, error: isTlsRequired(error) ? needsCertificate(address) : error };
+        return {
+          address,
+          error: error.reason === 'tls-required' ? needsCertificate(address) : error,
+        };
       }
     }),
   );
@@ -155,13 +157,13 @@ function needsCertificate(address: string): KvError {
   return new KvError(
     'KV_FORBIDDEN',
     `${address} requires TLS: issue this node a certificate and pass --tls-dir`,
-    { hints: ['kv help cert node'] },
+    { reason: 'tls-required', hints: ['kv help cert node'] },
   );
 }
 
 /** One node proves a revocation, because it has applied the entry. */
-export function isRevocation({ code, message }: KvError): boolean {
-  return code === 'KV_FORBIDDEN' && message.includes(' is revoked');
+export function isRevocation({ reason }: KvError): boolean {
+  return reason === 'login-revoked' || reason === 'spare-revoked';
 }
 
 export function failuresIn(responses: readonly SeedResponse[]): readonly KvError[] {
@@ -174,7 +176,7 @@ function isRefusal(error: KvError): boolean {
 
 function noSeed(join: readonly HostPort[], failures: readonly KvError[]): KvError {
   // A node that refuses this one says more than one that is away.
-  const first = failures.find(isRefusal) ?? failures[0];
+  const first = failures.find(isRevocation) ?? failures.find(isRefusal) ?? failures[0];
   const addresses = join.map(formatAddress).join(', ');
   const reasons = failures.map((error) => error.message).join('; ');
   return new KvError(

@@ -4,7 +4,6 @@ import { connect, createServer, type Socket } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream';
 import { KvError } from '../../core/errors.js';
-import { NOT_A_MEMBER } from '../../core/security/rights.js';
 import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import { syncDirectory } from '../../host/directories.js';
@@ -56,7 +55,7 @@ export async function standBy(config: NodeConfig, log: Logger, oldId?: string): 
       if (isSpare && tls.directory.generation() === refusedGeneration) continue;
       const responses = await querySeeds(others, seedEnv(env, tls));
       const revocations = failuresIn(responses).filter(isRevocation);
-      isSpare = revocations.some(({ message }) => message.includes(NOT_A_MEMBER));
+      isSpare = revocations.some(({ reason }) => reason === 'spare-revoked');
       refusedGeneration = tls.directory.generation();
       // A seed that has not applied the removal still accepts the old certificate.
       const isAccepted = viewsIn(responses).some(({ nodes }) =>

@@ -1,6 +1,6 @@
 import { GOSSIP_LIMITS, scaledMs } from '../../core/gossip-limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { EventView } from '../../core/views/event-views.js';
+import type { PeerEvent } from '../../core/views/event-views.js';
 import type { LivenessState } from '../../core/views/node-views.js';
 import { assert } from '../../stdx/assert.js';
 import {
@@ -37,7 +37,7 @@ export interface Transition {
   readonly nodeId: NodeId;
   readonly from: LivenessState;
   readonly to: LivenessState;
-  readonly event: Pick<EventView, 'severity' | 'message'>;
+  readonly event: PeerEvent;
 }
 
 /** The failure detector's current assessment of a node. */
@@ -45,6 +45,7 @@ export interface Diagnosis {
   readonly liveness: LivenessState;
   readonly forMs: number;
   readonly reason: string;
+  readonly hasLeft: boolean | undefined;
   readonly silentMs: number;
   readonly phi: number;
 }
@@ -115,6 +116,7 @@ export class FailureDetector {
       liveness: livenessOf(suspicion),
       forMs: Math.max(0, nowMs - suspicion.sinceMs),
       reason: reasonOf(suspicion),
+      hasLeft: suspicion.kind === 'down' ? suspicion.hasLeft : undefined,
       silentMs,
       phi: phiOf(arrivals, silentMs, this.#gossipMs),
     };

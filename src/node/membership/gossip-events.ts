@@ -80,7 +80,11 @@ export class GossipEvents {
     const { watch } = this.#options;
     const { nodeId } = after;
     if (started && before !== undefined)
-      watch.emit(nodeId, { severity: 'info', message: `restarted (boot ${after.boot})` });
+      watch.emit(nodeId, {
+        severity: 'info',
+        reason: 'restarted',
+        message: `restarted (boot ${after.boot})`,
+      });
     if (factOf(after, FACT.status) === STOPPING) {
       watch.left(nodeId, 'stops');
       return;

@@ -56,6 +56,7 @@ export class LivenessView {
       liveness: diagnosis.liveness,
       forMs: diagnosis.forMs,
       reason: diagnosis.reason,
+      hasLeft: diagnosis.hasLeft,
       boot: state?.boot ?? 0,
       heartbeat: state?.heartbeat ?? 0,
       heartbeatAgeMs: diagnosis.silentMs,

@@ -1,6 +1,6 @@
 import { GOSSIP_LIMITS, scaledMs } from '../../core/gossip-limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { EventSink, EventView } from '../../core/views/event-views.js';
+import type { EventSink, PeerEvent } from '../../core/views/event-views.js';
 import type { LivenessState } from '../../core/views/node-views.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
@@ -91,9 +91,10 @@ export class LivenessWatch {
   }
 
   /** Emits an event about a node. */
-  emit(nodeId: NodeId, event: Pick<EventView, 'severity' | 'message'>): void {
-    const message = `${this.#options.nameOf(nodeId)} ${event.message}`;
-    this.#options.events.emit({ kind: 'gossip', severity: event.severity, message });
+  emit(nodeId: NodeId, event: PeerEvent): void {
+    const subject = this.#options.nameOf(nodeId);
+    const message = `${subject} ${event.message}`;
+    this.#options.events.emit({ ...event, kind: 'gossip', subject, message });
   }
 
   /**

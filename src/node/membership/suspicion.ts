@@ -1,5 +1,5 @@
 import { GOSSIP_LIMITS, scaledMs } from '../../core/gossip-limits.js';
-import type { EventView } from '../../core/views/event-views.js';
+import type { EventView, PeerEvent } from '../../core/views/event-views.js';
 import type { LivenessState } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { unreachable } from '../../stdx/unreachable.js';
@@ -31,6 +31,8 @@ export type Suspicion =
       readonly kind: 'down';
       readonly sinceMs: number;
       readonly reason: string;
+      /** Whether the peer announced its stop or was removed, instead of falling silent. */
+      readonly hasLeft: boolean;
       readonly freshHeartbeats: number;
     };
 
@@ -79,7 +81,7 @@ const LEAVING = {
 export interface Evaluation {
   readonly next: Suspicion;
   /** The message follows the node's name: `suspected (phi 1.6, silent 3.7 s)`. */
-  readonly event: Pick<EventView, 'severity' | 'message'> | undefined;
+  readonly event: PeerEvent | undefined;
 }
 
 /** Returns the initial state of a peer. */
@@ -166,7 +168,7 @@ function onSilence(
   const reason = `phi ${phi.toFixed(1)}, silent ${seconds(silentMs)}`;
   return {
     next: { kind: 'suspect', sinceMs: nowMs, reason, freshHeartbeats: 0, probe: undefined },
-    event: { severity: 'warn', message: `suspected (${reason})` },
+    event: { severity: 'warn', reason: 'suspect', message: `suspected (${reason})` },
   };
 }
 
@@ -204,7 +206,10 @@ function toUp(suspicion: Suspicion, nowMs: number): Evaluation {
   if (suspicion.kind === 'up') return unchanged(suspicion);
   const after = formatDuration(nowMs - suspicion.sinceMs);
   const message = suspicion.kind === 'unseen' ? 'up' : `up again after ${after}`;
-  return { next: { kind: 'up', sinceMs: nowMs }, event: { severity: 'info', message } };
+  return {
+    next: { kind: 'up', sinceMs: nowMs },
+    event: { severity: 'info', reason: 'up', message },
+  };
 }
 
 function toDown(
@@ -212,8 +217,9 @@ function toDown(
   nowMs: number,
 ): Evaluation {
   return {
-    next: { kind: 'down', sinceMs: nowMs, reason, freshHeartbeats: 0 },
-    event: { severity, message: `down: ${reason}` },
+    // Only a failure is bad.
+    next: { kind: 'down', sinceMs: nowMs, reason, hasLeft: severity !== 'bad', freshHeartbeats: 0 },
+    event: { severity, reason: 'down', message: `down: ${reason}` },
   };
 }
 

@@ -12,19 +12,32 @@ import { describePlan, describeStep } from '../../core/rebalance/describe-plan.j
 import { describeHealing } from '../../core/rebalance/healing.js';
 import { isSecurityChange } from '../../core/security/security-json.js';
 import type { SecurityChange } from '../../core/security/security-state.js';
+import type { NewEvent } from '../../core/views/event-views.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 
-/** Returns a one-line description of the entry that produced `state`. */
-export function describeEntry(state: ClusterMetadata, entry: MetadataEntry): string {
+const PLAN_CHANGES: readonly MetadataEntry['change']['kind'][] = [
+  'begin-plan',
+  'alter-and-begin',
+  'interrupt-plan',
+  'step-plan',
+  'pause-plan',
+  'forget',
+  'revise-plan',
+];
+
+/** Returns the event that describes, in one line, the entry that produced `state`. */
+export function entryEvent(state: ClusterMetadata, entry: MetadataEntry): NewEvent {
   const { epoch, by } = entry;
   const author = by && ` (by ${by.user ?? 'an anonymous client'} from ${by.address})`;
-  return `epoch ${epoch}: ${describeChange(state, entry)}${author ?? ''}`;
+  const message = `epoch ${epoch}: ${describeChange(state, entry)}${author ?? ''}`;
+  const reason = PLAN_CHANGES.includes(entry.change.kind) ? 'plan' : 'entry';
+  return { kind: 'metadata', severity: 'info', reason, message };
 }
 
-/** Like `describeEntry`, without the epoch and the author. */
+/** Describes an entry without its epoch and author. */
 export function describeChange(state: ClusterMetadata, { change, epoch }: MetadataEntry): string {
   if (isSecurityChange(change)) return describeSecurity(change);
   const { nameOf, namespaceOf } = namesIn(state);

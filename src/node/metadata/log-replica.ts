@@ -26,7 +26,7 @@ import { historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
 import { learn, vote, type VoteRequest, type VoterState } from '../../core/metadata/voter.js';
 import { FRESH_ACCEPTOR } from '../../core/paxos/acceptor.js';
 import { tokensAfter } from '../../core/ring/rebalance.js';
-import type { EventSink } from '../../core/views/event-views.js';
+import type { EventSink, NewEvent } from '../../core/views/event-views.js';
 import type { AuditSink } from '../../env/audit.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
@@ -36,7 +36,7 @@ import type { Storage } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { each, type Steps } from '../../stdx/steps.js';
-import { describeChange, describeEntry } from './describe-entry.js';
+import { entryEvent, describeChange } from './describe-entry.js';
 import { MetadataJournal, type JournalStep } from './metadata-journal.js';
 
 export interface LogReplicaOptions {
@@ -57,7 +57,7 @@ export interface LogReplicaOptions {
 }
 
 /** Computes the next state, and a message for each epoch. */
-type Advance = Steps<JournalStep<readonly string[]>>;
+type Advance = Steps<JournalStep<readonly NewEvent[]>>;
 
 /**
  * This node's replica of the metadata log. It votes, applies committed entries in order and
@@ -179,7 +179,7 @@ export class LogReplica {
     const audited: (readonly [MetadataEntry, string])[] = [];
     await this.#advance(function* (before) {
       let state = before;
-      const applied: string[] = [];
+      const applied: NewEvent[] = [];
       for (const entry of entries) {
         checkSame(entry, state);
         if (entry.epoch !== epochOf(state.log) + 1) continue;
@@ -188,7 +188,7 @@ export class LogReplica {
           yield* each(state.log.state?.members ?? [], tokensAfter(entry.change.moves));
         state = learn(state, entry);
         assert(state.log.state !== undefined, 'a log with an entry has a state');
-        applied.push(describeEntry(state.log.state, entry));
+        applied.push(entryEvent(state.log.state, entry));
         audited.push([entry, describeChange(state.log.state, entry)]);
       }
       const log = yield* trimLog(state.log, LIMITS.metadataEntriesKept);
@@ -209,10 +209,11 @@ export class LogReplica {
       if (clusterId !== snapshot.clusterId)
         throw new KvError('KV_CLUSTER_MISMATCH', 'received a snapshot of another cluster');
       yield* snapshotOf(snapshot).steps();
-      const note = `epoch ${snapshot.epoch}: installed from a snapshot`;
+      const message = `epoch ${snapshot.epoch}: installed from a snapshot`;
+      const event = { kind: 'metadata', severity: 'info', reason: 'entry', message } as const;
       return {
         state: { log: logFromSnapshot(snapshot), acceptor: FRESH_ACCEPTOR },
-        result: [note],
+        result: [event],
       };
     });
   }
@@ -256,7 +257,7 @@ export class LogReplica {
   }
 
   async #advance(change: (state: VoterState) => Advance): Promise<void> {
-    let applied: readonly string[];
+    let applied: readonly NewEvent[];
     try {
       applied = await this.#journal.update((state) =>
         inTurns(this.#options.clock, this.#withView(change(state))),
@@ -266,8 +267,7 @@ export class LogReplica {
       if (error instanceof KvError && !isOfTheDisk(error)) this.#options.onFatal(error);
       throw error;
     }
-    for (const message of applied)
-      this.#options.events.emit({ kind: 'metadata', severity: 'info', message });
+    for (const event of applied) this.#options.events.emit(event);
     if (applied.length > 0) this.#publish();
   }
 

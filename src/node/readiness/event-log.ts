@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import type { EventSink, EventsQuery, EventView } from '../../core/views/event-views.js';
+import type { EventSink, EventsQuery, EventView, NewEvent } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { RingBuffer } from '../../stdx/ring-buffer.js';
@@ -21,7 +21,7 @@ export class EventLog implements EventSink {
     this.#node = node;
   }
 
-  emit(event: Pick<EventView, 'kind' | 'severity' | 'message'>): void {
+  emit(event: NewEvent): void {
     this.#sequence += 1;
     this.#events.push({
       sequence: this.#sequence,

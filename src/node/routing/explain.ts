@@ -32,11 +32,13 @@ export function unavailable(
 ): KvError {
   const members = group.members.map((member) => liveness[member]!);
   const states = members.map(describeLiveness).join(', ');
-  return new KvError(
-    'KV_UNAVAILABLE',
-    `unavailable: ${operation} needs ${describeNeed(group)}, ${areAlive(aliveIn(group, liveness))} (${states})`,
-    { outcome: 'not_applied', replicas: members.map(reportLiveness), hints: ['kv status'] },
-  );
+  const brief = `${operation} needs ${describeNeed(group)}, ${areAlive(aliveIn(group, liveness))}`;
+  return new KvError('KV_UNAVAILABLE', `unavailable: ${brief} (${states})`, {
+    brief,
+    outcome: 'not_applied',
+    replicas: members.map(reportLiveness),
+    hints: ['kv status'],
+  });
 }
 
 /**

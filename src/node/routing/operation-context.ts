@@ -102,6 +102,6 @@ export function traceSkipped(
   for (const [replica, { nodeId }] of plan.replicas.entries()) {
     if (alive[replica] === true) continue;
     const { name, state } = router.livenessOf(nodeId);
-    trace.note(name, what, `not sent: ${state}`);
+    trace.unsent(name, what, state);
   }
 }

@@ -35,13 +35,13 @@ export function findRoute(context: OperationContext, query: RouteQuery): Route |
   const short = requirement.level === 'any' ? undefined : findUnavailable(requirement, alive);
   const route = { planCache, namespace, plan, requirement, writeBack, preferred, alive };
   if (short === undefined) return route;
-  const { code, message, replicas, hints } = unavailable(
+  const { code, message, brief, replicas, hints } = unavailable(
     query.operation,
     short,
     context.router.replicaLiveness(plan),
   );
   const levels = levelHints(route, query.operation, alive);
-  return new KvError(code, message, { replicas, hints: [...levels, ...hints] });
+  return new KvError(code, message, { brief, replicas, hints: [...levels, ...hints] });
 }
 
 /** Builds the refusal of a read at level `any`. */

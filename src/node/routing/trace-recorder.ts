@@ -35,6 +35,12 @@ export class TraceRecorder {
     this.#steps.push({ node, what, startMs: this.#sinceStart(), tookMs: undefined, note });
   }
 
+  /** Records that nothing was sent to a replica, which is in this state. */
+  unsent(node: string, what: string, state: string): void {
+    const [startMs, note] = [this.#sinceStart(), `not sent: ${state}`];
+    this.#steps.push({ node, what, startMs, tookMs: undefined, note, unsent: true });
+  }
+
   /** Returns the trace recorded so far. */
   finish(summary: TraceSummary): TraceView {
     return { ...summary, tookMs: this.#sinceStart(), steps: [...this.#steps] };

@@ -4,8 +4,10 @@ import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { isRevoked } from '../../core/security/certificate-times.js';
 import { certsSinceOf, type SecurityStage } from '../../core/security/security-state.js';
-import { TLS_REQUIRED_MESSAGE } from '../../core/security/tls-required.js';
+import { tlsRequired } from '../../core/security/tls-required.js';
 import type { PeerRules } from '../../env/tls.js';
+
+const HINTS = ['kv help cert node'];
 
 /** Decides which peers to accept, from the stage and the revocations in the metadata log. */
 export function peerRules(
@@ -27,22 +29,24 @@ export function peerRules(
       if (certificate === undefined) {
         // At `optional` the members dial with TLS, so they could never reach a new node without TLS.
         const isAccepted = stage() === 'off' || (allows(undefined) && member !== undefined);
-        return isAccepted ? undefined : forbidden(TLS_REQUIRED_MESSAGE);
+        return isAccepted ? undefined : tlsRequired(HINTS);
       }
       const { name } = certificate;
       if (sender.name !== name || (member?.formerName ?? member?.name ?? name) !== name)
-        return forbidden(`the certificate of ${name} was presented for another node`);
+        return new KvError(
+          'KV_FORBIDDEN',
+          `the certificate of ${name} was presented for another node`,
+          { reason: 'wrong-name', hints: HINTS },
+        );
       if (allows(certificate)) return undefined;
       // A removed node stops only when it gets this code.
-      return (state && refuseRetired(state, member)) ?? forbidden(revokedText(name));
+      return (state && refuseRetired(state, member)) ?? revoked(name);
     },
   };
 }
 
-export function revokedText(name: string): string {
-  return `the certificate of ${name} was revoked: issue and install a new one`;
-}
-
-export function forbidden(message: string): KvError {
-  return new KvError('KV_FORBIDDEN', message, { hints: ['kv help cert node'] });
+/** Builds the refusal of a node whose certificate was revoked. */
+export function revoked(name: string): KvError {
+  const message = `the certificate of ${name} was revoked: issue and install a new one`;
+  return new KvError('KV_FORBIDDEN', message, { reason: 'revoked', subject: name, hints: HINTS });
 }

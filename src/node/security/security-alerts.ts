@@ -1,4 +1,8 @@
-import { CERTIFICATE_FAULTS, expirySeverity } from '../../core/security/certificate-times.js';
+import {
+  isExpiry,
+  CERTIFICATE_FAULTS,
+  expirySeverity,
+} from '../../core/security/certificate-times.js';
 import {
   authorityUses,
   certificateFaults,
@@ -53,7 +57,7 @@ function nodeAlerts({ name, certificate, loadError }: NamedSecurity, atMs: numbe
 export function invalidCertificateAlerts(nodes: readonly NodeView[]): AlertView[] {
   const texts: Readonly<Record<string, string>> = CERTIFICATE_FAULTS;
   return [...certificateFaults(nodes)]
-    .filter(([, fault]) => !fault.endsWith('expired'))
+    .filter(([, fault]) => !isExpiry(fault))
     .map(([node, fault]) => ({
       severity: 'bad',
       code: 'KV_CERT_INVALID',

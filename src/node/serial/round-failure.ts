@@ -1,4 +1,4 @@
-import { KvError, type ErrorCode } from '../../core/errors.js';
+import { withClause, KvError, type ErrorCode } from '../../core/errors.js';
 import { describeNeed, describeReports, type OperationKind } from '../routing/explain.js';
 import { outcomesOf } from '../routing/operation-context.js';
 import { reportOutcomes } from '../routing/replica-outcome.js';
@@ -52,22 +52,21 @@ export function timeoutOf(operation: OperationKind, round: Round | undefined): K
 
 /** Adds to a write's error whether the write may still apply. */
 export function withOutcome(error: KvError, mayApply: boolean): KvError {
-  const { code, message, replicas, hints } = error;
+  const { code, message, brief, replicas, hints } = error;
   if (!mayApply)
-    return code === 'KV_WRITE_TIMEOUT'
-      ? new KvError(code, `${message}; this attempt was not applied`, { replicas, hints })
-      : error;
+    return code === 'KV_WRITE_TIMEOUT' ? withClause(error, 'this attempt was not applied') : error;
   return new KvError(
     code === 'KV_DISK_FULL' || code === 'KV_OVERLOADED' ? code : 'KV_WRITE_TIMEOUT',
     `${message}; it may still apply`,
-    { outcome: 'unknown', replicas, hints },
+    { outcome: 'unknown', brief, replicas, hints },
   );
 }
 
 function explain(code: ErrorCode, title: string, { context, voters, poll }: Round): KvError {
   const replicas = reportOutcomes(outcomesOf(context, poll), true);
-  const needs = voters.requirement.groups.map(describeNeed).join(' and ');
-  return new KvError(code, `${title}: serial needs ${needs} (${describeReports(replicas)})`, {
+  const brief = `serial needs ${voters.requirement.groups.map(describeNeed).join(' and ')}`;
+  return new KvError(code, `${title}: ${brief} (${describeReports(replicas)})`, {
+    brief,
     replicas,
     hints: ['kv status'],
   });

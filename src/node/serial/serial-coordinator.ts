@@ -6,6 +6,7 @@ import {
   type ClientRequest,
   type ClientResult,
   type WriteRequest,
+  withWarnings,
 } from '../../core/operations.js';
 import { partitionOf, tokenOf } from '../../core/ring/token.js';
 import type { PartitionRange } from '../../core/serial/serial-messages.js';
@@ -323,18 +324,21 @@ export class SerialCoordinator {
       .map(({ nodeId }) => router.nameOf(nodeId));
     const idExpiresAtMs = userIdOf(request) === undefined ? undefined : untilMs;
     if (repeated) this.#parts.counters.repeated.inc();
-    return {
-      kind: 'written',
-      version,
-      acks,
-      coordinator,
-      tookMs,
+    return withWarnings(
+      {
+        kind: 'written',
+        version,
+        acks,
+        coordinator,
+        tookMs,
+        warnings: [],
+        trace,
+        sums,
+        repeated,
+        idExpiresAtMs,
+      },
       warnings,
-      trace,
-      sums,
-      repeated,
-      idExpiresAtMs,
-    };
+    );
   }
 }
 

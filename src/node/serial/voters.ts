@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import type { WriteWarning } from '../../core/operations.js';
 import { homeAfter } from '../../core/rebalance/planned-state.js';
 import type { IsQuorum } from '../../core/serial/paxos-rules.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
@@ -17,7 +18,7 @@ export interface Voters {
   readonly isVoter: readonly boolean[];
   readonly preferred: readonly number[] | undefined;
   readonly isQuorum: IsQuorum;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WriteWarning[];
 }
 
 const known = new WeakMap<ReplicaPlan, Voters>();
@@ -50,7 +51,7 @@ export function votersOf(
     ),
     preferred: countingTwice(plan, requirement),
     isQuorum: (passes) => meets(requirement, passes),
-    warnings: shortfall === undefined ? [] : [shortfall],
+    warnings: shortfall === undefined ? [] : [{ code: 'KV_FEWER_COPIES', message: shortfall }],
   };
   known.set(plan, voters);
   return voters;

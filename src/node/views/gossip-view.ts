@@ -72,6 +72,7 @@ function gossipNode(
     liveness,
     forMs: self ? (report?.uptimeMs ?? 0) : (peerLiveness?.forMs ?? 0),
     reason: peerLiveness?.reason ?? '',
+    hasLeft: peerLiveness?.hasLeft,
     boot: peerLiveness?.boot ?? report?.boot ?? 0,
     heartbeat: peerLiveness?.heartbeat ?? 0,
     heartbeatAgeMs: self ? 0 : (peerLiveness?.heartbeatAgeMs ?? 0),

@@ -12,6 +12,9 @@ import {
   SegmentReader,
 } from '../../store/api/format.js';
 
+/** What `verifySegment` returns for a segment that does not exist. */
+export const MISSING = 'is missing';
+
 /**
  * Checks a segment's header, frames and values, whose checksums cover every byte. Returns the first
  * damage, worded to follow the file's name, or undefined.
@@ -25,10 +28,10 @@ export async function verifySegment(
   try {
     const check = async (content: Content) => ({ damage: await damageIn(content, segment) });
     const found = await store.read(name, check, { isUncached: true });
-    return found === undefined ? 'is missing' : found.damage;
+    return found === undefined ? MISSING : found.damage;
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
-    if (isMissing(error.cause)) return 'is missing';
+    if (isMissing(error.cause)) return MISSING;
     if (errorCode(error.cause) === 'EIO') return 'has an unreadable block';
     if (error.code !== 'KV_BACKUP_DAMAGED') throw error;
     return error.message.replace(`${store.locate(name)} `, '');

@@ -3,7 +3,7 @@ import { isName } from '../../core/metadata/names.js';
 import { Caller } from '../../core/security/caller.js';
 import type { RoutedProof } from '../../core/security/rights.js';
 import { parseProof, proofText } from '../../core/security/routed-caller.js';
-import { TLS_REQUIRED_MESSAGE } from '../../core/security/tls-required.js';
+import { tlsRequired } from '../../core/security/tls-required.js';
 import type { Credentials } from '../../env/caller-access.js';
 import type { Clock } from '../../env/clock.js';
 import { credentialsIn, hasPassword, type CallerSource } from '../../server/login/authenticator.js';
@@ -66,7 +66,7 @@ export class RouterAuthenticator implements CallerSource {
       return this.#withPassword(connection, credentials, rights);
     // In a cluster without security, the password may be meant for a proxy.
     if (credentials !== undefined && rights.cluster.stage !== 'off')
-      return failed(connection, new KvError('KV_FORBIDDEN', TLS_REQUIRED_MESSAGE));
+      return failed(connection, tlsRequired());
     return this.#withoutPassword(connection, rights);
   }
 

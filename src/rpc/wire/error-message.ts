@@ -1,4 +1,6 @@
+import { ERROR_REASONS, type ErrorFacts } from '../../core/error-reasons.js';
 import { isErrorCode, KvError, type Outcome } from '../../core/errors.js';
+import { olderErrorFacts } from '../../core/older-sentences.js';
 import { Error as ErrorMessage, Outcome as WireOutcome } from '../../generated/kv/v1/kv.js';
 import { boundedText } from '../../stdx/nearest.js';
 import { traceFromMessage } from './trace-message.js';
@@ -39,6 +41,10 @@ export function errorToMessage(error: KvError): ErrorMessage {
     trace: trace && { ...trace, steps: trace.steps.slice(-TRACE_STEPS) },
     retryAfterMs: error.retryAfterMs,
     limitScope: error.limitScope,
+    reason: error.reason ?? '',
+    subject: error.subject,
+    brief: error.brief,
+    highestBoot: error.highestBoot,
   };
 }
 
@@ -61,21 +67,31 @@ export function errorFromMessage(message: ErrorMessage): KvError {
     trace: message.trace && traceFromMessage(message.trace),
     retryAfterMs: message.retryAfterMs,
     limitScope: LIMIT_SCOPES.find((scope) => scope === message.limitScope),
+    ...factsIn(message),
   };
   if (isErrorCode(message.code)) return new KvError(message.code, message.message, options);
   return new KvError('KV_INTERNAL', `${message.code}: ${message.message}`, options);
 }
 
+/** A reason from a later release counts as none. */
+function factsIn(message: ErrorMessage): ErrorFacts {
+  if (message.reason === undefined) return olderErrorFacts(message);
+  const { subject, brief, highestBoot } = message;
+  const reason = ERROR_REASONS.find((one) => one === message.reason);
+  return { reason, subject, brief, highestBoot };
+}
+
 /** Encodes an Error message for a trailer. It halves the lists and the text until the error fits. */
 export function encodeError(error: KvError): Buffer {
   const whole = errorToMessage(error);
-  const { message, replicas, hints, trace } = whole;
+  const { message, brief, replicas, hints, trace } = whole;
   let bytes = ErrorMessage.encode(whole).finish();
   for (let share = 1 / 2; bytes.length > TRAILER_BYTES && share > 1 / 256; share /= 2) {
     const kept = Math.floor(share * TRACE_STEPS);
     bytes = ErrorMessage.encode({
       ...whole,
       message: boundedText(message, share * 2 * TRAILER_BYTES),
+      brief: brief && boundedText(brief, share * TRAILER_BYTES),
       replicas: replicas.slice(0, kept),
       hints: hints.filter((hint) => hint.length < share * TRAILER_BYTES).slice(0, kept),
       trace: trace && { ...trace, steps: kept === 0 ? [] : trace.steps.slice(-kept) },

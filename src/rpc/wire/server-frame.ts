@@ -96,6 +96,7 @@ function writeResult(writer: ProtoWriter, result: ClientResult): void {
     writer.version(5, result.version);
     for (const name of result.acks) writer.stringAlways(9, name);
     for (const warning of result.warnings) writer.stringAlways(10, warning);
+    if (result.warningCodes) for (const code of result.warningCodes) writer.stringAlways(23, code);
     const serial = serialToMessage(result);
     if (serial !== undefined) writer.bytesAlways(15, SerialResult.encode(serial).finish());
     if (result.overwrittenBy !== undefined) writer.version(20, result.overwrittenBy);
@@ -144,6 +145,7 @@ interface ResultFields {
   tookMs: number;
   acks: string[];
   warnings: string[];
+  warningCodes: string[] | undefined;
   trace: Uint8Array | undefined;
   error: Uint8Array | undefined;
   context: Uint8Array | undefined;
@@ -170,6 +172,7 @@ function readResult(reader: ProtoReader): OpResult {
     tookMs: 0,
     acks: [],
     warnings: [],
+    warningCodes: undefined,
     trace: undefined,
     error: undefined,
     context: undefined,
@@ -240,6 +243,9 @@ function readResultField(reader: ProtoReader, tag: number, fields: ResultFields)
     case 178:
       fields.snapshot = reader.bytes();
       return;
+    case 186:
+      (fields.warningCodes ??= []).push(reader.string());
+      return;
     default:
       readHotKeyField(reader, tag, fields);
   }
@@ -292,9 +298,11 @@ function resultOf(fields: ResultFields): ClientResult | KvError {
       return { etag, notModified, ageMs, lifeMs, ...read };
     }
     case WRITTEN: {
-      const { acks, warnings } = fields;
+      const { acks, warnings, warningCodes } = fields;
       if (version === undefined) throw new BadFrame('a write result without a version');
-      return { kind: 'written', version, acks, coordinator, tookMs, warnings, trace };
+      const kind = 'written';
+      const written = { kind, version, acks, coordinator, tookMs, warnings, trace } as const;
+      return warningCodes === undefined ? written : { warningCodes, ...written };
     }
     case FAILED:
       if (fields.error === undefined) throw new BadFrame('a failed result without an error');

@@ -226,6 +226,7 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
       throw new KvError(
         'KV_USAGE',
         `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replace-and-forget, replicate, rebalance, set-racks, discard, commit, pause, resume, cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
+        { reason: 'unknown-action' },
       );
   }
 }

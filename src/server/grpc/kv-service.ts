@@ -142,6 +142,7 @@ function writeResponse(result: ClientResult): WriteResponse {
     coordinator,
     tookMs,
     warnings,
+    warningCodes: result.warningCodes ?? [],
     trace,
     context: result.context,
     serial: serialToMessage(result),

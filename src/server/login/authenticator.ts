@@ -3,7 +3,7 @@ import { isName } from '../../core/metadata/names.js';
 import { Caller, type MetadataSource } from '../../core/security/caller.js';
 import { findUser, type Proof } from '../../core/security/rights.js';
 import { stageOf } from '../../core/security/security-state.js';
-import { TLS_REQUIRED_MESSAGE } from '../../core/security/tls-required.js';
+import { tlsRequired } from '../../core/security/tls-required.js';
 import type { Credentials } from '../../env/caller-access.js';
 import type { Clock } from '../../env/clock.js';
 import type { Inbound } from '../tls/tls-inbound.js';
@@ -41,7 +41,7 @@ export class Authenticator implements CallerSource {
     if (!connection.tls) {
       // In a cluster without security, the header may be meant for a proxy.
       if (stageOf(this.#parts.metadata()) === 'off') return this.#withoutPassword(connection);
-      return this.#callerAt(connection, failed(TLS_REQUIRED_MESSAGE));
+      return this.#callerAt(connection, { kind: 'failed', error: tlsRequired() });
     }
     const last = this.#lastLogin.get(connection);
     if (last?.header === header && last.caller.isAccepted()) return last.caller;
@@ -81,14 +81,13 @@ export class Authenticator implements CallerSource {
     const metadata = this.#parts.metadata();
     if (metadata === undefined)
       return { kind: 'failed', error: new KvError('KV_NOT_READY', 'the node is starting') };
-    const wrong = 'wrong user name or password';
-    if (!isName(name)) return failed(wrong);
+    if (!isName(name)) return wrongPassword();
     // An unknown name may be a password typed in the wrong place, so it is never passed on.
     const { name: user, password: stored } = findUser(metadata, name) ?? {};
     try {
       const login = { user: name, password, host };
       const matches = await this.#parts.passwords.verify(login, stored);
-      if (!matches || stored === undefined) return failed(wrong, user);
+      if (!matches || stored === undefined) return wrongPassword(user);
       return { kind: 'password', user: name, salt: stored.salt };
     } catch (error) {
       return { kind: 'failed', user, error: asKvError(error) };
@@ -119,9 +118,13 @@ function proofOf({ certificate, certificateError, tls }: Inbound): Proof {
 
 function badCertificate(problem: string): Proof {
   const message = `the node refused this client: ${problem}. Check --cert, or ask an admin for a new certificate`;
-  return failed(message);
+  const error = new KvError('KV_FORBIDDEN', message, { reason: 'bad-certificate', brief: problem });
+  return { kind: 'failed', error };
 }
 
-function failed(message: string, user?: string): Extract<Proof, { kind: 'failed' }> {
-  return { kind: 'failed', user, error: new KvError('KV_FORBIDDEN', message) };
+function wrongPassword(user?: string): Extract<Proof, { kind: 'failed' }> {
+  const error = new KvError('KV_FORBIDDEN', 'wrong user name or password', {
+    reason: 'wrong-password',
+  });
+  return { kind: 'failed', user, error };
 }

@@ -1,4 +1,5 @@
 import { GOSSIP_LIMITS, scaledMs } from '../../core/gossip-limits.js';
+import { olderHasLeft } from '../../core/older-sentences.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { GossipNodeView } from '../../core/views/gossip-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
@@ -104,8 +105,8 @@ function stepsOf(state: State, tick: WatchTick, peer: GossipNodeView): readonly 
 }
 
 /** Whether the peer was marked down without a silence before it. */
-function hasLeft({ liveness, reason }: GossipNodeView): boolean {
-  return liveness === 'down' && !reason.includes('probe');
+function hasLeft(peer: GossipNodeView): boolean {
+  return peer.liveness === 'down' && (peer.hasLeft ?? olderHasLeft(peer.reason));
 }
 
 /** Gives the time from the first node's verdict to the last one's. */

@@ -1,11 +1,12 @@
 import type { EventView } from '../../core/views/event-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { formatSize } from '../../stdx/size.js';
-import { namesText } from '../../stdx/wording.js';
+import { withoutLabel, namesText } from '../../stdx/wording.js';
 import { adviceLine } from '../advice-line.js';
 import { allJobs, jobRows, type JobRow } from '../job-rows.js';
 import { bodyArea, type Area } from '../layout.js';
 import { clean, clip, joinFitting, span, type Line } from '../line.js';
+import { eventFacts } from '../rows.js';
 import { shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
 import { ratesOf } from '../tracks.js';
@@ -121,7 +122,7 @@ function headLine(state: State, status: StatusView, width: number): Line {
 /** Shows the latest plan event, because the status does not include finished plans. */
 function lastPlan(events: readonly EventView[]): Line {
   const last = pastEvents(events).at(-1);
-  return last === undefined ? [] : [span(clean(last.message.replace(EPOCH, '')), 'dim')];
+  return last === undefined ? [] : [span(clean(withoutLabel(last.message)), 'dim')];
 }
 
 function stagedText(count: number): string {
@@ -142,15 +143,11 @@ function emptyLines(state: State, area: Area, theme: Theme): readonly Line[] {
   return [...texts, ...eventLines(past, section, 'history')];
 }
 
-/** The prefix of metadata log events. */
-const EPOCH = /^epoch \d+: /;
-const OF_PLAN = /^epoch \d+: plan \d/;
-
 /** Returns plan events, deduplicated across nodes. */
 function pastEvents(events: readonly EventView[]): readonly EventView[] {
   const first = new Map<string, EventView>();
   for (const event of events) {
-    const isOfPlan = event.kind === 'metadata' && OF_PLAN.test(event.message);
+    const isOfPlan = event.kind === 'metadata' && eventFacts(event).reason === 'plan';
     if (isOfPlan && !first.has(event.message)) first.set(event.message, event);
   }
   return [...first.values()];

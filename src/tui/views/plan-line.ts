@@ -1,3 +1,4 @@
+import { planProgress } from '../../core/rebalance/plan-progress.js';
 import { changesText, planParts, waitingText } from '../../wording/plan-text.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { clean, clip, joinFitting, lineWidth, span, type Line } from '../line.js';
@@ -17,7 +18,7 @@ export function planLine(
   const [head = '', step = '', ...rest] = planParts(plan, reports).map(clean);
   // The wait reason may be long, so it comes last and is truncated. Other parts are dropped if they
   // do not fit.
-  const share = rest[0]?.endsWith('% done') === true ? rest[0] : '';
+  const share = planProgress(plan, reports).share === undefined ? '' : (rest[0] ?? '');
   const why = rest.slice(share === '' ? 0 : 1).join(', ');
   const parts: readonly Line[] = [
     [span(head, 'bold'), span(`: ${clean(changesText(plan.changes))}`)],

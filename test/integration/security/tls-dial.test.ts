@@ -20,7 +20,7 @@ import { connect } from '../../../src/client/grpc/connect.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
 import { KvError } from '../../../src/core/errors.js';
-import { TLS_REQUIRED_MESSAGE } from '../../../src/core/security/tls-required.js';
+import { tlsRequired } from '../../../src/core/security/tls-required.js';
 import { AdminService } from '../../../src/generated/kv/v1/admin.js';
 import { Connection } from '../../../src/rpc/connection.js';
 import { DialCredentials } from '../../../src/rpc/dial-credentials.js';
@@ -162,7 +162,7 @@ describe('a client that dials with TLS', () => {
 
   it("lets a peer check the certificate's subject instead of the host", async () => {
     const { port } = await serve(createSecureServer(n1));
-    let problem: string | undefined = 'it is not n2';
+    let problem: { message: string } | undefined = { message: 'it is not n2' };
     const connection = new Connection({ host: '127.1', port }, systemEnv().clock, {
       security: () => ({ tls: { ca, checkServer: () => problem } }),
     });
@@ -185,7 +185,7 @@ describe('a client that dials with TLS', () => {
 
 describe('the security options', () => {
   it('are suggested by a node that requires TLS', async () => {
-    const node = await serve(createServer(), new KvError('KV_FORBIDDEN', TLS_REQUIRED_MESSAGE));
+    const node = await serve(createServer(), tlsRequired());
     await expect(connect([node])).rejects.toThrow(/^127.0.0.1:\d+ requires TLS\. Pass --ca/);
   });
 

@@ -3,7 +3,6 @@ import type { Hello } from '../../../src/core/messages.js';
 import { BACKDATE_MS } from '../../../src/core/security/certificate-times.js';
 import { stageOf, type SecurityStage } from '../../../src/core/security/security-state.js';
 import type { StageChanged, TlsReport } from '../../../src/core/security/security-views.js';
-import { isTlsRequired } from '../../../src/core/security/tls-required.js';
 import { RedialPacer } from '../../../src/env/redial-pacer.js';
 import type {
   LinkOptions,
@@ -160,7 +159,7 @@ class SimTls implements NodeTls {
     if (own === undefined) throw new Error('the transport has not started');
     const certificate = tls ? this.#loaded.at(-1) : undefined;
     const refused: PeerHandler['refused'] = (at, error, by) => {
-      if (isTlsRequired(error)) onTlsRequired?.();
+      if (error.reason === 'tls-required') onTlsRequired?.();
       else own.handler.refused(at, error, by);
     };
     const dialler = {

@@ -17,7 +17,7 @@ const [DC1, DC2] = [
 
 /** Three nodes in dc1 and two in dc2, behind firewalls that reject the dials in `blocked`. */
 async function twoCentres(blocked = new Set<string>()): Promise<BootedCluster> {
-  const error = new KvError('KV_UNREACHABLE', 'connection refused');
+  const error = new KvError('KV_UNREACHABLE', 'connection refused', { reason: 'refused' });
   const cluster = await BootedCluster.of(5, 1, (one) => {
     one.locationOf = (host) => ({ host, rack: 'r1', dc: DC2.includes(host) ? 'dc2' : 'dc1' });
     faultyLinks((link, run) => {

@@ -156,7 +156,7 @@ describe('a client that does not read', () => {
   it('may leave little unread without a login', async () => {
     const listener = new MemoryListener(cluster, 'n1');
     const client = listener.connect(() => {
-      throw new KvError('KV_FORBIDDEN', 'this node requires a login');
+      throw new KvError('KV_FORBIDDEN', 'this node requires a login', { reason: 'login-required' });
     });
     client.setReading(false);
     client.send(repeated(2_000, 'NOPE'));

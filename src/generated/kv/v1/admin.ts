@@ -991,6 +991,8 @@ export interface GossipNode {
   /** How many nodes report this node as up, and how many replied. */
   readonly upIn: number;
   readonly askedIn: number;
+  /** For a node that is down: whether it announced its stop or was removed. Absent before 0.5.0. */
+  readonly hasLeft?: boolean | undefined;
 }
 
 /** One node's liveness view of the cluster. */
@@ -1156,6 +1158,15 @@ export interface Event {
   /** One of: info, warn, bad. */
   readonly severity: string;
   readonly message: string;
+  /**
+   * For gossip events: up, suspect, down or restarted. For metadata events: plan or entry. Absent
+   * before 0.5.0.
+   */
+  readonly reason?:
+    | string
+    | undefined;
+  /** For gossip events: the node that the event is about. */
+  readonly subject?: string | undefined;
 }
 
 export interface StorageRequest {
@@ -8933,6 +8944,7 @@ function createBaseGossipNode(): GossipNode {
     self: false,
     upIn: 0,
     askedIn: 0,
+    hasLeft: undefined,
   };
 }
 
@@ -8985,6 +8997,9 @@ export const GossipNode: MessageFns<GossipNode> = {
     }
     if (message.askedIn !== 0) {
       writer.uint32(128).uint32(message.askedIn);
+    }
+    if (message.hasLeft !== undefined) {
+      writer.uint32(136).bool(message.hasLeft);
     }
     return writer;
   },
@@ -9128,6 +9143,14 @@ export const GossipNode: MessageFns<GossipNode> = {
             }
 
             message.askedIn = reader.uint32();
+            continue;
+          }
+          case 17: {
+            if (tag !== 136) {
+              break;
+            }
+
+            message.hasLeft = reader.bool();
             continue;
           }
         }
@@ -10452,7 +10475,7 @@ export const EventsResponse: MessageFns<EventsResponse> = {
 };
 
 function createBaseEvent(): Event {
-  return { sequence: 0, atMs: 0, node: "", kind: "", severity: "", message: "" };
+  return { sequence: 0, atMs: 0, node: "", kind: "", severity: "", message: "", reason: undefined, subject: undefined };
 }
 
 export const Event: MessageFns<Event> = {
@@ -10474,6 +10497,12 @@ export const Event: MessageFns<Event> = {
     }
     if (message.message !== "") {
       writer.uint32(50).string(message.message);
+    }
+    if (message.reason !== undefined) {
+      writer.uint32(58).string(message.reason);
+    }
+    if (message.subject !== undefined) {
+      writer.uint32(66).string(message.subject);
     }
     return writer;
   },
@@ -10537,6 +10566,22 @@ export const Event: MessageFns<Event> = {
             }
 
             message.message = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.subject = reader.string();
             continue;
           }
         }

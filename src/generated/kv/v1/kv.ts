@@ -300,7 +300,11 @@ export interface WriteResponse {
    * Set if the write was merged with a concurrent write of a hot key. It is ordered just before
    * that write, which has this higher version, and `acks` are those of that write.
    */
-  readonly overwrittenBy?: Uint8Array | undefined;
+  readonly overwrittenBy?:
+    | Uint8Array
+    | undefined;
+  /** The code of each warning, from docs/errors.md. Empty before 0.5.0. */
+  readonly warningCodes: readonly string[];
 }
 
 export interface SerialResult {
@@ -401,6 +405,7 @@ export interface OpResult {
   readonly tookMs: number;
   readonly acks: readonly string[];
   readonly warnings: readonly string[];
+  readonly warningCodes: readonly string[];
   readonly trace?: Trace | undefined;
   readonly error?: Error | undefined;
   readonly context?: Uint8Array | undefined;
@@ -449,7 +454,26 @@ export interface Error {
     | number
     | undefined;
   /** For KV_RATE_LIMITED, the limit that was reached. One of: namespace, key. */
-  readonly limitScope?: string | undefined;
+  readonly limitScope?:
+    | string
+    | undefined;
+  /**
+   * Tells apart the errors of one code; see docs/protocol.md. Empty if the code says it all, and
+   * absent before 0.5.0.
+   */
+  readonly reason?:
+    | string
+    | undefined;
+  /** The node or address that the reason is about. */
+  readonly subject?:
+    | string
+    | undefined;
+  /** The message without its title, list of replicas and advice. */
+  readonly brief?:
+    | string
+    | undefined;
+  /** For KV_ROLLED_BACK and KV_CLONE: the highest boot that the node is known to have reached. */
+  readonly highestBoot?: number | undefined;
 }
 
 /** The first condition that did not hold, and the state of its key. */
@@ -491,6 +515,8 @@ export interface TraceStep {
   /** Absent if the step did not finish. */
   readonly tookMs?: number | undefined;
   readonly note: string;
+  /** The replica was not alive, so nothing was sent to it. Absent before 0.5.0. */
+  readonly unsent?: boolean | undefined;
 }
 
 export interface ScanRequest {
@@ -1812,6 +1838,7 @@ function createBaseWriteResponse(): WriteResponse {
     context: undefined,
     serial: undefined,
     overwrittenBy: undefined,
+    warningCodes: [],
   };
 }
 
@@ -1843,6 +1870,9 @@ export const WriteResponse: MessageFns<WriteResponse> = {
     }
     if (message.overwrittenBy !== undefined) {
       writer.uint32(74).bytes(message.overwrittenBy);
+    }
+    for (const v of message.warningCodes) {
+      writer.uint32(82).string(v!);
     }
     return writer;
   },
@@ -1930,6 +1960,14 @@ export const WriteResponse: MessageFns<WriteResponse> = {
             }
 
             message.overwrittenBy = reader.bytes();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.warningCodes.push(reader.string());
             continue;
           }
         }
@@ -2504,6 +2542,7 @@ function createBaseOpResult(): OpResult {
     tookMs: 0,
     acks: [],
     warnings: [],
+    warningCodes: [],
     trace: undefined,
     error: undefined,
     context: undefined,
@@ -2550,6 +2589,9 @@ export const OpResult: MessageFns<OpResult> = {
     }
     for (const v of message.warnings) {
       writer.uint32(82).string(v!);
+    }
+    for (const v of message.warningCodes) {
+      writer.uint32(186).string(v!);
     }
     if (message.trace !== undefined) {
       Trace.encode(message.trace, writer.uint32(90).fork()).join();
@@ -2683,6 +2725,14 @@ export const OpResult: MessageFns<OpResult> = {
             message.warnings.push(reader.string());
             continue;
           }
+          case 23: {
+            if (tag !== 186) {
+              break;
+            }
+
+            message.warningCodes.push(reader.string());
+            continue;
+          }
           case 11: {
             if (tag !== 90) {
               break;
@@ -2805,6 +2855,10 @@ function createBaseError(): Error {
     trace: undefined,
     retryAfterMs: undefined,
     limitScope: undefined,
+    reason: undefined,
+    subject: undefined,
+    brief: undefined,
+    highestBoot: undefined,
   };
 }
 
@@ -2842,6 +2896,18 @@ export const Error: MessageFns<Error> = {
     }
     if (message.limitScope !== undefined) {
       writer.uint32(90).string(message.limitScope);
+    }
+    if (message.reason !== undefined) {
+      writer.uint32(98).string(message.reason);
+    }
+    if (message.subject !== undefined) {
+      writer.uint32(106).string(message.subject);
+    }
+    if (message.brief !== undefined) {
+      writer.uint32(114).string(message.brief);
+    }
+    if (message.highestBoot !== undefined) {
+      writer.uint32(120).uint64(message.highestBoot);
     }
     return writer;
   },
@@ -2945,6 +3011,38 @@ export const Error: MessageFns<Error> = {
             }
 
             message.limitScope = reader.string();
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.subject = reader.string();
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.brief = reader.string();
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.highestBoot = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3275,7 +3373,7 @@ export const Trace: MessageFns<Trace> = {
 };
 
 function createBaseTraceStep(): TraceStep {
-  return { node: "", what: "", startMs: 0, tookMs: undefined, note: "" };
+  return { node: "", what: "", startMs: 0, tookMs: undefined, note: "", unsent: undefined };
 }
 
 export const TraceStep: MessageFns<TraceStep> = {
@@ -3294,6 +3392,9 @@ export const TraceStep: MessageFns<TraceStep> = {
     }
     if (message.note !== "") {
       writer.uint32(42).string(message.note);
+    }
+    if (message.unsent !== undefined) {
+      writer.uint32(48).bool(message.unsent);
     }
     return writer;
   },
@@ -3349,6 +3450,14 @@ export const TraceStep: MessageFns<TraceStep> = {
             }
 
             message.note = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.unsent = reader.bool();
             continue;
           }
         }

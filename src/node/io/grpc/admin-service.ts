@@ -66,7 +66,9 @@ export async function serveForwarded(
 ): Promise<Uint8Array> {
   const method = ADMIN_METHODS.find(({ name }) => name === methodKey(call.method));
   if (method === undefined)
-    throw new KvError('KV_USAGE', `this node does not accept forwarded ${call.method} calls`);
+    throw new KvError('KV_USAGE', `this node does not accept forwarded ${call.method} calls`, {
+      reason: 'missing-method',
+    });
   const context = { admin, ms: remainingMs * HANDLER_SHARE, by: gate.admitForwarded(call) };
   const { requestDeserialize, responseSerialize } = withPreparedResponses(method.definition);
   try {

@@ -4,7 +4,6 @@ import { LIMITS } from '../../../core/limits.js';
 import type { Hello } from '../../../core/messages.js';
 import type { NodeId } from '../../../core/metadata/cluster-metadata.js';
 import { HandshakeError } from '../../../core/security/handshake-error.js';
-import { isTlsRequired } from '../../../core/security/tls-required.js';
 import type { Clock } from '../../../env/clock.js';
 import type { Random } from '../../../env/random.js';
 import { RedialPacer } from '../../../env/redial-pacer.js';
@@ -88,7 +87,7 @@ export class GrpcTransport implements Transport {
       hello: node.hello,
       admit: (remote: Hello) => node.handler.admit(remote),
       refused: (error: KvError, by?: Hello) => {
-        if (isTlsRequired(error)) options.onTlsRequired?.();
+        if (error.reason === 'tls-required') options.onTlsRequired?.();
         // `broken` reports a refused certificate, and only once.
         else if (error.code !== 'KV_FORBIDDEN') node.handler.refused(address, error, by);
       },

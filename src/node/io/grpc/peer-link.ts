@@ -222,7 +222,9 @@ export class GrpcPeerLink implements ReplaceableLink {
     const silence = this.#silence;
     if (silence === undefined || silence.count < SILENT_REQUESTS) return undefined;
     if (this.#env.clock.monotonicMs() - silence.lastMs > SILENCE_KEPT_MS) return undefined;
-    const error = new KvError('KV_UNREACHABLE', `${formatAddress(this.address)}: no response`);
+    const error = new KvError('KV_UNREACHABLE', `${formatAddress(this.address)}: no response`, {
+      reason: 'no-response',
+    });
     return { error, sinceMs: silence.firstMs };
   }
 

@@ -2,7 +2,8 @@ import type { DetailedPeerCertificate } from 'node:tls';
 import { KvError } from '../../../core/errors.js';
 import type { Hello } from '../../../core/messages.js';
 import { isName } from '../../../core/metadata/names.js';
-import { isTlsRequired } from '../../../core/security/tls-required.js';
+import { isExpiry } from '../../../core/security/certificate-times.js';
+import type { TlsProblem } from '../../../core/security/handshake-error.js';
 import type { PeerRules } from '../../../env/tls.js';
 import { authorityOf } from '../../../host/security/certificate-chain.js';
 import type { DialSecurity } from '../../../rpc/dial-credentials.js';
@@ -14,7 +15,7 @@ import {
 import type { TlsDirectory } from '../../../server/tls/tls-directory.js';
 import type { Inbound } from '../../../server/tls/tls-inbound.js';
 import type { Refusals } from '../../../server/tls/tls-refusals.js';
-import { revokedText } from '../peer-rules.js';
+import { revoked } from '../peer-rules.js';
 
 export type Sender = Pick<Hello, 'nodeId' | 'name'>;
 
@@ -81,20 +82,23 @@ export class PeerGate {
   /** Returns the checks for a new outbound connection. */
   dial(tls: boolean): PeerDial {
     let server: VerifiedCertificate | undefined;
-    const checkServer = (certificate: DetailedPeerCertificate): string | undefined => {
+    const checkServer = (certificate: DetailedPeerCertificate): TlsProblem | undefined => {
       const holder = holderOf(certificate);
-      if (holder === undefined) return 'the certificate names no node';
+      if (holder === undefined)
+        return { message: 'the certificate names no node', reason: 'wrong-name' };
       const authority = authorityOf(certificate, this.#parts.directory.current()?.ca ?? '');
-      if (authority === undefined) return 'the certificate is from another authority';
-      const isRevoked = this.#parts.rules()?.allows(holder) === false;
-      const problem = this.#notPeer(holder) ?? (isRevoked ? revokedText(holder.name) : undefined);
-      if (problem === undefined) server = { authority, ...holder };
-      return problem;
+      if (authority === undefined)
+        return { message: 'the certificate is from another authority', reason: 'untrusted' };
+      const message = this.#notPeer(holder);
+      if (message !== undefined) return { message, reason: 'wrong-name' };
+      if (this.#parts.rules()?.allows(holder) === false) return revoked(holder.name);
+      server = { authority, ...holder };
+      return undefined;
     };
-    const explainRejection = (): string =>
-      this.#parts.directory.fault()?.endsWith('expired')
-        ? "this node's certificate has expired"
-        : "the peer does not accept this node's certificate";
+    const explainRejection = (): TlsProblem =>
+      isExpiry(this.#parts.directory.fault())
+        ? { message: "this node's certificate has expired", reason: 'own-expired' }
+        : { message: "the peer does not accept this node's certificate", reason: 'own-untrusted' };
     return {
       security: () => {
         const files = tls ? this.#parts.directory.current() : undefined;
@@ -108,7 +112,7 @@ export class PeerGate {
   /** Reports once why TLS keeps this node from a peer. */
   dialFailed(address: string, error: KvError): void {
     const { directory, refusals } = this.#parts;
-    if (!isTlsRequired(error)) {
+    if (error.reason !== 'tls-required') {
       const why = error.message.startsWith(address)
         ? error.message
         : `${address}: ${error.message}`;

@@ -41,6 +41,7 @@ describe('the error text', () => {
     const {
       code,
       message,
+      brief,
       replicas: states,
     } = unavailable('write', all, [
       { name: 'n2', state: 'up', forMs: undefined },
@@ -48,6 +49,7 @@ describe('the error text', () => {
       { name: 'n4', state: 'down', forMs: 192_000 },
     ]);
     const error = new KvError(code, message, {
+      brief,
       replicas: states,
       hints: ['-c quorum', 'kv status'],
     });

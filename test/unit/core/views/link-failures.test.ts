@@ -2,15 +2,16 @@ import { Metadata, status } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
 import type { KvError } from '../../../../src/core/errors.js';
 import type { Hello } from '../../../../src/core/messages.js';
-import { TLS_REQUIRED_MESSAGE } from '../../../../src/core/security/tls-required.js';
+import { HandshakeError, type TlsProblem } from '../../../../src/core/security/handshake-error.js';
+import { tlsRequired } from '../../../../src/core/security/tls-required.js';
 import { linkFailureOf, remedyText } from '../../../../src/core/views/link-failures.js';
 import { refuseOtherNode } from '../../../../src/env/transport.js';
 import { cloneError, validateHello } from '../../../../src/node/identity/hello-validation.js';
-import { revokedText } from '../../../../src/node/security/peer-rules.js';
+import { revoked } from '../../../../src/node/security/peer-rules.js';
 import { connectionError } from '../../../../src/rpc/connection-error.js';
 import { certificateProblem, protocolProblem } from '../../../../src/rpc/handshake-problem.js';
 
-type Failure = Pick<KvError, 'code' | 'message'> | undefined;
+type Failure = KvError | undefined;
 
 const address = { host: 'db2', port: 7401 };
 const own: Hello = {
@@ -26,7 +27,7 @@ const hello = (other: Partial<Hello>): Failure =>
   });
 const dial = (details: string): Failure =>
   connectionError(address, { code: status.UNAVAILABLE, details, metadata: new Metadata() });
-const unreachable = (message: string): Failure => ({ code: 'KV_UNREACHABLE', message });
+const unreachable = (problem: TlsProblem): Failure => new HandshakeError('', problem);
 const handshake = { host: 'db2', address: 'db2:7401', nowMs: Date.UTC(2030, 0), isPeer: true };
 const certificate = (code: string, year: number): Failure => {
   const time = new Date(Date.UTC(year, 0)).toISOString();
@@ -46,10 +47,10 @@ it.each<[string, Failure]>([
   ['other-cluster', hello({ clusterId: 'd' })],
   ['identity', cloneError(own)],
   ['other-node', refuseOtherNode({ nodeId: '2', ...address }, own)],
-  ['own-revoked', { code: 'KV_FORBIDDEN', message: revokedText('n1') }],
-  ['revoked', unreachable(revokedText('n2'))],
-  ['revoked', { code: 'KV_FORBIDDEN', message: revokedText('n11') }],
-  ['own-no-tls', { code: 'KV_FORBIDDEN', message: TLS_REQUIRED_MESSAGE }],
+  ['own-revoked', revoked('n1')],
+  ['revoked', unreachable(revoked('n2'))],
+  ['revoked', revoked('n11')],
+  ['own-no-tls', tlsRequired()],
   ['no-tls', unreachable(protocolProblem({ code: 'ERR_SSL_WRONG_VERSION_NUMBER', ...handshake }))],
   ['expired', certificate('CERT_HAS_EXPIRED', 2029)],
   ['authority-expired', certificate('CERT_HAS_EXPIRED', 2031)],

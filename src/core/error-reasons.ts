@@ -1,0 +1,34 @@
+/**
+ * Tells apart the errors of one code that callers treat differently, so that no caller reads a
+ * message. The names cross the wire: add to them, but never rename one.
+ */
+export const ERROR_REASONS = [
+  // The connection failed.
+  ...['refused', 'unresolved', 'no-route', 'no-response', 'closed', 'not-kv', 'other-node'],
+  // The handshake failed. `own-` blames the certificate of the end that dials.
+  ...['no-tls', 'untrusted', 'own-untrusted', 'expired', 'own-expired', 'authority-expired'],
+  ...['not-yet-valid', 'wrong-name'],
+  // A peer was refused.
+  ...['revoked', 'other-history'],
+  // A caller was refused. A spare is a node that is not a member, so no range depends on it.
+  ...['tls-required', 'login-required', 'wrong-password', 'bad-certificate', 'bad-subject'],
+  ...['login-revoked', 'spare-revoked'],
+  // The node's release is too old for the request.
+  ...['missing-method', 'unknown-action', 'lacks-modes', 'lacks-limits', 'lacks-compression'],
+  ...['lacks-objects', 'lacks-hosts', 'lacks-in-place'],
+  // A file was refused.
+  ...['first-row-too-large', 'damaged-segment'],
+] as const;
+
+export type ErrorReason = (typeof ERROR_REASONS)[number];
+
+/** What callers need to know of an error besides its code. Each field is absent unless it applies. */
+export interface ErrorFacts {
+  readonly reason?: ErrorReason | undefined;
+  /** The node or address that the reason is about. */
+  readonly subject?: string | undefined;
+  /** The message without its title, list of replicas and advice, for callers that add their own. */
+  readonly brief?: string | undefined;
+  /** For KV_ROLLED_BACK and KV_CLONE: the highest boot that the node is known to have reached. */
+  readonly highestBoot?: number | undefined;
+}
