@@ -10,17 +10,21 @@ import { LEVEL_FLAGS, OUTPUT_FLAGS } from '../cli/flags.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { cleanText } from '../cli/output/show-key.js';
 import type { CommandClass } from '../cli/run-alone.js';
+import { CommandEditor } from '../cli/shell/command-editor.js';
 import { completions } from '../cli/shell/completions.js';
+import { expandPaths } from '../cli/shell/expand-paths.js';
 import { History } from '../cli/shell/history.js';
-import { scriptLines, typedLines } from '../cli/shell/line-sources.js';
-import { lineWords } from '../cli/shell/line-words.js';
+import { hasSubstitution, lineWords } from '../cli/shell/line-words.js';
+import { scriptCommands } from '../cli/shell/script-commands.js';
 import type { SharedConnection } from '../cli/shell/shared-connection.js';
 import { requireInput, reserveInput } from '../cli/shell/standard-input.js';
 import { knownLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import { asError } from '../stdx/as-error.js';
 import { quoted } from '../stdx/nearest.js';
+import { shellQuote, type ShellWord } from '../stdx/shell-words.js';
 import { readVariable } from '../stdx/variables.js';
+import { countOf } from '../stdx/wording.js';
 
 const OWN_HELP = `IN THE SHELL
   use NAMESPACE      select the namespace of later commands
@@ -36,11 +40,13 @@ export default class Shell extends ClientCommand {
   static override readonly summary =
     'run commands over one connection, with history and completion';
 
-  static override readonly description = `Type commands with or without "kv". Quotes and # work as in sh; there are no variables or pipes. \`use NAMESPACE\` and \`consistency LEVEL\` apply to later commands, as do the shell's flags. Tab completes, Ctrl-C stops a command, and \`exit\` or Ctrl-D leaves. If the node fails, the shell moves to another in its data centre.
+  static override readonly description = `Type commands with or without "kv". Quotes, backslashes and # work as in sh, so a quoted value can span lines. In the name of a file, ~, *, ? and [...] expand as in sh; keys and values never expand. There are no variables or pipes. \`use NAMESPACE\` and \`consistency LEVEL\` apply to later commands, as do the shell's flags. Tab completes, Ctrl-C stops a command, and \`exit\` or Ctrl-D leaves. If the node fails, the shell moves to another in its data centre.
 
-The history is in ~/.local/state/kv/history, and includes keys and values. It omits answers to prompts, mistyped commands, and lines that start with a space or mention a password or secret.
+Pasted text is taken as it is, including its tabs. A command whose exit code is not 0 ends the paste: the lines after it are dropped.
 
-A script, from FILE or a pipe, stops at the first command whose exit code is not 0, and exits with that code.`;
+The history is in ~/.local/state/kv/history, and includes keys and values. It omits answers to prompts, mistyped commands, commands of several lines, and lines that start with a space or mention a password or secret.
+
+A script, from FILE or a pipe, stops at the first command whose exit code is not 0, and exits with that code. With --keep-going, commands that depend on a failed \`use\` or \`consistency\` fail too.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -93,17 +99,16 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
   }
 
   async #runScript(script: Input, keepsGoing: boolean): Promise<number> {
-    let [number, failure] = [0, 0];
+    let failure = 0;
     // The launcher would exit with 0, although the rest of the script has not run.
     process.stdout.once('error', () => process.exit(EXIT.unread));
-    for await (const line of scriptLines(script)) {
-      number += 1;
-      const exit = await this.#execute(line);
+    for await (const { text, line } of scriptCommands(script)) {
+      const exit = await this.#execute(text);
       if (exit === 'leave') break;
       if (exit === EXIT.done) continue;
       failure ||= exit;
       const stops = !keepsGoing || exit === EXIT.interrupted;
-      const where = `line ${number} of ${cleanText(script.name)}`;
+      const where = `line ${line} of ${cleanText(script.name)}`;
       await this.note(`${stops ? 'stopped: ' : ''}${where} exited with ${exit}`);
       if (stops) return exit;
     }
@@ -130,15 +135,22 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
       if (!isHandled && ++interrupts > 1) process.exit(EXIT.interrupted);
       process.stderr.write(isHandled ? '\n' : '\npress Ctrl-C again to end the shell too\n');
     });
-    const prompt = (): string => `${this.#place()}> `;
-    for await (const lines of typedLines({ prompt, history: history.lines, completer }))
-      for (const line of lines) {
-        interrupts = 0;
-        const exit = await this.#execute(line);
-        if (exit === 'leave') return;
-        await history.add(line, exit);
-        if (exit === EXIT.interrupted) break;
-      }
+    const output = process.stderr.isTTY ? process.stderr : process.stdout;
+    const input = process.stdin;
+    const editor = new CommandEditor({ input, output, history: history.lines, completer });
+    for (;;) {
+      const line = await editor.read(`${this.#place()}> `);
+      interrupts = 0;
+      if (line === undefined) return;
+      const exit = await this.#execute(line);
+      if (exit === 'leave') return;
+      // The dashboard leaves the input unreferenced.
+      input.ref();
+      await history.add(line, exit);
+      const dropped = exit === EXIT.done ? 0 : await editor.discardInput();
+      if (dropped > 0)
+        await this.note(`stopped: exit code ${exit}; dropped the next ${countOf(dropped, 'line')}`);
+    }
   }
 
   /** `prod/shop quorum` */
@@ -154,9 +166,12 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
     process.exitCode = EXIT.done;
     try {
       const words = lineWords(line);
-      const name = words[0]?.toLowerCase();
+      const [first, ...others] = words.map(({ text }) => text);
+      const name = first?.toLowerCase();
+      if (words.some(hasSubstitution))
+        await this.note('warning: the shell has no variables, so $ and ` are taken as they are');
       if (name === 'exit' || name === 'quit') return 'leave';
-      if (name === 'use' || name === 'consistency') await this.#select(name, words.slice(1));
+      if (name === 'use' || name === 'consistency') await this.#select(name, others);
       else if (name !== undefined) await this.#runCommand(words);
     } catch (error) {
       await this.catch(asError(error));
@@ -164,7 +179,11 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
     return process.exitCode;
   }
 
-  async #select(what: 'use' | 'consistency', [name, extra]: readonly string[]): Promise<void> {
+  async #select(what: 'use' | 'consistency', names: readonly string[]): Promise<void> {
+    const [name, extra] = names;
+    // A script that keeps going must not go on in the earlier namespace, or at the earlier level.
+    if (!this.#hasPrompt && name !== undefined)
+      process.env[what === 'use' ? 'KV_NAMESPACE' : 'KV_CONSISTENCY'] = shellQuote(names.join(' '));
     if (extra !== undefined) throw new KvError('KV_USAGE', `${what} takes one name`);
     if (name === undefined) await this.output.data(`${this.#place()}\n`);
     else if (what === 'use') await this.#use(name);
@@ -185,7 +204,8 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
     process.env['KV_NAMESPACE'] = name;
   }
 
-  async #runCommand(words: readonly string[]): Promise<void> {
+  async #runCommand(typed: readonly ShellWord[]): Promise<void> {
+    const words = typed.map(({ text }) => text);
     const [id = '', ...argv] = normalizeArgv(this.config, [...words]);
     const head = argv.includes('--') ? argv.slice(0, argv.indexOf('--')) : argv;
     const found = this.config.findCommand(id);
@@ -206,7 +226,8 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
       return type === 'boolean' ? `--${flag}` : `--${flag}=${input}`;
     });
     const Loaded = (await found.load()) as unknown as CommandClass;
-    await new Loaded([...inherited, ...argv], this.config).runInShell(this.#connection);
+    const expanded = await expandPaths(typed.slice(words.length - argv.length), found);
+    await new Loaded([...inherited, ...expanded], this.config).runInShell(this.#connection);
     const altersPrompt = this.#hasPrompt && /^(?:namespace|dc|restore)\b/.test(id);
     if (altersPrompt && process.exitCode === EXIT.done) await this.#use(undefined);
   }

@@ -9,6 +9,8 @@ const LINES = 1_000;
 const PRIVATE = /^\s|^$|passw|secret|:\/\/[^\s/]*@|--user[=\s]+\S*:/i;
 /** Mistakes that may hold a password: a word on its own, or another tool's way to log in. */
 const PRIVATE_MISTAKE = /^\S+$|\b(?:user|auth|acl|login|hello)\b| -[ap]\b/i;
+/** A line end would turn the rest of a value into a command, and the others act on the terminal. */
+const ACTIVE = /(?!\t)[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/u;
 
 /** The shell's history. Mistyped lines can be recalled, but never reach the file. */
 export class History {
@@ -35,7 +37,7 @@ export class History {
   async add(line: string, exit: number): Promise<void> {
     const isMistake = exit === ERRORS.KV_USAGE.exit;
     const isPrivate = PRIVATE.test(line) || (isMistake && PRIVATE_MISTAKE.test(line));
-    if (isPrivate || line === this.lines.at(-1)) return;
+    if (isPrivate || ACTIVE.test(line) || line === this.lines.at(-1)) return;
     if (this.lines.push(line) > LINES) this.lines.shift();
     if (!isMistake) await this.#withFile((path) => appendFile(path, `${line}\n`, { mode: 0o600 }));
   }

@@ -1,25 +1,36 @@
 import { KvError } from '../../core/errors.js';
-import { shellWords } from '../../stdx/shell-words.js';
+import { firstCommand, replaceQuoted, type ShellWord } from '../../stdx/shell-words.js';
 
-const QUOTED = /'[^']*'|"(?:[^"\\]|\\[^])*"|\\[^]/g;
+/** The start of what sh would replace by a variable's value or a command's output. */
+const SUBSTITUTION = /\$[\w{(]|`/;
 
 /**
- * Splits a line of the shell into words, without a comment or a leading `kv`. It refuses operators,
- * because `delete a; get b` would otherwise delete three keys.
+ * Splits a command of the shell into words, without a comment or a leading `kv`. It refuses
+ * operators, because `delete a; get b` would otherwise delete three keys.
  * @throws KvError KV_USAGE
  */
-export function lineWords(line: string): readonly string[] {
-  const masked = line.replace(QUOTED, (part) => part.charAt(0).padEnd(part.length, '_'));
-  const bare = masked.replace(/(?<!\S)#[^]*/, '');
-  const words = shellWords(line.slice(0, bare.length));
-  if (words === undefined) throw usage('a quote is not closed, or the line ends in a backslash');
-  const [operator] = /[;|]|&&|(?<!\S)(?:[<&]|\d?>)/.exec(bare) ?? [];
+export function lineWords(line: string): readonly ShellWord[] {
+  const { words, end } = firstCommand(line);
+  if (/[^\r\n]/.test(line.slice(end)))
+    throw usage('a quote is not closed, or the line ends in a backslash');
+  const bare = words
+    .map(({ source }) => replaceQuoted(source, (_, part) => part.charAt(0)))
+    .join(' ');
+  const [operator] = /[;|]|&&|(?<![^ ])(?:[<&]|\d?>)/.exec(bare) ?? [];
   if (operator !== undefined)
     throw usage(
       `the shell has no ${operator} operator: give one command a line, or quote the text`,
     );
   if (/[{[]"/.test(bare)) throw usage('JSON would lose its double quotes: put it in single quotes');
-  return words.slice(words[0] === 'npx' ? 2 : Number(words[0] === 'kv'));
+  const first = words[0]?.text;
+  return words.slice(first === 'npx' ? 2 : Number(first === 'kv'));
+}
+
+/** Whether sh would put a variable or the output of a command into a word. */
+export function hasSubstitution({ source }: ShellWord): boolean {
+  return SUBSTITUTION.test(
+    replaceQuoted(source, (_, part) => (part.startsWith('"') ? part.replace(/\\[^]/g, ' ') : ' ')),
+  );
 }
 
 function usage(message: string): KvError {

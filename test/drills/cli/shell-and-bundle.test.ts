@@ -115,6 +115,20 @@ it('commands prompt and stop inside the shell, and the history holds no answers'
   );
 });
 
+it('a script that keeps going writes nothing after a failed use', async () => {
+  const lines = ['use stagign', "put stray 'a", "b'", 'use default', 'exists stray'];
+  const end = await kv(`shell ${at()} --keep-going`, lines.join('\n'));
+  expect(end.stderr.match(/(?<=^line )\d+/gm)).toEqual(['1', '2', '5']);
+});
+
+it('a paste arrives whole, and ends at its first error', async () => {
+  const type = openShell();
+  await type('', /quorum>/);
+  await type("put pasted 'a\tb\rdelete pasted\r'\r", /written[^]*quorum>/);
+  await type('\x1b[200~use stagign\rdelete pasted\r\x1b[201~', /dropped the next 1 line\n.*>/);
+  await type('get pasted --hex\r', /\n6109620a64656c657465207061737465640a\n.*>/);
+});
+
 it('a bundle holds no key, value or secret that the cluster has seen', async () => {
   const lines = [
     'security audit --data all --keys plain',

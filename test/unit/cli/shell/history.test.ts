@@ -24,6 +24,12 @@ it('keeps no password, and saves no mistake', async () => {
   expect(statSync(path).mode & 0o777).toBe(0o600);
 });
 
+it('keeps no command of several lines, whose later lines would come back as commands', async () => {
+  const history = await open(`${temporaryDir()}/history`);
+  await history.add("put k 'a\ndelete b\n'", 0);
+  expect(history.lines).toEqual([]);
+});
+
 it('shortens a long file', async () => {
   const path = `${temporaryDir()}/history`;
   writeFileSync(path, `old\n${'new\n'.repeat(1_000)}`);

@@ -1,7 +1,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { lineWords } from '../../../../src/cli/shell/line-words.js';
+import { hasSubstitution, lineWords } from '../../../../src/cli/shell/line-words.js';
 import { shellQuote } from '../../../../src/stdx/shell-words.js';
+
+const textsOf = (line: string): readonly string[] => lineWords(line).map(({ text }) => text);
 
 it.each([
   [`kv put "a b" '{"c": 1}' # it's; done`, ['put', 'a b', '{"c": 1}']],
@@ -9,7 +11,7 @@ it.each([
   ['txn --if k>=41\r', ['txn', '--if', 'k>=41']],
   ['  # nothing', []],
 ])('splits %s', (line, words) => {
-  expect(lineWords(line)).toEqual(words);
+  expect(textsOf(line)).toEqual(words);
 });
 
 it.each(['delete a; get b', 'get a|jq', 'put a >b', 'a && b', 'put a {"b":1}', 'get "a', "get 'a"])(
@@ -19,10 +21,15 @@ it.each(['delete a; get b', 'get a|jq', 'put a >b', 'a && b', 'put a {"b":1}', '
   },
 );
 
+it('notices what sh would substitute', () => {
+  const words = lineWords('$a "${b}" `c` \'$d\' \\$e "\\$f" 5$');
+  expect(words.filter(hasSubstitution).map(({ text }) => text)).toEqual(['$a', '${b}', '`c`']);
+});
+
 it('reads back any command that kv prints', () => {
   fc.assert(
     fc.property(fc.array(fc.string()), (words) => {
-      expect(lineWords(['kv', ...words.map(shellQuote)].join(' '))).toEqual(words);
+      expect(textsOf(['kv', ...words.map(shellQuote)].join(' '))).toEqual(words);
     }),
   );
 });
