@@ -14,6 +14,7 @@ import { errorText } from './errors/error-text.js';
 import { EXIT, failureOf, Interrupted, type Failure } from './errors/exit-codes.js';
 import { usageError } from './errors/usage-error.js';
 import { OUTPUT_FLAGS, type OutputFormat } from './flags.js';
+import { listedKeyWarning } from './keys/listed-key.js';
 import {
   colourPaint,
   plainPaint,
@@ -178,6 +179,8 @@ export abstract class BaseCommand extends Command {
       quiet: flags.quiet === true,
       verbose: flags.verbose === true,
     };
+    const listed = listedKeyWarning(parsed.raw, this.ctor.flags ?? {});
+    if (listed !== undefined) this.warnOnce(listed);
     const connection = await this.prepareConnection(Object.fromEntries(typed));
     // For a node whose join is rejected, --join is the only known address of the cluster.
     const endpoint = given('endpoint') ?? given('join');

@@ -5,7 +5,12 @@ import { KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
 import { parseKey } from '../cli/keys/keys.js';
 import { OperationCommand, type Finished } from '../cli/keys/operation-command.js';
 import { siblingCount, siblingLines } from '../cli/keys/siblings.js';
-import { frameValues, printableValue, type ValueForm } from '../cli/keys/value-output.js';
+import {
+  frameValues,
+  isEscaped,
+  printableValue,
+  type ValueForm,
+} from '../cli/keys/value-output.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { adviceLines, document } from '../cli/output/lines.js';
 import { getItem } from '../cli/output/results.js';
@@ -34,7 +39,7 @@ const maxStaleFlag = Flags.custom<number>({
 export default class Get extends OperationCommand {
   static override readonly summary = 'read one or more keys';
 
-  static override readonly description = `Writes the exact bytes of the value to standard output, adding a newline only on a terminal. Printing a binary value to a terminal requires --raw or --hex.
+  static override readonly description = `Writes the exact bytes of the value to standard output, adding a newline only on a terminal. Printing a binary value to a terminal requires --raw or --hex. Without these flags, a terminal gets characters that could hide or reorder text as escapes, such as \\u202e.
 
 With several keys, each result is the key, a tab, the length in bytes, a newline, the value and another newline.
 
@@ -129,6 +134,9 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
       },
       exit: divided.length > 0 ? EXIT.siblings : missing.length > 0 ? EXIT.notFound : undefined,
     });
+    const shown = this.wantsJson ? [] : items.flatMap(({ result }) => result.values);
+    if (shown.some(({ value }) => isEscaped(value, form)))
+      await this.note('hidden characters are shown as escapes; --raw prints the exact bytes');
     if (divided.length > 0 && !this.wantsJson)
       await this.note(adviceLines(['kv help siblings resolve'], this.noteOptions).join('\n'));
   }

@@ -198,7 +198,7 @@ export const ALERTS = {
   },
   KV_INPUT_AMBIGUOUS: {
     means:
-      'An imported file can be read in two ways and the command chose one, or a part of it is ignored.',
+      'An imported file, or a key that looks like hex, can be read in two ways and the command chose one, or a part of it is ignored.',
     next: 'Check the result, and pass the flag that the message names.',
   },
   KV_AUDIT_INCOMPLETE: {

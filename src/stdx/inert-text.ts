@@ -6,6 +6,10 @@ const ACTIVE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 /** The same without those below U+0020, which JSON strings never hold raw. */
 const ACTIVE_IN_JSON = /[\u007f-\u009f\p{Cf}\p{Zl}\p{Zp}]/gu;
 
+/** The same in text of several lines. Joiners stay inside the words and emoji that need them. */
+const ACTIVE_IN_LINES =
+  /(?![\t\n]|\r\n|(?<=[^\0-\x7f])[\u200c\u200d][^\0-\x7f])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+
 /** Matches text with no control, invisible or reordering characters. */
 const PRINTABLE = /^[^\p{Cc}\p{Cf}\p{Co}\p{Cn}\p{Zl}\p{Zp}]+$/u;
 
@@ -23,6 +27,11 @@ export function keyText(key: Uint8Array): string {
 /** Makes untrusted text safe to print on one line, by writing active characters as `\uXXXX`. */
 export function inertLine(text: string): string {
   return text.replace(ACTIVE, escaped);
+}
+
+/** Like `inertLine`, but keeps tabs and line ends. A carriage return on its own is no line end. */
+export function inertLines(text: string): string {
+  return text.replace(ACTIVE_IN_LINES, escaped);
 }
 
 /** Escapes the active characters that JSON encoders leave in place. The parsed value is the same. */

@@ -9,6 +9,7 @@ import { quoted } from '../../stdx/nearest.js';
 import { countOf } from '../../stdx/wording.js';
 import { EXIT, failureOf, Interrupted } from '../errors/exit-codes.js';
 import { deleteKey } from '../keys/delete-key.js';
+import { listedKeyAdvice } from '../keys/listed-key.js';
 import { getItem, writeWarnings, writtenItem } from '../output/results.js';
 import { openBatch, type BatchSource } from './batch-source.js';
 import { clusterClock } from './cluster-clock.js';
@@ -95,6 +96,10 @@ export class Batch {
       if (store !== undefined) input.warn('store', decodingAdvice(store));
       this.#isFirst = false;
       extra.check(fields.names, line);
+      const isText = this.#job.encoding === 'utf8' && !fields.text('encoding');
+      const listed = isText ? listedKeyAdvice(fields.text('key') ?? '') : undefined;
+      if (listed !== undefined)
+        input.warn('listed', `${listed}, or pipe the scan with --json`, line);
     };
     const pipeline: Pipeline<LineResult> = new Pipeline<LineResult>({
       atOnce: AT_ONCE[this.#job.kind],

@@ -1,5 +1,6 @@
 import type { Command, Hook } from '@oclif/core';
 import { KvError } from '../../core/errors.js';
+import { inertJson } from '../../stdx/inert-text.js';
 import { editDistance } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { earlyFlags } from '../early-flags.js';
@@ -48,7 +49,9 @@ export function reportUnknown(line: TypedLine, commands: Commands): void {
   const { stdout, stderr } = process;
   if (early.format === 'json' || early.format === 'ndjson') {
     const document = errorEnvelope(line.words.join(' '), { error, exit }, Date.now());
-    stdout.write(`${JSON.stringify(document, undefined, early.format === 'json' ? 2 : 0)}\n`);
+    stdout.write(
+      `${inertJson(JSON.stringify(document, undefined, early.format === 'json' ? 2 : 0))}\n`,
+    );
     stderr.write(terminalText(`Error: ${error.message}\n`, stderr));
   } else {
     const paint = wantsColour(early.colour, stderr, process.env) ? colourPaint : plainPaint;

@@ -34,7 +34,7 @@ export function argumentBytes(text: string, advice: string): Uint8Array {
 
 function decode(text: string, encoding: KeyEncoding): Uint8Array {
   if (encoding === 'utf8') return argumentBytes(text, 'pass the key with --key-encoding hex');
-  const bytes = encoding === 'hex' ? fromHex(text) : fromBase64(text);
+  const bytes = encoding === 'hex' ? fromHex(text.replace(/^0x/i, '')) : fromBase64(text);
   if (bytes !== undefined) return bytes;
   throw new KvError('KV_USAGE', `the key ${JSON.stringify(text)} is not valid ${encoding}`);
 }

@@ -2,6 +2,7 @@ import type { ReadResult } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { encodeKey, type KeyEncoding } from '../../host/key-encoding.js';
 import { concatBytes, toHex, utf8DecodeStrict, utf8Encode } from '../../stdx/bytes.js';
+import { inertLines } from '../../stdx/inert-text.js';
 import { formatSize } from '../../stdx/size.js';
 import { keyCommand, showKey } from '../output/show-key.js';
 
@@ -24,7 +25,7 @@ const NEWLINE = utf8Encode('\n');
 const CONTROL = /[^\P{Cc}\t\n\r]/u;
 
 /**
- * Returns a value's bytes, plus a newline on a terminal.
+ * Returns a value's bytes. A terminal gets them with hidden characters escaped, and a newline.
  * @throws KvError KV_USAGE for binary on a terminal
  */
 export function printableValue({ key, result }: Read, form: ValueForm): Uint8Array {
@@ -45,25 +46,30 @@ export function frameValues(
   for (const { key, result } of reads) {
     if (!result.found || result.value === undefined) continue;
     const bytes = formed(key, result.value, form);
-    const name = encodeKey(key, form.encoding).text;
-    parts.push(utf8Encode(`${name}\t${bytes.length}\n`), bytes, NEWLINE);
+    const isListed = form.onTerminal && !form.raw && form.encoding === 'utf8';
+    const name = isListed ? showKey(key, { bounded: false }) : encodeKey(key, form.encoding).text;
+    const { length } = form.hex ? bytes : result.value;
+    parts.push(utf8Encode(`${name}\t${length}\n`), bytes, NEWLINE);
   }
   return concatBytes(...parts);
 }
 
 function formed(key: Uint8Array, value: Uint8Array, form: ValueForm): Uint8Array {
   if (form.hex) return utf8Encode(toHex(value));
-  if (form.onTerminal && !form.raw && !isText(value)) {
+  if (!form.onTerminal || form.raw) return value;
+  const text = utf8DecodeStrict(value);
+  if (text === undefined || CONTROL.test(text)) {
     throw new KvError(
       'KV_USAGE',
       `the value of ${showKey(key)} is binary (${formatSize(value.length)}), and standard output is a terminal; save it with --out FILE`,
       { hints: [keyCommand('kv get', key, { flags: [...form.given, '--hex'] })] },
     );
   }
-  return value;
+  return utf8Encode(inertLines(text));
 }
 
-function isText(value: Uint8Array): boolean {
-  const text = utf8DecodeStrict(value);
-  return text !== undefined && !CONTROL.test(text);
+/** Whether a terminal is shown other text than the value has. */
+export function isEscaped(value: Uint8Array, { onTerminal, raw, hex }: ValueForm): boolean {
+  const text = (onTerminal && !raw && !hex ? utf8DecodeStrict(value) : undefined) ?? '';
+  return inertLines(text) !== text;
 }

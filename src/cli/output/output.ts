@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import { terminalText } from './terminal-text.js';
+import { inertOutput, terminalText } from './terminal-text.js';
 
 /** The subset of a writable stream used here. */
 export interface Sink {
@@ -31,11 +31,12 @@ export class Output {
     this.#notes = notes;
   }
 
-  /** @throws ReaderGone, or KvError KV_IO_FAILED */
+  /** Bytes are written unchanged, even to a terminal. @throws ReaderGone, or KvError KV_IO_FAILED */
   async data(chunk: string | Uint8Array): Promise<void> {
     if (chunk.length === 0) return;
     this.#isMidLine = chunk.at(-1) !== (typeof chunk === 'string' ? '\n' : 0x0a);
-    await write(this.#data, 'standard output', chunk);
+    const isShown = this.#data.isTTY === true && typeof chunk === 'string';
+    await write(this.#data, 'standard output', isShown ? inertOutput(chunk) : chunk);
   }
 
   /** Ends an unfinished line of data, such as a value in a pipe. @throws as `data` */

@@ -60,6 +60,24 @@ describe('a value on standard output', () => {
   });
 });
 
+describe('hidden characters', () => {
+  it('are escaped on a terminal, and only there', () => {
+    const text = read('k', utf8Encode('a\rb\u202ec\u2066\u200b\u2028 👩‍💻\r'));
+    expect(utf8Decode(printableValue(text, terminal))).toBe(
+      'a\\u000db\\u202ec\\u2066\\u200b\\u2028 👩‍💻\\u000d\n',
+    );
+    expect(printableValue(text, pipe)).toEqual(text.result.value);
+    expect(printableValue(text, { ...terminal, raw: true })).toEqual(text.result.value);
+  });
+
+  it('do not reach a terminal through the key of one of several values', () => {
+    const reads = [read('\u001bc', utf8Encode('\r'))];
+    expect(utf8Decode(frameValues(reads, { ...terminal, encoding: 'utf8' }))).toBe(
+      '0x1b63\t1\n\\u000d\n',
+    );
+  });
+});
+
 describe('several values on standard output', () => {
   it('are length-prefixed, and missing keys are omitted', () => {
     const reads = [read('a', utf8Encode('x\ny')), read('gone', undefined), read('b', binary)];

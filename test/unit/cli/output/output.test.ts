@@ -27,6 +27,16 @@ describe('output', () => {
     expect([data.text(), notes.text()]).toEqual(['value\n', 'remark\n']);
   });
 
+  it('lets only its own colours act on a terminal', async () => {
+    const { stream, text } = sink();
+    const terminal = Object.assign(stream, { isTTY: true });
+    const output = new Output(terminal, terminal);
+    await output.data('\x1b[1ma\rb\u202e\x1b]0;\x1b[22m\n');
+    await output.note('\x9b\u2067\n');
+
+    expect(text()).toBe('\x1b[1ma\\u000db\\u202e\\u001b]0;\x1b[22m\n\\u009b\\u2067\n');
+  });
+
   it('waits until the stream has accepted a write', async () => {
     let release: (() => void) | undefined;
     const slow = new Writable({
