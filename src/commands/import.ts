@@ -25,6 +25,8 @@ export default class Import extends ClientCommand {
 
 JSON may have any layout, including an array inside an object. --key and --value reach a nested field by its path, such as user.id or tags[0].
 
+Rows expire only if --ttl-column or --expiry-column names a column, or --ttl is given. The records of \`kv export\` and the JSON dumps of Redis bring their own expiries, and need no flags.
+
 Several files are imported in order, as the parts of one export. Each table has its own header, and empty files are skipped.
 
 Rows that cannot be stored go to FILE.rejected with the reason, and the command exits with 65. Correct that file and import it with the same flags. If you have edited it, a later run writes FILE.rejected.2 instead.
@@ -35,6 +37,7 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     "<%= config.bin %> <%= command.id %> products.csv --key 'product:{sku}' --dry-run",
     '<%= config.bin %> <%= command.id %> products.csv --key sku --number price,stock -n shop',
     '<%= config.bin %> <%= command.id %> sessions.jsonl --key id --value token --ttl 12h',
+    '<%= config.bin %> <%= command.id %> tokens.csv --key id --value token --expiry-column expires_at',
     "<%= config.bin %> <%= command.id %> users.json.gz --key 'user:{_id.$oid}'",
     '<%= config.bin %> <%= command.id %> response.json --rows data.items --key id',
     '<%= config.bin %> <%= command.id %> join.csv --header-line 1 --columns id,first,last --key id',

@@ -3,6 +3,7 @@ import { KvError } from '../../core/errors.js';
 import { KEY_ENCODINGS } from '../../host/key-encoding.js';
 import { quoted } from '../../stdx/nearest.js';
 import type { SourceOptions } from './import-source.js';
+import { parseTime } from './records.js';
 import { FILE_FORMATS } from './table.js';
 import { encodingNamed } from './transcoder.js';
 
@@ -38,6 +39,33 @@ export const SOURCE_FLAGS = {
     summary: 'how the value is written; it is stored decoded',
     options: KEY_ENCODINGS,
   })(),
+  'ttl-column': Flags.string({
+    helpValue: 'COLUMN',
+    summary: "column or JSON path that holds each row's time to live, such as 3600 or 12h",
+    exclusive: ['expiry-column'],
+  }),
+  'ttl-unit': Flags.option({
+    summary: 'unit of the numbers in --ttl-column [default: s, or ms for a name such as ttl_ms]',
+    options: ['s', 'ms'] as const,
+    dependsOn: ['ttl-column'],
+  })(),
+  'expiry-column': Flags.string({
+    helpValue: 'COLUMN',
+    summary: 'column or JSON path that holds when each row expires, as a Unix time or in ISO 8601',
+  }),
+  'time-zone': Flags.string({
+    helpValue: 'UTC|+HH:MM',
+    summary: 'zone of the times in --expiry-column that name none',
+    dependsOn: ['expiry-column'],
+    parse: async (text) => {
+      if (parseTime(`2030-01-01T00:00 ${text.toUpperCase()}`) !== undefined)
+        return text.toUpperCase();
+      throw new KvError(
+        'KV_USAGE',
+        `--time-zone: ${quoted(text)} is not UTC or an offset such as +01:00`,
+      );
+    },
+  }),
   entries: Flags.boolean({
     summary: 'read a JSON object from key to value; --rows names a nested one',
   }),
@@ -134,5 +162,9 @@ export function sourceOptions(
     entries: flags.entries,
     keyEncoding: flags['key-encoding'],
     valueEncoding: flags['value-encoding'],
+    ttlColumn: flags['ttl-column'],
+    ttlUnit: flags['ttl-unit'],
+    expiryColumn: flags['expiry-column'],
+    timeZone: flags['time-zone'],
   };
 }

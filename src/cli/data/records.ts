@@ -50,7 +50,7 @@ export const RECORD_FIELDS: ReadonlySet<string> = new Set([
 ]);
 
 const TIME =
-  /^(\d{4}|\+\d{6})(-\d\d-\d\d)[T ](\d\d?):([0-5]\d)(?::([0-5]\d)(?:\.(\d+))?)?(?:Z|([+-])([01]\d|2[0-3]):([0-5]\d))$/;
+  /^(\d{4}|\+\d{6})(-\d\d-\d\d)[T ](\d\d?):([0-5]\d)(?::([0-5]\d)(?:\.(\d+))?)?(?: ?(?:Z|UTC|([+-])([01]\d|2[0-3])(?::?([0-5]\d))?))$/;
 /** A record stores its expiry in 48 bits. */
 const EXPIRY_END_MS = 2 ** 48;
 
@@ -137,14 +137,32 @@ function ttlOf(fields: Fields): number | undefined {
   const ttl = fields.text('ttl');
   if (!ttl) return undefined;
   const ttlMs = parseDuration(ttl) ?? 0;
-  if (ttlMs <= 0) throw new RowError(`the ttl ${quoted(ttl)} is not a duration such as 90s or 12h`);
-  return ttlMs;
+  if (ttlMs > 0) return ttlMs;
+  const advice = /^-?[\d.]+$/.test(ttl) ? '; kv import reads seconds with --ttl-column ttl' : '';
+  throw new RowError(`the ttl ${quoted(ttl)} is not a duration such as 90s or 12h${advice}`);
 }
 
-/** `Date.parse` would move an impossible time to a possible one. */
 function expiryOf(fields: Fields): number | undefined {
   const time = fields.text('expiresAt');
   if (!time) return undefined;
+  const timeMs = parseTime(time);
+  if (timeMs !== undefined) return checkedExpiry(timeMs, time);
+  const advice = /^\d+$/.test(time)
+    ? '; kv import reads Unix times with --expiry-column expiresAt'
+    : '';
+  throw new RowError(
+    `expiresAt ${quoted(time)} is not a time such as 2030-01-31T12:00:00Z${advice}`,
+  );
+}
+
+/** Checks that a record can hold an expiry. @throws RowError */
+export function checkedExpiry(timeMs: number, text: string): number {
+  if (timeMs < EXPIRY_END_MS) return timeMs;
+  throw new RowError(`the expiry ${quoted(text)} is too late: use a time before the year 10889`);
+}
+
+/** Parses a time with a zone. `Date.parse` would move an impossible time to a possible one. */
+export function parseTime(time: string): number | undefined {
   const [
     ,
     year,
@@ -162,12 +180,9 @@ function expiryOf(fields: Fields): number | undefined {
     1000 * (3600 * Number(hours) + 60 * Number(minutes) + Number(seconds)) +
     Number(fraction.slice(0, 3).padEnd(3, '0'));
   // 24:00 is the end of the day.
-  if (dayMs === undefined || timeMs > 86_400_000)
-    throw new RowError(`expiresAt ${quoted(time)} is not a time such as 2030-01-31T12:00:00Z`);
+  if (dayMs === undefined || timeMs > 86_400_000) return undefined;
   const zoneMs = (sign === '-' ? -60_000 : 60_000) * (60 * Number(zoneHours) + Number(zoneMinutes));
-  const expiresAtMs = dayMs + timeMs - zoneMs;
-  if (expiresAtMs < EXPIRY_END_MS) return expiresAtMs;
-  throw new RowError(`expiresAt ${quoted(time)} is too late: use a time before the year 10889`);
+  return dayMs + timeMs - zoneMs;
 }
 
 /** Formats one line of JSON Lines. Also escapes what a terminal or line reader would act on. */
@@ -180,6 +195,8 @@ interface ValueItem {
   readonly value: string;
   readonly valueEncoding: string;
   readonly expiresAt: string | undefined;
+  /** Only in the preview of an import. */
+  readonly ttl?: string;
 }
 
 /** A record as text. It has either the fields of one value, or `siblings`. */
@@ -195,10 +212,11 @@ export function recordItem({ key, values }: KeyRecord, unsafe?: RegExp): RecordI
     const plain = encodeKey(bytes, 'utf8');
     return unsafe?.test(plain.text) === true ? encodeKey(bytes, 'base64') : plain;
   };
-  const items = values.map(({ value, expiresAtMs }) => {
+  const items = values.map(({ value, expiresAtMs, ttlMs }) => {
     const { text, encoding } = encode(value);
     const expiresAt = expiresAtMs === undefined ? undefined : new Date(expiresAtMs).toISOString();
-    return { value: text, valueEncoding: encoding, expiresAt };
+    const item = { value: text, valueEncoding: encoding, expiresAt };
+    return ttlMs === undefined ? item : { ttl: `${ttlMs}ms`, ...item };
   });
   const { text, encoding } = encode(key);
   return { key: text, encoding, ...(items.length === 1 ? items[0] : { siblings: items }) };

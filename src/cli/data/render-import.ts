@@ -2,7 +2,7 @@ import { utf8DecodeStrict } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { shortened } from '../../stdx/nearest.js';
 import { countOf, namesText } from '../../stdx/wording.js';
-import { document } from '../output/lines.js';
+import { document, timeText } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText, showKey } from '../output/show-key.js';
 import { listColumns } from './columns.js';
@@ -43,6 +43,8 @@ export function renderLayout(
   const text = [input.encoding, `${lineEnds} line ends`, ...(input.isGzip ? ['gzip'] : [])];
   const skipped = `line ${headerLine}; ${countOf(headerLine - 1, 'line')} above it skipped`;
   const value = options.value === undefined ? 'the row as JSON' : `column ${options.value}`;
+  const column = options.ttlColumn ?? options.expiryColumn;
+  const lifetime = column && `column ${column}`;
   const facts = [
     ['files', files > 1 ? `${files} with content; the first is ${input.name}` : ''],
     ['format', [FORMATS[format], ...dialect, ...text].join(', ')],
@@ -63,6 +65,7 @@ export function renderLayout(
         .filter(Boolean)
         .join(', '),
     ],
+    ['expiry', shortened(lifetime ?? '')],
     ['ttl', ttlMs === undefined ? '' : formatDuration(ttlMs)],
     ...notes.slice(0, NOTES_SHOWN).map((note) => ['note', note] as const),
   ] as const;
@@ -107,9 +110,12 @@ export function renderImport(
 }
 
 function previewLines({ key, values }: KeyRecord, options: RenderOptions): readonly string[] {
-  return values.map(({ value }) => {
+  return values.map(({ value, ttlMs, expiresAtMs }) => {
     const text = utf8DecodeStrict(value) ?? `(${countOf(value.length, 'byte')}, not text)`;
     const shown = text.length > VALUE_SHOWN ? `${text.slice(0, VALUE_SHOWN)}...` : text;
-    return `${showKey(key, options)}  ${shown.replaceAll('\n', '\\n')}`;
+    const expiry =
+      expiresAtMs === undefined ? ttlMs && `in ${formatDuration(ttlMs)}` : timeText(expiresAtMs);
+    const end = expiry ? `  (expires ${expiry})` : '';
+    return `${showKey(key, options)}  ${shown.replaceAll('\n', '\\n')}${end}`;
   });
 }

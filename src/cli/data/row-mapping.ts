@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { quoted } from '../../stdx/nearest.js';
 import {
   findColumn,
+  findPath,
   hasTwoMeanings,
   listColumns,
   locate,
@@ -12,7 +13,8 @@ import { ExtraFields } from './extra-fields.js';
 import { RowError } from './file-errors.js';
 import type { Input } from './input.js';
 import { ENTRIES_ADVICE } from './json-table.js';
-import { compileKey } from './key-template.js';
+import { compileKey, templateColumns } from './key-template.js';
+import { lifetimeReader, UnusedLifetimes, type LifetimeOptions } from './lifetimes.js';
 import { decodingAdvice, storeOf, type OtherStore } from './other-stores.js';
 import {
   decodeBytes,
@@ -22,11 +24,12 @@ import {
   STORED_FIELDS,
   type KeyRecord,
 } from './records.js';
+import { entriesDumpAdvice, isRedisDump, redisLossCheck, redisRecord } from './redis-dumps.js';
 import type { Fields } from './rows.js';
 import type { Table } from './table.js';
 
 /** Where a row has its key and value, and how they are written. */
-export interface MappingOptions {
+export interface MappingOptions extends LifetimeOptions {
   /** A column or a template. Without it, the rows must be records as `kv export` writes them. */
   readonly key?: string | undefined;
   /** The column that holds the value. By default, the value is the whole row. */
@@ -36,11 +39,41 @@ export interface MappingOptions {
   readonly valueEncoding?: string | undefined;
 }
 
+const LIFETIME_FLAGS: Readonly<Record<string, string>> = {
+  ttl: '--ttl-column',
+  expiresAt: '--expiry-column',
+};
+
+interface ValueOptions extends MappingOptions {
+  /** The column that a flag names as the TTL or expiry. It is not read as a record's field. */
+  readonly lifetimeColumn: string | undefined;
+}
+
 /** @throws RowError */
 type Mapping = (fields: Fields, line: number) => KeyRecord;
 
 /** Returns the function that turns a row into a key and its values. @throws KvError KV_USAGE */
 export function rowMapping(input: Input, table: Table, options: MappingOptions): Mapping {
+  const { layout, sample } = table;
+  const lifetime = lifetimeReader(input, { columns: layout.columns, sample }, options);
+  const isDump = isRedisDump(sample);
+  const isAsDumped = (options.key ?? options.keyEncoding ?? options.valueEncoding) === undefined;
+  const map =
+    isDump && isAsDumped
+      ? redisRecord
+      : valueMapping(input, table, { ...options, lifetimeColumn: lifetime?.path[0] });
+  const checkLoss = isDump ? redisLossCheck(input, options.key ?? '') : undefined;
+  for (const fields of sample) checkLoss?.(fields);
+  return (fields, line) => {
+    const record = map(fields, line);
+    checkLoss?.(fields, line);
+    const own = lifetime?.read(fields, line);
+    if (own === undefined) return record;
+    return { key: record.key, values: record.values.map(({ value }) => ({ value, ...own })) };
+  };
+}
+
+function valueMapping(input: Input, table: Table, options: ValueOptions): Mapping {
   const { key, value, keyEncoding, valueEncoding } = options;
   if (key !== undefined && value === undefined && valueEncoding !== undefined)
     throw new KvError('KV_USAGE', '--value-encoding needs --value: name the column to decode');
@@ -66,7 +99,7 @@ export function rowMapping(input: Input, table: Table, options: MappingOptions):
 function columnMapping(
   input: Input,
   { layout, sample }: Table,
-  options: MappingOptions & { readonly key: string; readonly store?: OtherStore },
+  options: ValueOptions & { readonly key: string; readonly store?: OtherStore },
 ): Mapping {
   const { key, value, keyEncoding, valueEncoding, store } = options;
   let { columns } = layout;
@@ -96,7 +129,13 @@ function columnMapping(
   const path = value === undefined ? undefined : pathOf('--value', value);
   const mayBeRecords = path?.length === 1 && path[0] === 'value' && columns.includes('key');
   const isExport = columns.includes('valueEncoding');
-  const valuesOf = valuesReader(new ExtraFields(input, STORED_FIELDS), valueEncoding);
+  const valuesOf = valuesReader(new ExtraFields(input, STORED_FIELDS), options);
+  const used = templateColumns(key).map((column) => findPath(column, { columns, sample }) ?? []);
+  const unused =
+    options.lifetimeColumn === undefined
+      ? new UnusedLifetimes(input, [...used, path ?? []])
+      : undefined;
+  if (!mayBeRecords || !isExport) unused?.checkTable({ columns, sample });
   return (fields, line) => {
     if (mayBeRecords && (isExport || fields.text('valueEncoding') !== undefined)) {
       const values = valuesOf(fields, line);
@@ -104,6 +143,7 @@ function columnMapping(
       if ((fields.text('encoding') || 'utf8') === 'utf8') return { key: keyOf(fields), values };
       throw new RowError('the key is encoded, so a template cannot use it: pass --key key');
     }
+    unused?.checkRow(fields, line);
     const bytes = keyOf(fields);
     const text = path === undefined ? fields.json() : valueAt(fields, path, store && '');
     return { key: bytes, values: [{ value: decodeBytes('value', text, valueEncoding) }] };
@@ -111,33 +151,56 @@ function columnMapping(
 }
 
 /** @throws KvError KV_USAGE unless the columns are those of a record */
-function recordMapping(input: Input, { layout, sample }: Table, options: MappingOptions): Mapping {
-  const { columns, separator } = layout;
+function recordMapping(input: Input, { layout, sample }: Table, options: ValueOptions): Mapping {
+  const { separator } = layout;
+  const columns = layout.columns.filter(
+    (name) => name === 'value' || name !== options.lifetimeColumn,
+  );
   const known = separator === undefined ? RECORD_FIELDS : STORED_FIELDS;
   const extra = new ExtraFields(input, STORED_FIELDS, known);
   const advice = `name the key column with --key; the columns are ${listColumns(columns)}`;
   for (const name of columns.includes('key') ? columns : []) {
     const field = extra.likelyField(name, columns);
     if (field === undefined) continue;
-    const message = `the field ${quoted(name)} is unknown: rename it to ${quoted(field)}, or ${advice}`;
+    const flag = LIFETIME_FLAGS[field];
+    const instead = flag === undefined ? advice : `name it with ${flag}`;
+    const message = `the field ${quoted(name)} is unknown: rename it to ${quoted(field)}, or ${instead}`;
     throw new KvError('KV_USAGE', message);
   }
   const hasValue = columns.includes('value') || columns.includes('siblings');
   const isRecords = columns.includes('key') && (hasValue || columns.every((one) => known.has(one)));
+  const dumpAdvice = entriesDumpAdvice(sample);
+  // Only --entries names a value column without a key column.
+  if (dumpAdvice !== undefined && options.value !== undefined) input.warn('store', dumpAdvice);
   if (columns.length > 0 && !isRecords) {
+    if (dumpAdvice !== undefined) throw new KvError('KV_USAGE', `${input.name}: ${dumpAdvice}`);
     const isOneObject = sample.length === 1 || layout.rowsPath !== undefined;
     throw new KvError('KV_USAGE', isOneObject ? `${advice}; ${ENTRIES_ADVICE}` : advice);
   }
-  const valuesOf = valuesReader(extra, options.valueEncoding);
+  const valuesOf = valuesReader(extra, options);
   return (fields, line) => ({
     key: recordKey(fields, options.keyEncoding),
     values: valuesOf(fields, line),
   });
 }
 
-function valuesReader(extra: ExtraFields, encoding: string | undefined) {
-  return (fields: Fields, line: number): KeyRecord['values'] =>
-    recordValues(fields, ({ names }) => extra.check(names, line), encoding);
+function valuesReader(extra: ExtraFields, { valueEncoding, lifetimeColumn }: ValueOptions) {
+  return (row: Fields, line: number): KeyRecord['values'] => {
+    const isOwn = lifetimeColumn === undefined || lifetimeColumn === 'value';
+    const fields = isOwn ? row : without(row, lifetimeColumn);
+    return recordValues(fields, ({ names }) => extra.check(names, line), valueEncoding);
+  };
+}
+
+function without(row: Fields, hidden: string): Fields {
+  return {
+    names: row.names.filter((name) => name !== hidden),
+    text: (name) => (name === hidden ? undefined : row.text(name)),
+    isText: (name) => row.isText(name),
+    isNested: (name) => row.isNested(name),
+    inside: (name) => row.inside(name),
+    json: () => row.json(),
+  };
 }
 
 function valueAt(row: Fields, path: Path, ifMissing: string | undefined): string {

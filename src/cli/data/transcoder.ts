@@ -6,6 +6,9 @@ import { invalidInput } from './file-errors.js';
 
 const NOTHING = Buffer.alloc(0);
 
+const FROM_REDIS =
+  'load it into Redis or Valkey, and copy the keys to kv\'s Redis port with RedisShake; see "Moving in from Redis" in docs/redis.md';
+
 /** Signatures of files that are mistaken for text. They match bytes read as Latin-1. */
 const NOT_TEXT = [
   [/^PK\x03\x04/, 'a spreadsheet or ZIP archive: save the sheet as CSV, or unpack the archive'],
@@ -13,6 +16,8 @@ const NOT_TEXT = [
   [/^[^]{257}ustar(?:\0|  \0)/, 'a tar archive: unpack it first'],
   [/^(?:\x1f\x8b|\x28\xb5\x2f\xfd|\xfd7zXZ|BZh\d1AY)/, 'compressed: unpack it first'],
   [/^(?:PAR1\x15|SQLite format 3\0|%PDF-)/, 'not a text file: export its data as CSV or JSON'],
+  [/^(?:REDIS\d{4}|VALKEY\d{3})[\xf0-\xff]/, `a Redis snapshot: ${FROM_REDIS}`],
+  [/^\*\d+\r\n\$\d+\r\n[A-Za-z]+\r\n/, `a log of Redis commands: ${FROM_REDIS}`],
   [/^(?:\xff\xfe\0\0|\0\0\xfe\xff)/, 'in UTF-32: save it as UTF-8'],
 ] as const;
 

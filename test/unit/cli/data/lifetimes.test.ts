@@ -1,0 +1,162 @@
+import { describe, expect, it } from 'vitest';
+import { RowError } from '../../../../src/cli/data/file-errors.js';
+import { openSource, type SourceOptions } from '../../../../src/cli/data/import-source.js';
+import { piped, read, readAndWarn } from '../../../support/data/piped.js';
+
+const has = (text: string): unknown => expect.stringContaining(text);
+const COLUMNS = { key: 'key', value: 'value' };
+const NOON_MS = Date.UTC(2030, 0, 31, 12);
+const HOUR = { ttlMs: 3_600_000 };
+const NOON = { expiresAtMs: NOON_MS };
+const EXPIRED = { expiresAtMs: 0 };
+
+/** Returns each row's lifetime or problem, and then the warnings. */
+async function lifetimes(content: string, options: SourceOptions): Promise<readonly unknown[]> {
+  const input = piped(content);
+  const source = await openSource(input, options);
+  const found: unknown[] = [];
+  for await (const rows of source.table.rows)
+    for (const row of rows) {
+      try {
+        const { ttlMs, expiresAtMs } = source.recordOf(row).values[0]!;
+        found.push({ ttlMs, expiresAtMs });
+      } catch (error) {
+        if (!(error instanceof RowError)) throw error;
+        found.push(error.message);
+      }
+    }
+  return [...found, ...input.warnings];
+}
+
+/** Checks one cell in each format, with and without `--key`. */
+async function expectInAll(name: string, cell: string, options: SourceOptions, wanted: unknown[]) {
+  const json = JSON.stringify({ key: 'k', value: 'v', [name]: cell });
+  const files = [`key,value,${name}\nk,v,${cell}`, `key\tvalue\t${name}\nk\tv\t${cell}`];
+  for (const file of [...files, json, `[${json}]`])
+    for (const mapping of [COLUMNS, { key: 'key' }, {}])
+      expect(await lifetimes(file, { ...mapping, ...options })).toEqual(wanted);
+}
+
+describe('--ttl-column', () => {
+  it.each<[string, string, unknown[]]>([
+    ['ttl', '3600', [HOUR]],
+    ['TTL', ' 3600.0', [HOUR]],
+    ['ttl', '1h', [HOUR]],
+    ['ttl_ms', '3600000', [HOUR]],
+    ['pttl', '3600000', [HOUR]],
+    ['ttl', '', [{}]],
+    ['ttl', '-1', [{}]],
+    ['ttl', '0', [{}, has('no expiry')]],
+    ['ttl', '-2', [EXPIRED]],
+    ['ttl', 'soon', [has('not a number')]],
+    ['ttl', `${NOON_MS / 1000}`, [has('--expiry-column')]],
+  ])('reads %s = "%s"', (name, cell, wanted) =>
+    expectInAll(name, cell, { ttlColumn: name }, wanted),
+  );
+
+  it('takes its unit from --ttl-unit', () =>
+    expectInAll('ttl', '3600000', { ttlColumn: 'ttl', ttlUnit: 'ms' }, [HOUR]));
+
+  it('may name a JSON field that only late rows have, but not a misspelt one', async () => {
+    const rows = `${'{"key":"a","value":"b"}\n'.repeat(201)}{"key":"a","value":"b","left":3600}`;
+    const found = await lifetimes(rows, { ...COLUMNS, ttlColumn: 'left' });
+    expect(found.slice(-2)).toEqual([HOUR, has('first rows have no field')]);
+    await expect(lifetimes(rows, { ...COLUMNS, ttlColumn: 'valeu' })).rejects.toThrow('did you');
+  });
+});
+
+describe('--expiry-column', () => {
+  it.each<[string, unknown]>([
+    [`${NOON_MS / 1000}`, NOON],
+    [`${NOON_MS}`, NOON],
+    [`${NOON_MS}000000`, NOON],
+    ['2030-01-31T13:00:00+01:00', NOON],
+    ['2030-01-31 12:00:00+00', NOON],
+    ['2030-01-31 12:00:00.000000+0000', NOON],
+    ['2030-01-31 12:00:00 UTC', NOON],
+    ['NULL', {}],
+    ['2030-01-31 12:00:00', has('--time-zone')],
+    ['2030-02-30T12:00:00Z', has('is not a Unix time or')],
+    ['3600', has('--ttl-column')],
+    ['1e400', has('too late')],
+  ])('reads "%s"', (cell, wanted) =>
+    expectInAll('expires_at', cell, { expiryColumn: 'expires_at' }, [wanted]),
+  );
+
+  it.each(['2030-01-31 00:00', '2030-01-31'])('reads %s in the zone of --time-zone', (cell) =>
+    expectInAll('until', cell, { expiryColumn: 'until', timeZone: '-12:00' }, [NOON]),
+  );
+
+  it('reads the typed values of DynamoDB and MongoDB', async () => {
+    const rows = [`{"N":"${NOON_MS / 1000}"}`, `{"$date":{"$numberLong":"${NOON_MS}"}}`];
+    const file = rows.map((time) => `{"id":1,"Item":{"ttl":${time}}}`).join('\n');
+    expect(await lifetimes(file, { key: 'id', expiryColumn: 'Item.ttl' })).toEqual([NOON, NOON]);
+    expect((await lifetimes(file, { key: 'id' })).at(-1)).toEqual(has('--expiry-column Item.ttl'));
+  });
+});
+
+describe('a likely column that no flag names', () => {
+  it.each([
+    ['ttl', '--ttl-column'],
+    ['session_ttl', '--ttl-column'],
+    ['expires_in', '--ttl-column'],
+    ['expiresAt', '--expiry-column'],
+    ['Expiry Date', '--expiry-column'],
+  ])('%s gets a warning', async (name, flag) => {
+    for (const file of [`key,value,${name}\nk,v,`, `{"key":"k","value":"v","${name}":null}`])
+      expect(await readAndWarn(file, COLUMNS)).toEqual(['k v', has(flag)]);
+  });
+
+  it('gets a warning in a late row too', async () => {
+    const rows = `${'{"key":"a","value":"b"}\n'.repeat(201)}{"key":"a","value":"b","ttl":1}`;
+    expect((await readAndWarn(rows, COLUMNS)).at(-1)).toEqual(has('line 202: "ttl"'));
+  });
+
+  it.each(['title', 'bottle', 'expired', 'expiry_reason', 'experience'])(
+    '%s is no such column',
+    async (name) => {
+      expect(await readAndWarn(`key,value,${name}\nk,v,1`, COLUMNS)).toEqual(['k v']);
+    },
+  );
+});
+
+describe('a file from Redis', () => {
+  it.each([
+    ['redis-dump', '"db":0,"ttl":3600,"size":1', HOUR],
+    ['redis-dump, without an expiry', '"db":0,"ttl":-1,"size":1', {}],
+    ['redis-dump, in the last second', '"db":0,"ttl":0,"size":1', EXPIRED],
+    ['RIOT', `"ttl":${NOON_MS}`, NOON],
+    ['rdb', '"db":0,"expiration":"2030-01-31T20:00:00+08:00","encoding":"string"', NOON],
+  ])('is read as %s writes it', async (_, fields, wanted) => {
+    const file = `[{"key":"k ","type":"string","value":"v",${fields}}]`;
+    expect(await lifetimes(file, {})).toEqual([wanted]);
+    expect(await read(file, { key: undefined })).toEqual(['k  v']);
+  });
+
+  it('gets a warning for other types and for a second database', async () => {
+    const file = `{"db":0,"key":"a","type":"hash","hash":{"f":"1"}}
+      {"db":1,"key":"a","type":"string","value":"v"}`;
+    expect(await readAndWarn(file, { key: undefined })).toEqual([
+      'a {"f":"1"}',
+      'a v',
+      has('JSON text'),
+      has('one namespace'),
+    ]);
+  });
+
+  it('of redis-dump-load is read with the flags that its refusal names', async () => {
+    const file = `{"k":{"type":"string","value":"v","ttl":1,"expireat":${NOON_MS / 1000}.0}}`;
+    await expect(lifetimes(file, {})).rejects.toThrow(
+      '--entries --key key --value value.value --expiry-column value.expireat',
+    );
+    const flags = { entries: true, key: 'key', value: 'value.value' };
+    expect(await lifetimes(file, { ...flags, expiryColumn: 'value.expireat' })).toEqual([NOON]);
+  });
+
+  it.each(['REDIS0011\xfa\x09redis-ver', 'VALKEY080\xfa', '*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n'])(
+    'that starts with %j is named with the way to move in',
+    async (start) => {
+      await expect(read(piped(Buffer.from(start, 'latin1')))).rejects.toThrow('RedisShake');
+    },
+  );
+});
