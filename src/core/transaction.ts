@@ -4,6 +4,7 @@ import { KvError } from './errors.js';
 import { quoteBytes } from './quote-bytes.js';
 import { partitionOf } from './ring/token.js';
 import { keyRefusal, valueRefusal } from './size-refusals.js';
+import { originOf } from './version/origin.js';
 import type { Lifetime } from './version/time-to-live.js';
 import { compareVersions, formatVersion, type Version } from './version/version.js';
 
@@ -17,16 +18,18 @@ export type Condition = { readonly key: Uint8Array } &
   (
     | { readonly kind: 'absent'; readonly tombstone?: Version | 'none' | undefined }
     | { readonly kind: 'present' }
-    | { readonly kind: 'version'; readonly version: Version }
+    /** With `originUntilMs`, it also holds for a later version whose origin is not after that time. */
+    | { readonly kind: 'version'; readonly version: Version; readonly originUntilMs?: number }
     | { readonly kind: 'value'; readonly value: Uint8Array }
     | { readonly kind: 'number'; readonly comparison: Comparison; readonly operand: bigint }
   );
 
 /**
  * A change of one key. `add` counts a missing key as 0. Without `ttlMs`, it keeps the expiry of an
- * existing counter and gives a new one the namespace's default.
+ * existing counter and gives a new one the namespace's default. With `originMs`, the record stores
+ * that origin, or the counter's if that is earlier; see `version/origin.ts`.
  */
-export type TransactionWrite = { readonly key: Uint8Array } & (
+export type TransactionWrite = { readonly key: Uint8Array; readonly originMs?: number } & (
   | ({ readonly kind: 'put'; readonly value: Uint8Array } & Lifetime)
   | { readonly kind: 'delete' }
   | {
@@ -199,6 +202,7 @@ function mismatchOf(condition: Condition, live: LiveValue): string | KvError | u
       return undefined;
     case 'version':
       if (compareVersions(live.version, condition.version) === 0) return undefined;
+      if (originOf(live.version) <= (condition.originUntilMs ?? -1)) return undefined;
       return `is not at version ${formatVersion(condition.version)}`;
     case 'value':
       if (equalBytes(live.value, condition.value)) return undefined;

@@ -591,6 +591,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"version","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"version"},
             {"name":"value","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"value"},
             {"name":"operand","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"operand"},
+            {"name":"origin_until_ms","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"originUntilMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_origin_until_ms"},
           ],
         },
         {
@@ -604,12 +608,14 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"expires_at_ms","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"expiresAtMs","proto3Optional":true},
             {"name":"never_expires","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":2,"jsonName":"neverExpires","proto3Optional":true},
             {"name":"strict","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":3,"jsonName":"strict","proto3Optional":true},
+            {"name":"origin_ms","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":4,"jsonName":"originMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_ttl_ms"},
             {"name":"_expires_at_ms"},
             {"name":"_never_expires"},
             {"name":"_strict"},
+            {"name":"_origin_ms"},
           ],
         },
         {

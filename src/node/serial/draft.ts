@@ -17,6 +17,7 @@ import {
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { effectiveView, type ExpiryTimes } from '../../core/version/expiry.js';
 import { highestOf } from '../../core/version/hlc.js';
+import { originOf, withOrigin } from '../../core/version/origin.js';
 import { decodeRecord, makeRecord } from '../../core/version/record-codec.js';
 import type { RecordContent, StoredRecord } from '../../core/version/record.js';
 import { expiryOf } from '../../core/version/time-to-live.js';
@@ -317,10 +318,21 @@ export class Draft {
         sums.push(sum);
         value = utf8Encode(`${sum}`);
       }
-      contents.push({ version, tombstone: false, expiresAtMs, value });
+      contents.push({
+        version: this.#versionOf(write, version),
+        tombstone: false,
+        expiresAtMs,
+        value,
+      });
     }
     for (const [at, { key }] of writes.entries()) this.#put(key, contents[at]!);
     return sums;
+  }
+
+  #versionOf({ kind, key, originMs }: TransactionWrite, version: Version): Version {
+    if (originMs === undefined) return version;
+    const counter = kind === 'add' ? this.#liveOf(key) : undefined;
+    return withOrigin(version, Math.min(originMs, counter ? originOf(counter.version) : Infinity));
   }
 
   #put(key: Uint8Array, content: RecordContent): void {

@@ -4,6 +4,7 @@ import { finishing, higherOf, isAbove, isSame } from '../../core/serial/paxos-ru
 import type { PartitionRange } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { transactionBytes } from '../../core/transaction.js';
+import { withOrigin } from '../../core/version/origin.js';
 import type { Version } from '../../core/version/version.js';
 import { pause } from '../../env/pause.js';
 import { byteText } from '../../stdx/byte-text.js';
@@ -253,7 +254,9 @@ export class Proposer {
     }: { readonly batch: readonly Waiting[]; readonly versions: readonly Version[] },
   ): Promise<boolean> {
     const draft = new Draft(basis);
-    if (!isAbove(versions[0]!, draft.newest)) {
+    // A version with an origin has a low writer id, so it needs a later timestamp than any record.
+    const lowest = batch.some(keepsOrigin) ? withOrigin(versions[0]!, 0) : versions[0]!;
+    if (!isAbove(lowest, draft.newest)) {
       this.#parts.context.hlc.observe(draft.newest);
       return true;
     }
@@ -416,6 +419,10 @@ export class Proposer {
 
 function fallbackOf({ submission: { command } }: Waiting): Fallback | undefined {
   return command.kind === 'settle' ? command.fallback : undefined;
+}
+
+function keepsOrigin({ submission: { command } }: Waiting): boolean {
+  return command.kind === 'write' && command.writes.some(({ originMs }) => originMs !== undefined);
 }
 
 function addsValue({ submission: { command } }: Waiting): boolean {

@@ -3,6 +3,7 @@ import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import { partitionOf } from '../../core/ring/token.js';
 import { unchangedSince, type KeyState, type PartitionSnapshot } from '../../core/snapshot.js';
 import type { Condition } from '../../core/transaction.js';
+import { originOf } from '../../core/version/origin.js';
 import { compareVersions } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
@@ -308,10 +309,10 @@ function readsFirst(jobs: readonly Job[]): readonly Job[] {
   return [...early, ...late];
 }
 
-function entryOf({ found, value, expiresAtMs }: KeyState): Entry | undefined {
+function entryOf({ found, value, version, expiresAtMs }: KeyState): Entry | undefined {
   if (!found) return undefined;
   const expiry = expiresAtMs === undefined ? NEVER : ({ kind: 'at', atMs: expiresAtMs } as const);
-  return { stored: value ?? NO_VALUE, expiry };
+  return { stored: value ?? NO_VALUE, expiry, originMs: version && originOf(version) };
 }
 
 /** Whether a job needs neither the cluster's time nor the version of a tombstone. */

@@ -3,6 +3,9 @@ import { equalBytes } from '../../stdx/bytes.js';
 import { amountOf, increment } from './commands/numbers.js';
 import { ttlOf, type Job } from './job.js';
 
+/** Later than any origin, so that the counter keeps its own. */
+const OWN_ORIGIN = Number.MAX_SAFE_INTEGER;
+
 /** One `add` that has the effect of a whole batch. */
 export interface Addition {
   readonly key: Uint8Array;
@@ -43,7 +46,7 @@ export function additionOf(jobs: readonly Job[], isContended: boolean): Addition
   const mustExist = jobs[0]!.steps[0]?.spec.apply !== increment;
   const transaction: Transaction = {
     conditions: mustExist ? [{ kind: 'present', key }] : [],
-    writes: [{ kind: 'add', key, amount, ttlMs, isStrict: true }],
+    writes: [{ kind: 'add', key, amount, ttlMs, isStrict: true, originMs: OWN_ORIGIN }],
   };
   return { key, amount, transaction };
 }

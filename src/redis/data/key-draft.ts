@@ -8,7 +8,12 @@ export interface Entry {
   /** The value as it is stored; see `stored-value.ts`. */
   readonly stored: Uint8Array;
   readonly expiry: Expiry;
+  /** The age of its content; see `core/version/origin.ts`. By default, that of all that its command read. */
+  readonly originMs?: number | undefined;
 }
+
+/** The origin of a value that builds on nothing stored. */
+export const NEW_CONTENT = Infinity;
 
 /** `after` counts from the commit. `default` is the namespace's time to live, if it has one. */
 export type Expiry =
@@ -45,13 +50,21 @@ export class KeyDraft {
   workBytes = 0;
   /** The writes of the running command. */
   readonly #pending = new Map<string, Change>();
+  readonly #isScript: boolean;
+  /** The earliest origin that the running command has read, and that a script read before it. */
+  #readMs = NEW_CONTENT;
+  #scriptReadMs = NEW_CONTENT;
 
-  constructor(basis: KeyDraftBasis) {
+  /** A script can carry content from any command to a later one. */
+  constructor(basis: KeyDraftBasis, { isScript = false } = {}) {
     this.basis = basis;
+    this.#isScript = isScript;
   }
 
   /** Runs a command. If it fails, or sets an invalid key, it changes nothing. */
   run<A>(apply: (draft: KeyDraft, args: A) => Reply, args: A): Reply {
+    if (this.#isScript) this.#scriptReadMs = Math.min(this.#scriptReadMs, this.#readMs);
+    this.#readMs = NEW_CONTENT;
     let reply = apply(this, args);
     if (this.#pending.size === 0) return reply;
     for (const { key } of this.#pending.values()) {
@@ -69,6 +82,7 @@ export class KeyDraft {
     const change = this.#pending.get(name) ?? this.changes.get(name);
     const entry = change === undefined ? this.basis.entries.get(name) : change.entry;
     this.workBytes += entry?.stored.length ?? 0;
+    this.#readMs = Math.min(this.#readMs, entry?.originMs ?? NEW_CONTENT);
     return entry;
   }
 
@@ -80,7 +94,9 @@ export class KeyDraft {
   /** Writes a key, or deletes it. Only a command inside `run` may call this. */
   set(key: Uint8Array, entry: Entry | undefined): void {
     this.workBytes += entry?.stored.length ?? 0;
-    this.#pending.set(byteText(key), { key, entry });
+    const originMs = Math.min(entry?.originMs ?? this.#readMs, this.#scriptReadMs);
+    const dated = entry && { stored: entry.stored, expiry: entry.expiry, originMs };
+    this.#pending.set(byteText(key), { key, entry: dated });
   }
 
   /** Returns when an expiry ends if the draft commits now, or undefined if it never does. */

@@ -4,7 +4,7 @@ import type { PartitionSnapshot } from '../../core/snapshot.js';
 import { firstKeyOf, type Transaction, type TransactionWrite } from '../../core/transaction.js';
 import type { CallerAccess } from '../../env/caller-access.js';
 import { assert } from '../../stdx/assert.js';
-import type { Change, Entry } from './key-draft.js';
+import { NEW_CONTENT, type Change, type Entry } from './key-draft.js';
 
 // An empty level is the namespace's default.
 
@@ -45,7 +45,9 @@ export function transactRequest(namespace: string, transaction: Transaction): Cl
 }
 
 export function transactionWriteOf({ key, entry }: Change): TransactionWrite {
-  return entry === undefined ? { kind: 'delete', key } : putOf(key, entry);
+  if (entry === undefined) return { kind: 'delete', key };
+  const { originMs = NEW_CONTENT } = entry;
+  return originMs === NEW_CONTENT ? putOf(key, entry) : { originMs, ...putOf(key, entry) };
 }
 
 function putOf(key: Uint8Array, { stored, expiry }: Entry): TransactionWrite & { kind: 'put' } {

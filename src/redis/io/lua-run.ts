@@ -63,7 +63,7 @@ class DraftHost implements LuaHost {
 
   constructor(job: PackedJob) {
     this.#job = job;
-    this.#draft = job.basis && new KeyDraft(job.basis);
+    this.#draft = job.basis && new KeyDraft(job.basis, { isScript: true });
   }
 
   call(sent: readonly Uint8Array[]): Uint8Array {

@@ -3,6 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { ClientRequest } from '../../core/operations.js';
 import type { ScannedKey } from '../../core/scan/scan-messages.js';
 import { highestOf } from '../../core/version/hlc.js';
+import { originOf } from '../../core/version/origin.js';
 import { compareVersions } from '../../core/version/version.js';
 import { SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
 import { failureReply } from '../data/failure-reply.js';
@@ -13,8 +14,12 @@ import { KeyPages } from './key-pages.js';
 import type { Call } from './listener-command.js';
 
 const DELETES_AT_ONCE = 64;
+const PASSES_MAX = 32;
 
-/** Deletes key by key, because dropping the namespace would lose its grants and settings. */
+/**
+ * Deletes every value whose origin is before the flush, even if it has been changed or renamed since.
+ * It goes key by key, because dropping the namespace would lose its grants and settings.
+ */
 export async function flush(call: Call, which: 'selected' | 'all'): Promise<Reply> {
   const { args, client, listener } = call;
   if (args.length > 2 || (args.length === 2 && !['sync', 'async'].includes(wordOf(args[1]!))))
@@ -32,19 +37,8 @@ export async function flush(call: Call, which: 'selected' | 'all'): Promise<Repl
   if (stale !== undefined) throw stale;
   const progress: Progress = { deleted: 0, error: undefined };
   try {
-    for (const [index, pages] of databases.entries()) {
-      const cutMs = cutsMs[index]!;
-      for await (const { entries } of pages.all()) {
-        const older = entries.filter(({ version }) => version.ms <= cutMs);
-        while (older.length > 0) {
-          const requests = older
-            .splice(0, DELETES_AT_ONCE)
-            .map((one) => deleteOf(pages, one, cutMs));
-          await Promise.all(requests.map((request) => remove(call, request, progress)));
-          if (progress.error !== undefined) throw progress.error;
-        }
-      }
-    }
+    for (const [index, pages] of databases.entries())
+      await empty(call, { pages, cutMs: cutsMs[index]! }, progress);
     return OK;
   } catch (thrown) {
     const error = expected(thrown);
@@ -62,13 +56,44 @@ interface Progress {
   error: KvError | undefined;
 }
 
-/** Returns a delete that loses to any write since the scan, however late it arrives. */
-function deleteOf(pages: KeyPages, { key, version }: ScannedKey, cutMs: number): ClientRequest {
+/** A database, and the version time that divides its earlier and later writes. */
+interface Cut {
+  readonly pages: KeyPages;
+  readonly cutMs: number;
+}
+
+/**
+ * Scans until a pass finds nothing old, because old content can be copied to a key that a pass has
+ * left behind. In `lww` mode no command copies. @throws KvError
+ */
+async function empty(call: Call, cut: Cut, progress: Progress): Promise<void> {
+  const { pages, cutMs } = cut;
+  const isLww = pages.mode === 'lww';
+  const isOld = ({ version }: ScannedKey): boolean =>
+    (isLww ? version.ms : originOf(version)) <= cutMs;
+  for (let pass = 0; pass < PASSES_MAX; pass++) {
+    let hasFound = false;
+    for await (const { entries } of pages.all()) {
+      const older = entries.filter(isOld);
+      hasFound ||= older.length > 0;
+      while (older.length > 0) {
+        const requests = older.splice(0, DELETES_AT_ONCE).map((one) => deleteOf(cut, one));
+        await Promise.all(requests.map((request) => remove(call, request, progress)));
+        if (progress.error !== undefined) throw progress.error;
+      }
+    }
+    if (isLww || !hasFound) return;
+  }
+  throw new KvError('KV_UNAVAILABLE', 'other clients kept moving old values; repeat the command');
+}
+
+/** Returns a delete that loses to any write of new content, however late it arrives. */
+function deleteOf({ pages, cutMs }: Cut, { key, version }: ScannedKey): ClientRequest {
   const { namespace } = pages.database;
   if (pages.mode === 'lww')
     return { kind: 'delete', namespace, key, level: '', trace: false, version: highestOf(cutMs) };
   return transactRequest(namespace, {
-    conditions: [{ kind: 'version', key, version }],
+    conditions: [{ kind: 'version', key, version, originUntilMs: cutMs }],
     writes: [{ kind: 'delete', key }],
   });
 }
@@ -90,7 +115,7 @@ async function remove(call: Call, request: ClientRequest, progress: Progress): P
 }
 
 /**
- * Returns false if the key has changed since the flush began. In a long flush, the nodes can refuse
+ * Returns false if the key has got new content since the flush began. In a long flush, the nodes can refuse
  * the delete's version as too old. It then gets the lowest that they accept, once a read has shown
  * that the key is still old.
  */

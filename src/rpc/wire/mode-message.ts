@@ -54,6 +54,7 @@ export function encodeTransaction({
       expiresAtMs: one.kind === 'put' && one.expiresAtMs !== 'never' ? one.expiresAtMs : undefined,
       neverExpires: (one.kind === 'put' && one.expiresAtMs === 'never') || undefined,
       strict: one.kind === 'add' ? one.isStrict : undefined,
+      originMs: one.originMs,
     })),
     id,
     retry: isRetry,
@@ -72,6 +73,7 @@ function conditionToMessage(one: Condition): ConditionMessage {
     version: one.kind === 'version' ? versionToBytes(one.version) : EMPTY,
     value: one.kind === 'value' ? one.value : EMPTY,
     operand: one.kind === 'number' ? String(one.operand) : '',
+    originUntilMs: one.kind === 'version' ? one.originUntilMs : undefined,
   };
 }
 
@@ -143,7 +145,7 @@ export function withExpiry<const T extends Lifetime>(
 /** Parses a transaction. @throws KvError KV_USAGE for an invalid kind, number or version */
 export function transactionFromMessage(message: Transaction | undefined): TransactFields {
   const conditions = message?.conditions.map(conditionOf) ?? [];
-  const writes = message?.writes.map(writeOf) ?? [];
+  const writes = message?.writes.map(writeWithOrigin) ?? [];
   return {
     key: firstKeyOf({ conditions, writes }),
     conditions,
@@ -153,8 +155,11 @@ export function transactionFromMessage(message: Transaction | undefined): Transa
   };
 }
 
-function conditionOf({ key, kind, version, value, operand }: ConditionMessage): Condition {
+function conditionOf(message: ConditionMessage): Condition {
+  const { key, kind, version, value, operand, originUntilMs } = message;
   if (kind === 'absent' || kind === 'present') return { kind, key };
+  if (kind === 'version' && originUntilMs !== undefined)
+    return { kind, key, version: versionOf(version), originUntilMs };
   if (kind === 'version') return { kind, key, version: versionOf(version) };
   if (kind === 'still-absent')
     return { kind: 'absent', key, tombstone: version.length === 0 ? 'none' : versionOf(version) };
@@ -166,6 +171,11 @@ function conditionOf({ key, kind, version, value, operand }: ConditionMessage): 
     kind,
     `a kind of condition: use absent present version value ${COMPARISONS.join(' ')}`,
   );
+}
+
+function writeWithOrigin(message: Write): TransactionWrite {
+  const { originMs } = message;
+  return originMs === undefined ? writeOf(message) : { originMs, ...writeOf(message) };
 }
 
 function writeOf(message: Write): TransactionWrite {

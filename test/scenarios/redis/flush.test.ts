@@ -61,6 +61,54 @@ describe.each(['serial', 'lww'] as const)('a flush in %s mode', (mode) => {
   });
 });
 
+describe('a flush of busy keys', () => {
+  /** Runs commands after the flush has begun, and before its first scan or its first delete. */
+  async function flushAround(before: 'scan' | 'execute', commands: readonly string[]) {
+    const cluster = await BootedCluster.of(3);
+    await addNamespace(cluster, { name: 'redis' });
+    const writer = new MemoryListener(cluster, 'n2').connect();
+    await writer.pipeline([...sets('{t}', '100 EX 900'), 'HSET {t}h old 1']);
+    const listener = new MemoryListener(cluster, 'n1');
+    const access = listener.openAccess();
+    const [reached, written] = [new Deferred<void>(), new Deferred<void>()];
+    const wait = (): Promise<void> => (reached.resolve(), written.promise);
+    const delayed: Pick<CallerAccess, typeof before> = {
+      execute: (...call) => void wait().then(() => access.execute(...call)),
+      scan: async (request, ms) => {
+        if (before === 'scan' && request.olderThanMs === undefined) await wait();
+        return await access.scan(request, ms);
+      },
+    };
+    const flusher = listener.connect(() => overriding(access, delayed));
+    flusher.send(['FLUSHDB']);
+    await cluster.run(reached.promise);
+    for (const command of commands)
+      expect(await writer.call(command)).not.toEqual(expect.stringMatching(/^-/));
+    written.resolve();
+    expect(await flusher.take(1)).toEqual(['+OK']);
+    return ((await writer.call('KEYS *')) as string[]).sort();
+  }
+
+  it.each(['scan', 'execute'] as const)(
+    'keeps only new content, if it comes before the %s',
+    async (before) => {
+      const onOld = ['EXPIRE {t}0 900', 'INCR {t}1', 'INCR {t}1', 'APPEND {t}2 x', 'PERSIST {t}3'];
+      onOld.push('SETRANGE {t}4 0 x', 'GETEX {t}5 EX 9', 'INCRBYFLOAT {t}6 1', 'HSET {t}h new 1');
+      onOld.push('RENAME {t}7 {t}moved', 'COPY {t}8 {t}copied', 'APPEND {t}copied x');
+      const onNew = [
+        'SET {t}10 1',
+        'INCR {t}10',
+        'GETSET {t}11 v',
+        'EXPIRE {t}11 900',
+        'DEL {t}12',
+      ];
+      onNew.push('INCR {t}12', 'INCR {t}12', 'HSET {t}n a 1', 'HSET {t}n b 1', 'RENAME {t}n {t}13');
+      const left = await flushAround(before, [...onOld, ...onNew]);
+      expect(left).toEqual(['{t}10', '{t}11', '{t}12', '{t}13']);
+    },
+  );
+});
+
 it('a flush in lww mode goes on after the nodes refuse versions as old as its start', async () => {
   const cluster = await BootedCluster.of(1);
   await addNamespace(cluster, { name: 'redis', mode: 'lww' });

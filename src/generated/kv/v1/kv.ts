@@ -178,6 +178,8 @@ export interface Condition {
   readonly value: Uint8Array;
   /** A signed 64-bit integer in decimal, as counters are stored. */
   readonly operand: string;
+  /** For version, from Redis listeners: it also holds for any value whose origin is not after this time. */
+  readonly originUntilMs?: number | undefined;
 }
 
 export interface Write {
@@ -203,7 +205,15 @@ export interface Write {
     | boolean
     | undefined;
   /** For add: refuses a counter that is not in its shortest form, such as 007, +5 or -0. */
-  readonly strict?: boolean | undefined;
+  readonly strict?:
+    | boolean
+    | undefined;
+  /**
+   * For put and add, from Redis listeners: the value builds on content from this version time, its
+   * origin. An addition takes the counter's origin if that is earlier. The key's version then holds
+   * the origin in place of a writer id, and so differs from the version in the result.
+   */
+  readonly originMs?: number | undefined;
 }
 
 /** Reads 1 to 128 keys with one hash tag at one instant, in a namespace in serial mode. */
@@ -1084,7 +1094,14 @@ export const Transaction: MessageFns<Transaction> = {
 };
 
 function createBaseCondition(): Condition {
-  return { key: new Uint8Array(0), kind: "", version: new Uint8Array(0), value: new Uint8Array(0), operand: "" };
+  return {
+    key: new Uint8Array(0),
+    kind: "",
+    version: new Uint8Array(0),
+    value: new Uint8Array(0),
+    operand: "",
+    originUntilMs: undefined,
+  };
 }
 
 export const Condition: MessageFns<Condition> = {
@@ -1103,6 +1120,9 @@ export const Condition: MessageFns<Condition> = {
     }
     if (message.operand !== "") {
       writer.uint32(42).string(message.operand);
+    }
+    if (message.originUntilMs !== undefined) {
+      writer.uint32(48).uint64(message.originUntilMs);
     }
     return writer;
   },
@@ -1160,6 +1180,14 @@ export const Condition: MessageFns<Condition> = {
             message.operand = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.originUntilMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1183,6 +1211,7 @@ function createBaseWrite(): Write {
     expiresAtMs: undefined,
     neverExpires: undefined,
     strict: undefined,
+    originMs: undefined,
   };
 }
 
@@ -1211,6 +1240,9 @@ export const Write: MessageFns<Write> = {
     }
     if (message.strict !== undefined) {
       writer.uint32(64).bool(message.strict);
+    }
+    if (message.originMs !== undefined) {
+      writer.uint32(72).uint64(message.originMs);
     }
     return writer;
   },
@@ -1290,6 +1322,14 @@ export const Write: MessageFns<Write> = {
             }
 
             message.strict = reader.bool();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.originMs = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -5,7 +5,13 @@ import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../..
 import { arityError, type Args } from '../command.js';
 import { DATA_LIMITS } from '../data-limits.js';
 import { failureReply } from '../failure-reply.js';
-import { DEFAULT_EXPIRY, type KeyDraft, type Entry, type Expiry } from '../key-draft.js';
+import {
+  DEFAULT_EXPIRY,
+  NEW_CONTENT,
+  type KeyDraft,
+  type Entry,
+  type Expiry,
+} from '../key-draft.js';
 import { storeString, stringIn } from '../stored-value.js';
 import { integerOf, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE, wordOf } from './arguments.js';
 import { expiryOf, persist, setExpiring, type TimeUnit } from './expiry.js';
@@ -43,7 +49,8 @@ export function set(draft: KeyDraft, args: Args): Reply {
   const assignment = assignmentOf(args);
   if (isErrorReply(assignment)) return assignment;
   const { condition, comparison, returnsOld = false, lifetime, value, expiry } = assignment;
-  const entry = draft.get(args[1]!);
+  const isBlind = condition === undefined && !returnsOld && lifetime !== 'keepttl';
+  const entry = isBlind ? undefined : draft.get(args[1]!);
   const old = returnsOld || comparison !== undefined ? stringReply(entry?.stored) : null;
   if (isErrorReply(old)) return old;
   const holds =
@@ -51,7 +58,8 @@ export function set(draft: KeyDraft, args: Args): Reply {
       ? condition !== (entry === undefined ? 'xx' : 'nx')
       : old !== null && equalBytes(old, comparison);
   const kept = lifetime === 'keepttl' ? entry?.expiry : undefined;
-  if (holds) setExpiring(draft, args[1]!, { stored: storeString(value), expiry: kept ?? expiry });
+  const next = { stored: storeString(value), expiry: kept ?? expiry, originMs: NEW_CONTENT };
+  if (holds) setExpiring(draft, args[1]!, next);
   if (returnsOld) return old;
   return holds ? OK : null;
 }
@@ -127,7 +135,8 @@ export function getex(draft: KeyDraft, args: Args): Reply {
 
 export function getset(draft: KeyDraft, args: Args): Reply {
   const old = get(draft, args);
-  draft.set(args[1]!, { stored: storeString(args[2]!), expiry: DEFAULT_EXPIRY });
+  const stored = storeString(args[2]!);
+  draft.set(args[1]!, { stored, expiry: DEFAULT_EXPIRY, originMs: NEW_CONTENT });
   return old;
 }
 

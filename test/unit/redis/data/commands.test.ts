@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { DATA_COMMANDS } from '../../../../src/redis/data/command-table.js';
-import { KeyDraft } from '../../../../src/redis/data/key-draft.js';
+import { KeyDraft, NEVER, NEW_CONTENT } from '../../../../src/redis/data/key-draft.js';
 import { isHash, storeString, stringIn } from '../../../../src/redis/data/stored-value.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { fromHex, toHex } from '../../../../src/stdx/bytes.js';
@@ -149,3 +149,11 @@ it.each(['', '00', '0061', '01', '0100000000', '01000000ff66', '02'])(
     expect([isHash(stored), stringIn(stored)]).toEqual([false, stored]);
   },
 );
+
+it('gives all that a script writes the origin of the oldest value that it has read', () => {
+  const old = { stored: Uint8Array.of(1), expiry: NEVER, originMs: 5 };
+  const entries = new Map(['a', 'b'].map((key) => [key, old]));
+  const draft = new KeyDraft({ ...emptyDraft().basis, entries }, { isScript: true });
+  for (const line of ['SET a new', 'GET b', 'SET c copy']) run(draft, line);
+  expect([...draft.changes.values()].map(({ entry }) => entry?.originMs)).toEqual([NEW_CONTENT, 5]);
+});
