@@ -39,6 +39,11 @@ export async function openSource(input: Input, options: SourceOptions): Promise<
     throw invalidInput(`${input.name} starts with a Markdown code fence: remove the \`\`\` lines`);
   if (/^\s*<(?:\?xml|!doctype|html|table)/i.test(head))
     throw invalidInput(`${input.name} is HTML or XML: save its data as CSV or JSON`);
+  if (entries && /^\s*\[\s*\{/.test(head))
+    input.warn(
+      'entries',
+      'the members of all objects in the array are imported; a dump of Redis in this form has no expiries, and its hashes, lists and sets become JSON text',
+    );
   const detected = entries && /^\s*\{/.test(head) ? 'json' : detectFormat(input, head);
   const table = await openTable(input, options.format ?? detected, options);
   const map = rowMapping(input, table, { ...options, value });

@@ -75,6 +75,8 @@ export class JsonSplitter implements Splitter {
   #depth = 0;
   #isInString = false;
   #isEscaped = false;
+  /** With `entries`: inside an array of objects, as dumps of Redis have one for each database. */
+  #isInList = false;
   /** The last character that was neither white space nor inside a string. */
   #last = 0;
   #indent = 0;
@@ -133,7 +135,8 @@ export class JsonSplitter implements Splitter {
 
   #finish(): void {
     if (this.#state === 'object') this.#breakObject(this.pending.end);
-    else if (this.#depth > 0) throw new RowError('the JSON ends before its brackets are closed');
+    else if (this.#depth > 0 || this.#isInList)
+      throw new RowError('the JSON ends before its brackets are closed');
     else this.#endLine(this.pending.end);
   }
 
@@ -167,8 +170,10 @@ export class JsonSplitter implements Splitter {
     } else if (code === SLASH && !this.#isLines)
       throw new RowError('invalid JSON: comments are not allowed');
     else if (this.#wrapper !== undefined) throw new RowError('invalid JSON: expected an object');
-    else if (code === OPEN_ARRAY)
-      throw new RowError('this is an array, not an object: remove --entries');
+    else if (code === (this.#isInList ? CLOSE_ARRAY : OPEN_ARRAY) && this.#opener === OPEN_OBJECT)
+      this.#isInList = !this.#isInList;
+    else if (this.#isInList)
+      throw new RowError('this array holds more than objects: remove --entries');
     else this.#beginJunk();
   }
 

@@ -174,8 +174,10 @@ function recordMapping(input: Input, { layout, sample }: Table, options: ValueOp
   if (dumpAdvice !== undefined && options.value !== undefined) input.warn('store', dumpAdvice);
   if (columns.length > 0 && !isRecords) {
     if (dumpAdvice !== undefined) throw new KvError('KV_USAGE', `${input.name}: ${dumpAdvice}`);
-    const isOneObject = sample.length === 1 || layout.rowsPath !== undefined;
-    throw new KvError('KV_USAGE', isOneObject ? `${advice}; ${ENTRIES_ADVICE}` : advice);
+    // Objects that share no field, such as the databases of a Redis dump, are no rows of a table.
+    const shareNone = sample.reduce((sum, { names }) => sum + names.length, 0) === columns.length;
+    const mayBeEntries = sample.length === 1 || shareNone || layout.rowsPath !== undefined;
+    throw new KvError('KV_USAGE', mayBeEntries ? `${advice}; ${ENTRIES_ADVICE}` : advice);
   }
   const valuesOf = valuesReader(extra, options);
   return (fields, line) => ({

@@ -153,6 +153,19 @@ describe('a file from Redis', () => {
     expect(await lifetimes(file, { ...flags, expiryColumn: 'value.expireat' })).toEqual([NOON]);
   });
 
+  it('of redis-rdb-tools is read with the flag that its refusal names', async () => {
+    const file = '[{\r\n"a":"1",\r\n"h":{"f":"1"}},{\r\n"b":"2"}]';
+    const entries = { key: undefined, entries: true };
+    await expect(lifetimes(file, {})).rejects.toThrow('pass --entries');
+    expect(await readAndWarn(file, entries)).toEqual([
+      'a 1',
+      'h {"f":"1"}',
+      'b 2',
+      has('no expiries'),
+    ]);
+    await expect(read(file.slice(0, -1), entries)).rejects.toThrow('ends before');
+  });
+
   it.each(['REDIS0011\xfa\x09redis-ver', 'VALKEY080\xfa', '*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n'])(
     'that starts with %j is named with the way to move in',
     async (start) => {

@@ -127,7 +127,7 @@ describe('an object from key to value', () => {
     const wide = `{${Array.from({ length: 200_001 }, (_, i) => `"${i}":0`).join()}}`;
     for (const content of [OBJECT, '{"a":1}', wide])
       await expect(read(content, RECORDS)).rejects.toThrow('pass --entries');
-    for (const content of ['[{"a":1}]', 'a,b'])
+    for (const content of ['[["a",1]]', '[1]', 'a,b'])
       await expect(read(content, ENTRIES)).rejects.toThrow('remove --entries');
   });
 
