@@ -75,6 +75,10 @@ export function lifetimeReader(
       return undefined;
     }
     if (ttlColumn === undefined) return expiryIn(text, timeZone);
+    if (table.sample.length === 0 && ttlUnit === undefined && /^[1-9]\d{0,2}\.\d{3}$/.test(text))
+      throw new RowError(
+        `the point in the TTL ${quoted(text)} may group thousands: remove it, or confirm a fraction with --ttl-unit`,
+      );
     return ttlIn(text, unit, ttlUnit !== undefined);
   };
   return { path, read };

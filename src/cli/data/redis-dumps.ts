@@ -50,7 +50,7 @@ export function redisRecord(fields: Fields): KeyRecord {
 function lifetimeOf(fields: Fields): Lifetime {
   const given = (name: string): string | undefined => {
     const text = fields.text(name);
-    return text === '' || text === '-1' ? undefined : text;
+    return text === '' || Number(text) === -1 ? undefined : text;
   };
   const [time, pttl, ttl] = [given('expiration') ?? given('expireat'), given('pttl'), given('ttl')];
   if (time !== undefined) return expiryIn(time);

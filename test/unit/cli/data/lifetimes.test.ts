@@ -54,6 +54,12 @@ describe('--ttl-column', () => {
     expectInAll(name, cell, { ttlColumn: name }, wanted),
   );
 
+  it('asks whether a point in a table groups thousands', async () => {
+    const [file, flags] = ['key,ttl\nk,3.600', { key: 'key', ttlColumn: 'ttl' }];
+    expect(await lifetimes(file, flags)).toEqual([has('thousands')]);
+    expect(await lifetimes(file, { ...flags, ttlUnit: 's' })).toEqual([{ ttlMs: 3600 }]);
+  });
+
   it('takes its unit from --ttl-unit', () =>
     expectInAll('ttl', '3600000', { ttlColumn: 'ttl', ttlUnit: 'ms' }, [HOUR]));
 
@@ -125,6 +131,7 @@ describe('a file from Redis', () => {
     ['redis-dump', '"db":0,"ttl":3600,"size":1', HOUR],
     ['redis-dump, without an expiry', '"db":0,"ttl":-1,"size":1', {}],
     ['redis-dump, in the last second', '"db":0,"ttl":0,"size":1', EXPIRED],
+    ['a tool that writes all numbers with a point', '"db":0,"ttl":-1.0', {}],
     ['RIOT', `"ttl":${NOON_MS}`, NOON],
     ['rdb', '"db":0,"expiration":"2030-01-31T20:00:00+08:00","encoding":"string"', NOON],
   ])('is read as %s writes it', async (_, fields, wanted) => {
