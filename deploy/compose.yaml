@@ -52,8 +52,9 @@ services:
     command: [kv, router]
     environment:
       KV_ROUTER_JOIN: n1:7400,n2:7400,n3:7400
-      KV_ROUTER_LISTEN: 0.0.0.0:7400
     mem_limit: 1g
+    # Covers the longest drain delay. A router exits within 5 s after its own.
+    stop_grace_period: 5m20s
     ports: ['127.0.0.1:7500:7400']
     # It stores nothing. Without this, Docker would create a volume for it.
     tmpfs: [/tmp, /data]

@@ -9,8 +9,9 @@ out=${1:-deploy/kubernetes}
 render() {
   local file=$1 summary=$2 text
   shift 2
+  # Our own names need no quotes, and users' scripts replace `image: kv`.
   text=$(helm template kv deploy/helm --namespace storage --set router.enabled=true,shrinkGuard=cluster \
-    "${@/#/--show-only=templates/}" | sed '/^# Source: /d; /^$/d')
+    "${@/#/--show-only=templates/}" | sed '/^# Source: /d; /^$/d; s/"\(kv[a-z.-]*\)"/\1/g')
   printf '%s\n' "# $summary See docs/kubernetes.md." \
     '# Generated from deploy/helm by `npm run gen:manifests`.' "$text" >"$out/$file"
 }

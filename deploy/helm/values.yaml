@@ -5,7 +5,8 @@ image: kv
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The number of nodes. Without it, a running cluster keeps its size, and a new one has three.
+# The number of nodes. Without it, a running cluster keeps its size, a reinstalled one gets a pod for
+# each volume claim, and a new one has three.
 # Set it if your tool renders the chart without access to the cluster, as Argo CD does.
 replicas: null
 # The first write waits for this many nodes. Without it, for all that you install.
@@ -51,6 +52,11 @@ tls:
   # A CA or Vault issuer of cert-manager, such as { name: kv-ca, kind: Issuer }. Without it,
   # create the Secrets with deploy/kubernetes/tls-secret.sh.
   issuer: {}
+  # Other issuers of the same authority, for the routers' and the admin's certificates. Vault needs
+  # them, because each of its roles sets one subject.
+  issuers:
+    router: {}
+    user: {}
   # With an issuer: a ConfigMap whose entry `ca.crt` lists the trusted authorities. Without it,
   # all nodes take that file from the Secret kv-0-tls.
   trustBundle: ''
@@ -80,8 +86,8 @@ router:
   # More names for cert-manager's certificate, such as the load balancer's.
   dnsNames: []
 
-# Limits incoming connections. Each list has entries of a NetworkPolicy's `from`. An empty list
-# admits nobody but this release's own pods.
+# Limits incoming connections; while it is off, every pod reaches every port. Each list has entries
+# of a NetworkPolicy's `from`. An empty list admits nobody but this release's own pods.
 networkPolicy:
   enabled: false
   # By default, only the pods of this namespace.

@@ -27,7 +27,7 @@ spec:
         || params.metadata.labels[?'kv/left'].orValue('') == 'true'
       messageExpression: >-
         'there are ' + string(variables.before) + ' pods, and ' + params.metadata.name
-        + ' may hold data: keep the number of replicas, or decommission the node and label its pod kv/left=true'
+        + ' may hold data: keep the number of replicas, or decommission the node and label its pod kv/left=true. Instead of helm rollback, run helm upgrade with the earlier values and --set replicas=null'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -140,7 +140,7 @@ spec:
               labelSelector:
                 matchLabels: { app: kv }
       topologySpreadConstraints:
-        - topologyKey: topology.kubernetes.io/zone
+        - topologyKey: "topology.kubernetes.io/zone"
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
@@ -188,7 +188,7 @@ spec:
                 process.exitCode = 1;
               }
           env:
-            - { name: LABEL, value: topology.kubernetes.io/zone }
+            - { name: LABEL, value: "topology.kubernetes.io/zone" }
             - name: ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
             - { name: MACHINE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }

@@ -51,15 +51,15 @@ spec:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
-      # On SIGTERM a router serves for 5 s more, so it needs no preStop hook, and exits within 10 s.
+      # On SIGTERM a router serves for its drain delay, so it needs no preStop hook. Allow that plus 15 s.
       terminationGracePeriodSeconds: 20
       topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
+        - topologyKey: "kubernetes.io/hostname"
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { app: kv-router }
-        - topologyKey: topology.kubernetes.io/zone
+        - topologyKey: "topology.kubernetes.io/zone"
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
@@ -85,7 +85,7 @@ spec:
             - name: KV_ROUTER_JOIN
               value: "kv-0.$(DOMAIN):7400,kv-1.$(DOMAIN):7400,kv-2.$(DOMAIN):7400"
             - name: KV_ROUTER_LISTEN
-              value: "0.0.0.0:7400"
+              value: "[::]:7400"
             - name: KV_ROUTER_TLS_DIR
               value: "/etc/kv/tls"
             - name: KV_ROUTER_WORKERS

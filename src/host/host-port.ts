@@ -44,3 +44,11 @@ export function isWildcard(host: string): boolean {
   // URL parsing normalises the address.
   return URL.canParse(url) && WILDCARDS.has(new URL(url).hostname);
 }
+
+/**
+ * Returns the host to give to `listen`. Without one, Node.js binds `::` for IPv6 and IPv4, and falls
+ * back to `0.0.0.0` on a kernel that lacks IPv6, so `[::]` works on every machine.
+ */
+export function bindHost(host: string): string | undefined {
+  return host === '::' ? undefined : host;
+}

@@ -8,3 +8,8 @@ export function formatAddress({
 }): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
+
+/** Removes the prefix with which a socket on `[::]` shows an IPv4 address. */
+export function unmapped(address: string): string {
+  return address.replace(/^::ffff:(?=\d+\.)/, '');
+}

@@ -60,6 +60,6 @@ export function composeMembers(site: Site): readonly Member[] {
 /** Containers share the test's network, so each listens on its own address instead of on all. */
 export function listeningOn(address: string, env: Variables): Variables {
   return Object.fromEntries(
-    Object.entries(env).map(([name, value]) => [name, value.replace('0.0.0.0', address)]),
+    Object.entries(env).map(([name, value]) => [name, value.replace('[::]', address)]),
   );
 }

@@ -47,8 +47,20 @@ describe('the image', () => {
   });
 
   it('lets a node or a router listen on every interface', () => {
-    const everywhere = '0.0.0.0:7400';
+    const everywhere = '[::]:7400';
     expect(image.env).toMatchObject({ KV_NODE_LISTEN: everywhere, KV_ROUTER_LISTEN: everywhere });
+  });
+
+  it('serves IPv4 and IPv6 with its own settings, and is healthy where IPv6 is turned off', async () => {
+    const env = { ...image.env, KV_NODE_INIT: 'true', KV_NODE_ADVERTISE: '::1' };
+    const writable = { '/data': site.directory(0o777), '/tmp': site.directory(0o1777) };
+    const run = (command: readonly string[]) =>
+      site.run(command, { env, user: image.user, writable });
+    await run(image.command).line(/serving clients on/);
+    expect(await site.shell("kv put k v -q -e '[::1]:7400'; kv get k -e 127.0.0.1:7400")).toBe('v');
+    const turnOff = 'echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6';
+    await outputOf(site.network.run(['sh', '-c', turnOff]));
+    await outputOf(run(image.healthCheck));
   });
 
   it(

@@ -48,7 +48,7 @@ export class Machine {
     const address = this.#site.network.publish(`${name}.example.com`);
     const file = join(this.#etc, `kv/${name}.toml`);
     const own = readFileSync(file, 'utf8').replace(/n1(?!\.example\.com:)/g, name);
-    writeFileSync(file, own.replace('0.0.0.0', address));
+    writeFileSync(file, own.replace('[::]', address));
     if (this.#user === '') await this.#createDirectories();
     return {
       start: () => this.run(name, unitSetting('ExecStart', name)),
@@ -63,7 +63,7 @@ export class Machine {
     );
     const file = join(this.#etc, 'kv/router.toml');
     const address = this.#site.network.publish(host);
-    writeFileSync(file, readFileSync(file, 'utf8').replace('0.0.0.0', address));
+    writeFileSync(file, readFileSync(file, 'utf8').replace('[::]', address));
     this.#routerUser = (await this.#idsOf(ROUTER)).join(':');
     return this.run(ROUTER, unitSetting('ExecStart', ROUTER));
   }

@@ -1,7 +1,33 @@
-{{/* The number of nodes. */}}
+{{/* The number of nodes: as set, as running, or as many as left their volumes. */}}
 {{- define "kv.replicas" -}}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name -}}
-{{- .Values.replicas | default (dig "spec" "replicas" 3 $live) | int -}}
+{{- if .Values.replicas }}{{ int .Values.replicas }}
+{{- else if $live }}{{ int $live.spec.replicas }}
+{{- else }}{{ max 3 (include "kv.claimed" .) }}
+{{- end }}
+{{- end }}
+
+{{/* The number of pods that it takes to reach every volume claim of this release. */}}
+{{- define "kv.claimed" -}}
+{{- $prefix := printf "data-%s-" .Release.Name }}
+{{- $count := 0 }}
+{{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
+{{- $ordinal := trimPrefix $prefix .metadata.name }}
+{{- if and (hasPrefix $prefix .metadata.name) (regexMatch "^[0-9]+$" $ordinal) (not .metadata.deletionTimestamp) }}
+{{- $count = max $count (add1 (atoi $ordinal)) }}
+{{- end }}
+{{- end }}
+{{- $count }}
+{{- end }}
+
+{{/* Converts a duration such as 1m30s to whole seconds, rounded up. */}}
+{{- define "kv.seconds" -}}
+{{- $units := dict "ms" 0.001 "s" 1 "m" 60 "h" 3600 "d" 86400 }}
+{{- $seconds := 0.0 }}
+{{- range regexFindAll "[0-9.]+(ms|[smhd])" (toString .) -1 }}
+{{- $seconds = addf $seconds (mulf (regexFind "[0-9.]+" .) (get $units (regexFind "[a-z]+" .))) }}
+{{- end }}
+{{- ceil $seconds | int }}
 {{- end }}
 
 {{/* For objects outside any namespace. */}}
@@ -11,8 +37,8 @@
 
 {{- define "kv.metadata" -}}
 metadata:
-  name: {{ . }}
-  labels: { app: {{ . }} }
+  name: {{ quote . }}
+  labels: { app: {{ quote . }} }
 {{- end }}
 
 {{- define "kv.join" -}}
@@ -60,7 +86,7 @@ securityContext:
 
 {{/* Takes the same. */}}
 {{- define "kv.container" -}}
-image: {{ (first .).image }}
+image: {{ quote (first .).image }}
 imagePullPolicy: {{ (first .).imagePullPolicy }}
 resources: {{- toYaml (last .).resources | nindent 2 }}
 securityContext:

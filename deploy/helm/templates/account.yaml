@@ -10,15 +10,15 @@ kind: ServiceAccount
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ include "kv.globalName" . }}
+  name: {{ include "kv.globalName" . | quote }}
 rules:
   - { apiGroups: [''], resources: [nodes], verbs: [get] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ include "kv.globalName" . }}
-roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ include "kv.globalName" . }} }
+  name: {{ include "kv.globalName" . | quote }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ include "kv.globalName" . | quote }} }
 subjects:
-  - { kind: ServiceAccount, name: {{ .Release.Name }}, namespace: {{ quote .Release.Namespace }} }
+  - { kind: ServiceAccount, name: {{ quote .Release.Name }}, namespace: {{ quote .Release.Namespace }} }
 {{- end }}

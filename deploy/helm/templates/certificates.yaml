@@ -17,10 +17,10 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ .name }}
-  labels: { app: {{ $name }} }
+  labels: { app: {{ quote $name }} }
 spec:
   secretName: {{ .name }}-tls
-  issuerRef: {{ toJson $.Values.tls.issuer }}
+  issuerRef: {{ get ($.Values.tls.issuers | default dict) .kind | default $.Values.tls.issuer | toJson }}
   commonName: {{ .commonName | default .name }}
   subject:
     organizations: [{{ quote $.Values.tls.cluster }}]
@@ -37,6 +37,8 @@ spec:
   ipAddresses: [127.0.0.1]
   {{- end }}
 {{- end }}
+{{- else if .Values.tls.issuers | default dict | values | compact }}
+{{- fail "tls.issuers needs tls.issuer, which issues the nodes' certificates: set that too" }}
 {{- else if .Values.tls.trustBundle }}
 {{- fail "tls.trustBundle needs tls.issuer: set both, or put the authorities in your Secrets' ca.crt" }}
 {{- end }}

@@ -4,10 +4,10 @@
 {{- $labels := merge (dict) $monitoring.labels (dict "app" $name) | toJson }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata: { name: {{ $name }}, labels: {{ $labels }} }
+metadata: { name: {{ quote $name }}, labels: {{ $labels }} }
 spec:
   selector:
-    matchLabels: { app: {{ $name }} }
+    matchLabels: { app: {{ quote $name }} }
   podMetricsEndpoints:
     - port: http
       interval: 15s
@@ -50,7 +50,7 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata: { name: {{ $name }}, labels: {{ $labels }} }
+metadata: { name: {{ quote $name }}, labels: {{ $labels }} }
 spec:
   groups: {{ (fromYaml .).groups | required "monitoring.rules has no groups: pass the file with --set-file" | toJson }}
 {{- end }}
@@ -61,7 +61,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-dashboard
-  labels: { app: {{ $name }}, grafana_dashboard: '1' }
+  labels: { app: {{ quote $name }}, grafana_dashboard: '1' }
 data:
   kv.json: {{ toJson . }}
 {{- end }}

@@ -6,18 +6,18 @@ kind: NetworkPolicy
 {{ include "kv.metadata" $name }}
 spec:
   podSelector:
-    matchExpressions: [{ key: app, operator: In, values: [{{ $name }}, {{ $name }}-router] }]
+    matchExpressions: [{ key: app, operator: In, values: [{{ quote $name }}, {{ $name }}-router] }]
   policyTypes: [Ingress]
   ingress:
     - ports: [{ port: 8400 }]
       from:
-        - podSelector: { matchLabels: { app: {{ $name }} } }
+        - podSelector: { matchLabels: { app: {{ quote $name }} } }
         {{- range $policy.peers }}
         - {{ toJson . }}
         {{- end }}
     - ports: [{ port: 7400 }{{ if .Values.redis.enabled }}, { port: 6379 }{{ end }}]
       from:
-        - podSelector: { matchLabels: { app: {{ $name }} } }
+        - podSelector: { matchLabels: { app: {{ quote $name }} } }
         - podSelector: { matchLabels: { app: {{ $name }}-router } }
         {{- range concat ($policy.clients | default list) ($policy.peers | default list) }}
         - {{ toJson . }}

@@ -16,7 +16,7 @@
 {{- $settings := dict "name" "$(POD)" "advertise" "$(POD).$(DOMAIN)" "data-dir" "/data/node" "tls-dir" "/etc/kv/tls" }}
 {{- $_ := merge $settings (dict "init" true "initial-nodes" (.Values.initialNodes | default $initial) "join" (include "kv.join" .)) }}
 {{- if $zones.label }}{{ $_ = set $settings "config" "/tmp/zone.toml" }}{{ end }}
-{{- if .Values.redis.enabled }}{{ $_ = set $settings "redis-listen" "0.0.0.0:6379" }}{{ end }}
+{{- if .Values.redis.enabled }}{{ $_ = set $settings "redis-listen" "[::]:6379" }}{{ end }}
 {{- if and .Values.monitoring.enabled (not .Values.monitoring.certificateSecret) }}
 {{- $_ = set $settings "metrics-access" "open" }}
 {{- end -}}
@@ -28,7 +28,7 @@ kind: Service
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: { app: {{ $name }} }
+  selector: { app: {{ quote $name }} }
   ports:
     {{- include "kv.clientPorts" . | nindent 4 }}
     - { name: peer, port: 8400, targetPort: peer }
@@ -39,9 +39,9 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-client
-  labels: { app: {{ $name }} }
+  labels: { app: {{ quote $name }} }
 spec:
-  selector: { app: {{ $name }} }
+  selector: { app: {{ quote $name }} }
   ports:
     {{- include "kv.clientPorts" . | nindent 4 }}
 ---
@@ -52,13 +52,13 @@ kind: PodDisruptionBudget
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: { app: {{ $name }} }
+    matchLabels: { app: {{ quote $name }} }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "kv.metadata" $name }}
 spec:
-  serviceName: {{ $name }}
+  serviceName: {{ quote $name }}
   replicas: {{ $replicas }}
   # The first pod does not become ready until the others have started.
   podManagementPolicy: Parallel
@@ -66,15 +66,15 @@ spec:
   # The null clears the default that an earlier manifest has left.
   updateStrategy: { type: OnDelete, rollingUpdate: null }
   selector:
-    matchLabels: { app: {{ $name }} }
+    matchLabels: { app: {{ quote $name }} }
   template:
     metadata:
-      labels: { app: {{ $name }} }
+      labels: { app: {{ quote $name }} }
       {{- with .Values.podAnnotations }}
       annotations: {{ toJson . }}
       {{- end }}
     spec:
-      serviceAccountName: {{ $name }}
+      serviceAccountName: {{ quote $name }}
       {{- include "kv.pod" $values | nindent 6 }}
       # The preStop hook, up to 10 s for running requests, and closing the store.
       terminationGracePeriodSeconds: 40
@@ -84,14 +84,14 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: { app: {{ $name }} }
+                matchLabels: { app: {{ quote $name }} }
       {{- if $zones.label }}
       topologySpreadConstraints:
-        - topologyKey: {{ $zones.label }}
+        - topologyKey: {{ quote $zones.label }}
           maxSkew: 1
           whenUnsatisfiable: {{ $zones.whenUnsatisfiable }}
           labelSelector:
-            matchLabels: { app: {{ $name }} }
+            matchLabels: { app: {{ quote $name }} }
       initContainers:
         - name: zone
           {{- include "kv.container" $values | nindent 10 }}
@@ -100,14 +100,14 @@ spec:
             - |
               {{- .Files.Get "files/zone.mjs" | replace "\n\n" "\n" | trim | nindent 14 }}
           env:
-            - { name: LABEL, value: {{ $zones.label }} }
+            - { name: LABEL, value: {{ quote $zones.label }} }
             - name: ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ $zones.label }}']" } }
             - { name: MACHINE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
-            - { name: ACCOUNT, value: {{ $name }} }
+            - { name: ACCOUNT, value: {{ quote $name }} }
             {{- if $zones.readNodes }}
-            - { name: ROLE, value: {{ include "kv.globalName" . }} }
+            - { name: ROLE, value: {{ include "kv.globalName" . | quote }} }
             {{- end }}
             - { name: NODE_EXTRA_CA_CERTS, value: /api/ca.crt }
           volumeMounts:

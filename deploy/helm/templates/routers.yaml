@@ -2,8 +2,8 @@
 {{- $name := printf "%s-router" .Release.Name }}
 {{- $router := .Values.router }}
 {{- $values := list .Values $router }}
-{{- $settings := dict "join" (include "kv.join" .) "listen" "0.0.0.0:7400" "tls-dir" "/etc/kv/tls" }}
-{{- if .Values.redis.enabled }}{{ $_ := set $settings "redis-listen" "0.0.0.0:6379" }}{{ end -}}
+{{- $settings := dict "join" (include "kv.join" .) "listen" "[::]:7400" "tls-dir" "/etc/kv/tls" }}
+{{- if .Values.redis.enabled }}{{ $_ := set $settings "redis-listen" "[::]:6379" }}{{ end -}}
 # The address for clients. It leads only to routers that are ready.
 apiVersion: v1
 kind: Service
@@ -17,7 +17,7 @@ spec:
   # The audit log and the limits on logins then see each client's own address.
   externalTrafficPolicy: Local
   {{- end }}
-  selector: { app: {{ $name }} }
+  selector: { app: {{ quote $name }} }
   ports:
     {{- include "kv.clientPorts" . | nindent 4 }}
 ---
@@ -29,7 +29,7 @@ spec:
   # A router without a cluster is not ready, and must not block the draining of a machine.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
-    matchLabels: { app: {{ $name }} }
+    matchLabels: { app: {{ quote $name }} }
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -43,24 +43,24 @@ spec:
     rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
   minReadySeconds: 5
   selector:
-    matchLabels: { app: {{ $name }} }
+    matchLabels: { app: {{ quote $name }} }
   template:
     metadata:
-      labels: { app: {{ $name }} }
+      labels: { app: {{ quote $name }} }
       {{- with $router.podAnnotations }}
       annotations: {{ toJson . }}
       {{- end }}
     spec:
       {{- include "kv.pod" $values | nindent 6 }}
-      # On SIGTERM a router serves for 5 s more, so it needs no preStop hook, and exits within 10 s.
-      terminationGracePeriodSeconds: 20
+      # On SIGTERM a router serves for its drain delay, so it needs no preStop hook. Allow that plus 15 s.
+      terminationGracePeriodSeconds: {{ get ($router.settings | default dict) "drain-delay" | default "5s" | include "kv.seconds" | add 15 }}
       topologySpreadConstraints:
         {{- range list "kubernetes.io/hostname" .Values.zones.label | compact | uniq }}
-        - topologyKey: {{ . }}
+        - topologyKey: {{ quote . }}
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: { app: {{ $name }} }
+            matchLabels: { app: {{ quote $name }} }
         {{- end }}
       containers:
         - name: router

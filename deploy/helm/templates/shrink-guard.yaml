@@ -13,7 +13,7 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: {{ include "kv.globalName" . }}
+  name: {{ include "kv.globalName" . | quote }}
 spec:
   paramKind: { apiVersion: v1, kind: Pod }
   matchConstraints:
@@ -26,7 +26,7 @@ spec:
         apiVersions: [v1]
         operations: [UPDATE]
         resources: [statefulsets, statefulsets/scale]
-        resourceNames: [{{ $name }}]
+        resourceNames: [{{ quote $name }}]
   variables:
     - { name: before, expression: 'oldObject.spec.?replicas.orValue(0)' }
     - { name: after, expression: 'object.spec.?replicas.orValue(0)' }
@@ -38,17 +38,17 @@ spec:
         || params.metadata.labels[?'kv/left'].orValue('') == 'true'
       messageExpression: >-
         'there are ' + string(variables.before) + ' pods, and ' + params.metadata.name
-        + ' {{ $advice }}'
+        + ' {{ $advice }}. Instead of helm rollback, run helm upgrade with the earlier values and --set replicas=null'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: {{ include "kv.globalName" . }}
+  name: {{ include "kv.globalName" . | quote }}
 spec:
-  policyName: {{ include "kv.globalName" . }}
+  policyName: {{ include "kv.globalName" . | quote }}
   validationActions: [Deny]
   paramRef:
     selector:
-      matchLabels: { app: {{ $name }} }
+      matchLabels: { app: {{ quote $name }} }
     parameterNotFoundAction: Allow
 {{- end }}

@@ -22,8 +22,8 @@ export async function probeReadiness(listen: HostPort, timeoutMs: number): Promi
       'KV_USAGE',
       "port 0 lets the node pick any port: pass --http-listen with the address in the node's log",
     );
-  const loopback = listen.host.includes(':') ? '::1' : '127.0.0.1';
-  const target = isWildcard(listen.host) ? { host: loopback, port: listen.port } : listen;
+  // `[::]` accepts IPv4 too, and a container without IPv6 has no `::1`.
+  const target = isWildcard(listen.host) ? { host: '127.0.0.1', port: listen.port } : listen;
   const address = formatAddress(target);
   const signal = AbortSignal.timeout(Math.min(Math.ceil(timeoutMs), TIMER_MS_MAX));
   const { status, line } = await fetchLine(target, signal).catch((cause: unknown) => {

@@ -1,6 +1,7 @@
 import { createHmac } from 'node:crypto';
 import type { AuditFact, AuditRecord } from '../../core/security/audit-views.js';
 import type { AuditSetting } from '../../core/security/security-state.js';
+import { unmapped } from '../../stdx/address.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
 import { inertJson } from '../../stdx/inert-text.js';
 
@@ -35,7 +36,7 @@ export function formatLine({ atMs, epoch, fact }: DatedFact, node: string): stri
     time,
     node,
     user,
-    address,
+    address: address && unmapped(address),
     router,
     action,
     target,

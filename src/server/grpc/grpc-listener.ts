@@ -9,6 +9,7 @@ import { PauseWatch } from '../../env/pause-watch.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { COMMON_OPTIONS } from '../../rpc/channel-options.js';
 import { pingRarelyWhileIdle } from '../../rpc/idle-pings.js';
+import { bindHost } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { TlsAcceptor, type TlsSource } from '../tls/tls-acceptor.js';
 import type { Inbound } from '../tls/tls-inbound.js';
@@ -196,7 +197,7 @@ export function listenOn(listening: NetServer, address: ListenAddress): Promise<
     listening.once('error', (error: NodeJS.ErrnoException) => {
       reject(listenError(address, error));
     });
-    listening.listen(address.port, address.host, () => {
+    listening.listen(address.port, bindHost(address.host), () => {
       const bound = listening.address();
       if (bound === null || typeof bound === 'string')
         reject(new KvError('KV_INTERNAL', 'the TCP server has no port'));

@@ -1,6 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Server as TcpServer, Socket } from 'node:net';
 import { KvError } from '../../core/errors.js';
+import { bindHost } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { TlsAcceptor, type TlsSource } from '../tls/tls-acceptor.js';
 import { remoteOf, type Inbound } from '../tls/tls-inbound.js';
@@ -92,7 +93,7 @@ export function bind(server: TcpServer, address: { host: string; port: number })
     server.once('error', (error: NodeJS.ErrnoException) => {
       reject(bindError(error, address));
     });
-    server.listen(address.port, address.host, () => {
+    server.listen(address.port, bindHost(address.host), () => {
       // A listening TCP server has an AddressInfo, never a pipe name.
       resolve((server.address() as AddressInfo).port);
     });

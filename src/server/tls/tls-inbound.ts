@@ -8,6 +8,7 @@ import {
   type CertificateError,
   type VerifiedCertificate,
 } from './certificate.js';
+import { unmapped } from '../../stdx/address.js';
 
 /** An accepted connection. There is one such object for the life of a socket. */
 export interface Inbound {
@@ -38,7 +39,7 @@ export function inboundOf(socket: Socket, ca: string): Inbound {
   const proof = tls ? proofOf(socket, ca) : {};
   return {
     address: remoteOf(socket),
-    host: socket.remoteAddress ?? '?',
+    host: unmapped(socket.remoteAddress ?? '?'),
     tls,
     auth: proof.certificate === undefined ? 'none' : 'certificate',
     end: () => {

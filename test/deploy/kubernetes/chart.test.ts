@@ -56,6 +56,7 @@ it.for([
   ['backup.target=bucket', 'backup/target'],
   ['tls.issuer.kind=Issuer', 'name'],
   ['tls.trustBundle=roots', 'needs tls.issuer'],
+  ['tls.issuers.user.name=vault', 'needs tls.issuer'],
   [`monitoring.enabled=true,monitoring.rules=${RULES}`, '--set-file'],
 ] as const)('the chart refuses %s', async ([value, named]) => {
   const { code, stderr } = await endOf(helm(`template kv deploy/helm --set ${value}`));
@@ -108,6 +109,33 @@ it('certificates have the short and the full names of their Services', async () 
   expect(specs[4]?.dnsNames).toEqual([...forms('db-router'), 'lb', 'localhost']);
 });
 
+it('each kind of certificate can have its own issuer', async () => {
+  const specs = await specsOf('tls.issuers.router.name=r,tls.issuers.user.name=u', 'Certificate');
+  const names = ['u', 'ca', 'ca', 'ca', 'r'];
+  expect(specs).toMatchObject(names.map((name) => ({ issuerRef: { name } })));
+});
+
+it.for([
+  ['null', 20],
+  ['0s', 15],
+  ['1m30.5s', 106],
+  ['2500ms', 18],
+] as const)('a router with the drain delay %s gets %i s to stop', async ([delay, seconds]) => {
+  expect(await specsOf(`router.settings.drain-delay=${delay}`, 'Deployment')).toMatchObject([
+    { template: { spec: { terminationGracePeriodSeconds: seconds } } },
+  ]);
+});
+
+it('an image, a label and a release stay text, although YAML would read them otherwise', async () => {
+  const flags = `--set ${OPTIONS},monitoring.enabled=true --set-string image=1.10,zones.label=007`;
+  const text = await outputOf(helm(`template true deploy/helm ${flags}`));
+  const values = JSON.stringify(parseAllDocuments(text).map((one) => one.toJS() as unknown));
+  expect(values).toContain('"image":"1.10"');
+  expect(values).not.toMatch(
+    /"(app|name|serviceName|\w+AccountName|value|topologyKey)":[^"]|\[true/,
+  );
+});
+
 it('nodes mount extra volumes', async () => {
   const [set] = await specsOf<{ template: Pod }>(
     'volumes[0].name=s3,volumes[0].configMap.name=ca,volumeMounts[0].name=s3,volumeMounts[0].mountPath=/s3',
@@ -125,7 +153,7 @@ it('tls-secret.sh prints no Secret if a file is missing', async () => {
 });
 
 it(
-  'Helm takes over five pods of 0.3.0 and guards them, and a node starts with every option',
+  'Helm takes over five pods of 0.3.0, guards them and finds them again, and a node starts with every option',
   { timeout: 400_000 },
   async () => {
     const { site, plane } = await startPlatform();
@@ -155,13 +183,25 @@ it(
     await site.shell('helm upgrade kv deploy/helm --set replicas=4');
     await expect.poll(ids, POLL).toEqual(before.slice(0, 4));
 
+    const size = 'kubectl get statefulset kv -o jsonpath={.spec.replicas}';
+    const goBack = commandsOf('docs/kubernetes.md#go-back-to-an-earlier-revision').split('\n');
+    await site.shell('helm upgrade kv deploy/helm --set replicas=5');
+    await expect.poll(ids, POLL).toHaveLength(5);
+    expect(await refusal('helm rollback kv 2')).toContain('--set replicas=null');
+    await site.shell(goBack.slice(0, 2).join('\n').replace('--revision 1', '--revision 2'));
+    expect(await site.shell(size)).toBe('5');
+    await site.shell('helm uninstall kv; helm install kv deploy/helm');
+    expect(await site.shell(size)).toBe('5');
+    const fewer = 'helm uninstall kv; helm install kv deploy/helm --set replicas=4';
+    expect(await site.shell(fewer)).toContain('claims exist for 5 pods');
+
     const items = (await render(`--set ${OPTIONS}`)).filter(({ kind }) => kind !== 'Certificate');
     writeFileSync(
       join(site.home, 'db.json'),
       JSON.stringify({ apiVersion: 'v1', kind: 'List', items }),
     );
     await plane.addMachines(['a1']);
-    await site.shell(`kubectl delete statefulset/kv pod/kv-{0..3} --force
+    await site.shell(`kubectl delete statefulset/kv pod/kv-{0..3} --force --ignore-not-found
     kubectl label node a1 pool=kv
     kv cert init --name prod
     for pod in db-0 db-1 db-2; do

@@ -125,14 +125,18 @@ describe('the audit log', () => {
     expect(JSON.stringify(await records())).not.toContain('typed');
   });
 
-  it.each(['10.0.0.7', '::1'])('merges the failures from %s per minute', async (host) => {
+  it.each([
+    ['10.0.0.7', '10.0.0.7'],
+    ['::1', '::1'],
+    ['::ffff:10.0.0.7', '10.0.0.7'],
+  ])('merges the failures from %s per minute', async (host, address) => {
     for (let port = 1; port <= 50; port++)
       await audit.call(
         purge({ caller: ana(`${host}:${port}`), action: 'login', error: FORBIDDEN }),
       );
     expect(await records()).toHaveLength(1);
     await time.advance(60_000);
-    expect(await records()).toMatchObject([{ action: 'login' }, { address: host, count: 49 }]);
+    expect(await records()).toMatchObject([{ action: 'login' }, { address, count: 49 }]);
   });
 
   it('only counts failures from very many addresses, and still records changes', async () => {
