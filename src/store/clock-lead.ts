@@ -18,7 +18,10 @@ interface ClockLeadParts {
   readonly store: Pick<Store, 'writeSystem'>;
 }
 
-/** Shares, reports and stores the times that stay ahead after the clocks are set back. */
+/**
+ * After the clocks are set back, versions and expiry watermarks stay ahead of them. This class tells
+ * the peers and the operator about that lead, and stores it for a restart and for a restore.
+ */
 export class ClockLead {
   readonly #parts: ClockLeadParts;
   #isLeading = false;
@@ -36,7 +39,7 @@ export class ClockLead {
     );
   }
 
-  /** Returns what peers must know; normally nothing. */
+  /** Returns the times that are ahead of the wall clock, for gossip. Normally there are none. */
   ahead(): TimesAhead | undefined {
     const { env, hlc, expiry } = this.#parts;
     const wallMs = env.clock.wallMs();
@@ -48,6 +51,7 @@ export class ClockLead {
     return { versionMs, expiredMs, formerExpiredMs };
   }
 
+  /** Adopts a peer's lead, so that a new write here is newer than that peer's earlier writes. */
   follow({ versionMs, expiredMs, formerExpiredMs }: TimesAhead): void {
     const { hlc, expiry } = this.#parts;
     expiry.observe(expiredMs);
@@ -65,15 +69,15 @@ export class ClockLead {
           : { kind: 'clock', severity: 'info', message: 'versions follow the clock again' },
       );
     this.#isLeading = isLeading;
-    if (!this.#isStoring) void this.#store();
+    if (!this.#isStoring) void this.#storeLead();
   }
 
-  async #store(): Promise<void> {
+  async #storeLead(): Promise<void> {
     const { env, expiry } = this.#parts;
     this.#isStoring = true;
     try {
       await expiry.lowerWatermark();
-      if (this.#isLeading) await this.#mark();
+      if (this.#isLeading) await this.#writeLeadMark();
     } catch (error) {
       env.log.debug('could not store that the clocks went back; will retry', {
         error: expected(error),
@@ -82,7 +86,7 @@ export class ClockLead {
     this.#isStoring = false;
   }
 
-  async #mark(): Promise<void> {
+  async #writeLeadMark(): Promise<void> {
     const { hlc, store } = this.#parts;
     const wallMs = hlc.ownMs();
     if (Math.abs(wallMs - this.#markedMs) < LEAD_MARK_MS) return;

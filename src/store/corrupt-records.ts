@@ -19,7 +19,7 @@ interface CorruptRecord {
  */
 export class CorruptRecords implements Derivation {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  /** Keyed by data key, with the most recently seen last. */
+  /** The corrupt records by data key, with the most recently seen last. */
   readonly #copies = new Map<string, CorruptRecord>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
@@ -30,7 +30,7 @@ export class CorruptRecords implements Derivation {
   note(dataKey: Uint8Array): void {
     const name = toHex(dataKey);
     this.#copies.delete(name);
-    this.#forget();
+    this.#forgetOld();
     if (this.#copies.size < STORE_LIMITS.corruptRemembered)
       this.#copies.set(name, { atMs: this.#clock.monotonicMs(), isHealed: false });
   }
@@ -52,13 +52,13 @@ export class CorruptRecords implements Derivation {
   }
 
   report(): CorruptionReport {
-    this.#forget();
+    this.#forgetOld();
     let unhealed = 0;
     for (const { isHealed } of this.#copies.values()) if (!isHealed) unhealed += 1;
     return { rotten: this.#copies.size, unhealed };
   }
 
-  #forget(): void {
+  #forgetOld(): void {
     const sinceMs = this.#clock.monotonicMs() - STORE_LIMITS.corruptReportMs;
     for (const [name, { atMs }] of this.#copies) {
       if (atMs >= sinceMs) return;

@@ -14,7 +14,7 @@ import type { PinnedSpaceWatch } from './pinned-space.js';
  */
 export type SpaceUse = 'write' | 'move' | 'delete';
 
-/** The shares of the working room that each use must leave free. */
+/** The shares of the working room (see `#workingBytes`) that each use must leave free. */
 const LEFT_SHARE = { move: 1 / 2, delete: 1 / 8 };
 /** Writes resume when this share of the working room is free above the reserve. */
 const RESUME_SHARE = 1 / 4;
@@ -148,7 +148,7 @@ export class DiskReserve {
     await this.#checkFreeSpace();
     const { tasks } = this.#parts;
     tasks.every(STORE_LIMITS.diskPollMs, () => {
-      // A call to a hung disk cannot be cancelled, so the group does not wait for these two.
+      // A call to a hung disk cannot be cancelled, so the task group awaits neither of these calls.
       void this.#checkFreeSpace();
       void this.#pinned?.refresh();
       if (this.#isLow && !this.#isReclaiming) tasks.spawn('reclaim', () => this.#reclaim());

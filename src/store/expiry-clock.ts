@@ -93,7 +93,7 @@ export class ExpiryClock implements ExpiryTimes {
       await (this.#writing ??= this.#write(this.observe(this.#watermarkMs)));
   }
 
-  /** A read may have reported any expiry up to this time. It is durable. */
+  /** The durable watermark: a read may have reported any expiry up to this time. */
   watermarkMs(): number {
     return this.#watermarkMs;
   }
@@ -101,7 +101,7 @@ export class ExpiryClock implements ExpiryTimes {
   /** Raises the watermark to at least `ms`. Returns the error if the store cannot write. */
   async raiseWatermark(ms: number): Promise<KvError | undefined> {
     try {
-      // Callers share a write. One that began earlier may be too low.
+      // Callers share a write. A write that began earlier may store a lower watermark, so check again.
       while (this.#watermarkMs < ms) await (this.#writing ??= this.#write(ms));
       return undefined;
     } catch (error) {

@@ -90,14 +90,14 @@ export class Sweeper {
     });
   }
 
-  async #index(): Promise<void> {
+  async #buildIndexes(): Promise<void> {
     const { store, env } = this.#parts;
     const pace = new Pacer(env, PACE.indexing);
     await buildIndexes({ store, clock: env.clock, pace }, this.#parts.tasks.signal);
   }
 
   async #walk(): Promise<void> {
-    if (!this.#isIndexed) await this.#index();
+    if (!this.#isIndexed) await this.#buildIndexes();
     this.#isIndexed = true;
     const { store, env } = this.#parts;
     const { signal } = this.#parts.tasks;
@@ -141,7 +141,7 @@ export class Sweeper {
     if (!isCompared()) return -1;
     // Avoid `read()`: it would needlessly merge a possibly wrong wall clock into the HLC, and from
     // there into every peer's.
-    // The peers' time is a moment old, so after a correction the local clock may be the right one.
+    // Take the earlier time: just after the clocks are corrected, the peers' time may be stale.
     const nowMs = Math.min(hlc.ownMs(), env.clock.wallMs());
     return nowMs - settings().clockSkewMaxMs - LIMITS.clientTotalMs;
   }

@@ -89,7 +89,7 @@ export class KeyCounts implements Derivation {
         continue;
       }
       if (typeof before === 'string') this.#isExact = false;
-      // Healing usually writes the same record again.
+      // Leave the counts alone, because healing usually writes the same record again.
       if (typeof before === 'string' && after !== undefined) continue;
       this.#add(dataKey, before, -1);
       this.#add(dataKey, after, 1);

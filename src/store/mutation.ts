@@ -138,7 +138,7 @@ export type ReadOutcome<R extends RecordHead = StoredRecord> =
   | { readonly kind: 'overloaded' }
   | { readonly kind: 'failed'; readonly error: KvError };
 
-interface Pending {
+interface PendingChange {
   readonly deadlineMs: number | undefined;
   /** Bytes charged to the queue and the batch. */
   readonly sizeBytes: number;
@@ -146,7 +146,7 @@ interface Pending {
 }
 
 /** A verified record to be merged. */
-export interface PendingMerge extends Pending {
+export interface PendingMerge extends PendingChange {
   readonly kind: 'merge';
   /** A new decision, which need not check the stored value for corruption. */
   readonly isDecision?: boolean | undefined;
@@ -157,7 +157,7 @@ export interface PendingMerge extends Pending {
 }
 
 /** A record to replace if it is still the expected one. */
-export interface PendingSwap extends Pending {
+export interface PendingSwap extends PendingChange {
   readonly kind: 'swap';
   readonly dataKey: Uint8Array;
   readonly expected: Swap['expected'];
@@ -166,7 +166,7 @@ export interface PendingSwap extends Pending {
 }
 
 /** Changes to non-record keys, written unchanged in an upcoming batch. */
-export interface PendingSystem extends Pending {
+export interface PendingSystem extends PendingChange {
   readonly kind: 'system';
   readonly records?: SystemWrite['records'];
   readonly operations: readonly BatchOperation[];
@@ -174,7 +174,7 @@ export interface PendingSystem extends Pending {
 }
 
 /** An update waiting for the writer. */
-export interface PendingUpdate extends Pending {
+export interface PendingUpdate extends PendingChange {
   readonly kind: 'update';
   readonly heldBytes: number;
   readonly dataKey: Uint8Array;

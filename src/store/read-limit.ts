@@ -38,7 +38,8 @@ export class ReadLimit {
 
   /**
    * Waits until earlier reads are paid for, then runs `work`, which adds up what it reads. `work`
-   * must not wait for another turn. Beside clients, it counts for at least `minEntries`.
+   * must not call `read` again, which could deadlock. While the node serves clients, a read is
+   * charged for at least `minEntries`.
    * @throws KvError KV_OVERLOADED if the turn would come after `deadlineMs`
    */
   async read<T>(
@@ -51,7 +52,7 @@ export class ReadLimit {
     const rest = (): Promise<void> | undefined =>
       isYielding && cost.entries % busyEntries.turn === 0 ? nextTurn(this.#clock) : undefined;
     const cost = { entries: 0, bytes: 0, rest };
-    // Paying ahead spreads out the reads that arrive together.
+    // Charge the minimum first, or reads that arrive together would all start at once.
     const paid = this.#pacer.busyShare() * minEntries * ENTRY_BYTES;
     let startMs = this.#clock.monotonicMs();
     try {

@@ -57,12 +57,12 @@ export class RecordCache {
 
   record(dataKey: Uint8Array): StoredRecord | undefined {
     const bytes = this.#values.get(dataKey, cacheHash(dataKey));
-    return this.#counted(bytes && decodeVerifiedRecord(bytes));
+    return this.#countLookup(bytes && decodeVerifiedRecord(bytes));
   }
 
   head(dataKey: Uint8Array): RecordHead | undefined {
     const bytes = this.#heads.get(dataKey, cacheHash(dataKey));
-    return this.#counted(bytes && decodeRecordHead(bytes, readU32be(bytes, LENGTH_AT)));
+    return this.#countLookup(bytes && decodeRecordHead(bytes, readU32be(bytes, LENGTH_AT)));
   }
 
   offerHead(dataKey: Uint8Array, head: RecordHead, batches: number): void {
@@ -109,7 +109,7 @@ export class RecordCache {
     this.#heads.set(dataKey, hash, scratch);
   }
 
-  #counted<R extends RecordHead>(decoded: R | string | undefined): R | undefined {
+  #countLookup<R extends RecordHead>(decoded: R | string | undefined): R | undefined {
     if (typeof decoded === 'object') {
       this.#hits += 1;
       return decoded;

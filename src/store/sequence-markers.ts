@@ -62,13 +62,13 @@ export async function readMarkers(storage: Storage): Promise<MarkerWindow> {
   if (newest === undefined) return { low: 0, last: 0 };
   let expected = newest.low;
   for await (const { key } of storage.iterate({ ...MARKERS, gte: markerKey(newest.low) })) {
-    if (sequenceOf(key) !== expected) throw gap(expected, sequenceOf(key) - 1);
+    if (sequenceOf(key) !== expected) throw missingBatches(expected, sequenceOf(key) - 1);
     expected += 1;
   }
   return newest;
 }
 
-function gap(from: number, to: number): StoreDamage {
+function missingBatches(from: number, to: number): StoreDamage {
   const subject = from === to ? `Batch ${from} is` : `Batches ${from} to ${to} are`;
   return new StoreDamage(`${subject} missing from the store`);
 }

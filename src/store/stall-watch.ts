@@ -50,7 +50,7 @@ export class StallWatch {
       () => undefined,
       (error: unknown) => `the data disk fails a test write: ${errorMessage(error)}`,
     );
-    // Only a probe that is in time ends a stall.
+    // A probe that took long is itself part of the stall, so only a fast one ends it.
     if (!this.#tasks.isStopping() && this.#waitedMs < diskStallMs)
       this.#listener.setStalled(failure);
     this.#listener.setNotice('stalling', false);

@@ -33,7 +33,7 @@ interface PendingHead extends Omit<PendingRead, 'done' | 'headOnly'> {
   readonly done: (outcome: ReadOutcome<RecordHead>) => void;
 }
 
-type Pending = PendingRead | PendingHead;
+type PendingQuery = PendingRead | PendingHead;
 
 /**
  * Serves each read on its own: at once from memory, or else when the disk answers, so that no read
@@ -42,7 +42,7 @@ type Pending = PendingRead | PendingHead;
  */
 export class StoreReader {
   readonly #parts: ReaderParts;
-  readonly #queue = new FifoQueue<Pending>();
+  readonly #queue = new FifoQueue<PendingQuery>();
   /** How many more reads may wait for the disk before the next ones queue. */
   #freeReads: number;
 
@@ -52,27 +52,27 @@ export class StoreReader {
   }
 
   /** Calls `done` exactly once, possibly before it returns. */
-  read(pending: Pending, skipsCache = false): void {
+  read(pending: PendingQuery, skipsCache = false): void {
     if (!skipsCache && this.#serveFromCache(pending)) return;
     if (this.#freeReads > 0) this.#start(pending);
     else if (this.#queue.size < STORE_LIMITS.readQueueKeys) this.#queue.push(pending);
     else pending.done({ kind: 'overloaded' });
   }
 
-  #serveFromCache(pending: Pending): boolean {
+  #serveFromCache(pending: PendingQuery): boolean {
     const { cache } = this.#parts.rules;
     const { dataKey } = pending;
     if (pending.headOnly === true) {
       const head = cache?.head(dataKey);
-      if (head !== undefined) pending.done(this.#outcome(dataKey, head));
+      if (head !== undefined) pending.done(this.#outcomeOf(dataKey, head));
       return head !== undefined;
     }
     const record = cache?.record(dataKey);
-    if (record !== undefined) pending.done(this.#outcome(dataKey, record));
+    if (record !== undefined) pending.done(this.#outcomeOf(dataKey, record));
     return record !== undefined;
   }
 
-  #start(pending: Pending): void {
+  #start(pending: PendingQuery): void {
     const { storage, rules } = this.#parts;
     const batches = rules.cache?.batches ?? 0;
     if (pending.headOnly === true) {
@@ -87,7 +87,7 @@ export class StoreReader {
   }
 
   #wait<T>(
-    { done }: Pending,
+    { done }: PendingQuery,
     reading: Promise<T>,
     respond: (copy: T | 'unreadable') => void,
   ): void {
@@ -110,7 +110,8 @@ export class StoreReader {
     while (this.#freeReads > 0) {
       const pending = this.#queue.shift();
       if (pending === undefined) return;
-      if (this.#parts.clock.monotonicMs() > (pending.deadlineMs ?? Infinity)) pending.done(late());
+      if (this.#parts.clock.monotonicMs() > (pending.deadlineMs ?? Infinity))
+        pending.done(lateOutcome());
       else this.#start(pending);
     }
   }
@@ -118,16 +119,16 @@ export class StoreReader {
   #serveRecord({ dataKey, done }: PendingRead, copy: Raw<Uint8Array>, batches: number): void {
     const record = copy === 'unreadable' ? 'corrupt' : copy && decodeRecord(dataKey, copy);
     if (typeof record === 'object') this.#parts.rules.cache?.offerRecord(dataKey, record, batches);
-    done(this.#outcome(dataKey, record));
+    done(this.#outcomeOf(dataKey, record));
   }
 
   #serveHead({ dataKey, done }: PendingHead, copy: Raw<ValueHead>, batches: number): void {
     const head = copy === 'unreadable' ? 'corrupt' : copy && decodeHead(dataKey, copy);
     if (typeof head === 'object') this.#parts.rules.cache?.offerHead(dataKey, head, batches);
-    done(this.#outcome(dataKey, head));
+    done(this.#outcomeOf(dataKey, head));
   }
 
-  #outcome<R extends RecordHead>(
+  #outcomeOf<R extends RecordHead>(
     dataKey: Uint8Array,
     record: R | 'corrupt' | 'unknown-format' | undefined,
   ): ReadOutcome<R> {
@@ -145,7 +146,7 @@ export class StoreReader {
   }
 }
 
-function late(): Extract<ReadOutcome, { readonly kind: 'failed' }> {
+function lateOutcome(): Extract<ReadOutcome, { readonly kind: 'failed' }> {
   const message = 'the read timed out waiting for the disk';
   return { kind: 'failed', error: new KvError('KV_READ_TIMEOUT', message) };
 }

@@ -35,7 +35,7 @@ const DISK_READS = 16;
 /** The bytes read after which a batch stops growing. Even a small delete may read a large value. */
 const HELD_BYTES = 32 * 1024 * 1024;
 
-interface Ceiling {
+interface PendingCeiling {
   readonly ms: number;
   readonly durable: Deferred<void>;
 }
@@ -60,7 +60,7 @@ export class StoreWriter {
   #failed: KvError | undefined;
   #sequence: number;
   #writtenBytes = 0;
-  #ceilings: Ceiling[] = [];
+  #ceilings: PendingCeiling[] = [];
   #idle: Deferred<void> | undefined;
   readonly #atRest: ((failed: KvError | undefined) => void)[] = [];
 
@@ -105,7 +105,7 @@ export class StoreWriter {
 
   /** Resolves when no mutation is queued or in flight. */
   async drained(): Promise<void> {
-    if (this.#busy()) await (this.#idle ??= new Deferred<void>()).promise;
+    if (this.#isBusy()) await (this.#idle ??= new Deferred<void>()).promise;
   }
 
   /**
@@ -151,10 +151,10 @@ export class StoreWriter {
   #commit(): void {
     this.#gathering.decide();
     if (this.#syncing === undefined) this.#write();
-    if (!this.#busy()) this.#idle?.resolve();
+    if (!this.#isBusy()) this.#idle?.resolve();
   }
 
-  #busy(): boolean {
+  #isBusy(): boolean {
     const gathered = this.#gathering.mutations + this.#ceilings.length;
     return this.#syncing !== undefined || this.#queue.size + gathered > 0;
   }
@@ -167,12 +167,12 @@ export class StoreWriter {
       if (this.#isShort && batch.mutations > 0) break;
       const next = this.#queue.next(batch, maxBytes);
       if (next === undefined) break;
-      if (!this.#expired(next.pending)) batch.add(next, this.#syncing);
+      if (!this.#rejectIfExpired(next.pending)) batch.add(next, this.#syncing);
     }
     return batch.takeUnread();
   }
 
-  #expired({ deadlineMs, done }: PendingMutation): boolean {
+  #rejectIfExpired({ deadlineMs, done }: PendingMutation): boolean {
     if (deadlineMs === undefined || this.#parts.clock.monotonicMs() <= deadlineMs) return false;
     const message = 'the write timed out waiting for the disk and was not applied';
     done({ kind: 'failed', error: new KvError('KV_WRITE_TIMEOUT', message) });
@@ -201,7 +201,7 @@ export class StoreWriter {
       () => {
         this.#reading = false;
         if (this.#failed !== undefined) return;
-        // Gathering first would make these mutations wait for the reads of every later one.
+        // Commit before gathering more, or these mutations would wait for the reads of every later one.
         this.#commit();
         this.#advance();
       },
@@ -255,7 +255,7 @@ export class StoreWriter {
     return operations;
   }
 
-  #sync(operations: BatchOperation[], ceilings: readonly Ceiling[]): void {
+  #sync(operations: BatchOperation[], ceilings: readonly PendingCeiling[]): void {
     const { storage, markers, clock } = this.#parts;
     const sizeBytes = sizeOf(operations);
     operations.push(...markers.stamp());
@@ -266,7 +266,7 @@ export class StoreWriter {
         this.#sequence = sequence;
         this.#writtenBytes += sizeBytes;
         this.#measure(sizeBytes, clock.monotonicMs() - startMs);
-        this.#synced(ceilings);
+        this.#finishBatch(ceilings);
       },
       (error: unknown) => {
         this.#fail(error, ceilings);
@@ -274,7 +274,7 @@ export class StoreWriter {
     );
   }
 
-  #synced(ceilings: readonly Ceiling[]): void {
+  #finishBatch(ceilings: readonly PendingCeiling[]): void {
     const batch = this.#syncing;
     this.#syncing = undefined;
     this.#parts.rules.cache?.written(batch?.changes() ?? []);
@@ -284,7 +284,7 @@ export class StoreWriter {
     // built.
     this.#advance();
     batch?.acknowledge();
-    if (!this.#busy()) this.#idle?.resolve();
+    if (!this.#isBusy()) this.#idle?.resolve();
   }
 
   #measure(sizeBytes: number, syncMs: number): void {
@@ -295,7 +295,7 @@ export class StoreWriter {
     metrics.syncSeconds.observe(syncMs / 1000);
   }
 
-  #fail(cause: unknown, ceilings: readonly Ceiling[]): void {
+  #fail(cause: unknown, ceilings: readonly PendingCeiling[]): void {
     // LevelDB stops when a compaction hits a damaged table, and would stop again after a restart.
     const remedy =
       cause instanceof StoreDamage

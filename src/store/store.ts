@@ -150,7 +150,7 @@ export class Store {
         metrics.corrupt.inc();
         cache?.invalidate(dataKey);
         this.corruptRecords.note(dataKey);
-        this.#distrust(dataKey);
+        this.#resetWatermarkOf(dataKey);
         upkeep.checkEntry(dataKey).catch((error: unknown) => {
           parts.env.log.warn('could not check the index entry of a corrupt record', { error });
         });
@@ -172,7 +172,7 @@ export class Store {
       ],
       markers: new SequenceMarkers(recovered.markers),
       onFailed: (error) => {
-        this.#failed(error);
+        this.#reportFailure(error);
       },
     });
     this.#reader = new StoreReader({ storage, clock, rules }, this.#options.diskReads);
@@ -225,7 +225,7 @@ export class Store {
       // Only the merge can tell whether a set with values adds any.
       const refusesValues = (): KvError | undefined => this.#parts.refuses?.(useOf(mutation), 0);
       const update = new SetMerge({ record, repair: mutation.repair, nowMs, refusesValues });
-      // The head only sizes the batch. The writer reads the record again, and reports any problem.
+      // The stored head is read only to size the batch. The writer reads the record again, and reports any problem.
       const sized = (head: ReadOutcome<RecordHead>): void => {
         const heldBytes = head.kind === 'found' ? head.record.encodedBytes : 0;
         const sizeBytes = record.encodedBytes;
@@ -508,7 +508,7 @@ export class Store {
    * Resets the watermark of a corrupt record's slot, because the lost record may be older than the
    * watermark.
    */
-  #distrust(dataKey: Uint8Array): void {
+  #resetWatermarkOf(dataKey: Uint8Array): void {
     const { namespace, token } = decodeDataKey(dataKey);
     this.watermarks.reset(namespace, slotOf(token)).catch((error: unknown) => {
       this.#parts.env.log.warn('could not persist the watermark reset of a damaged slot', {
@@ -532,7 +532,7 @@ export class Store {
     this.#load = { diskBytes, atWritten, atMs, isRefreshing: false };
   }
 
-  #failed(error: KvError): void {
+  #reportFailure(error: KvError): void {
     if (this.#indexDamage !== undefined) return;
     this.#parts.env.log.error('the store failed and no longer acknowledges writes', { error });
     this.#parts.readiness.fail(error);

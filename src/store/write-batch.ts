@@ -286,7 +286,7 @@ export class WriteBatch implements BatchLoad {
   }
 }
 
-/** The log does not cache the location of a key marked as new, so only cold keys are marked. */
+/** Sets `isNew` only for cold keys, because the log does not cache the location of a new key. */
 function operationOf({ dataKey: key, before, after, isCold }: RecordChange): BatchOperation {
   if (after === undefined) return { type: 'del', key };
   return { type: 'put', key, value: after.encoded, isNew: isCold === true && before === undefined };

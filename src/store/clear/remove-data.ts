@@ -81,7 +81,7 @@ export async function removeData(
   return total;
 }
 
-/** Waits for the commits in flight, which would leave a head that claims the removed records. */
+/** Selects the Paxos state. Waits for commits in flight, or their state would outlive its records. */
 async function paxosStateOf(
   { store }: RemovalParts,
   { namespace, runs, refuses }: RemovalRequest,

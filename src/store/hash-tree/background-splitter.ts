@@ -108,7 +108,7 @@ export class BackgroundSplitter {
     }
   }
 
-  /** Returns false if some of the work has to wait. */
+  /** Splits or searches for one step. Returns false if some of that work has to wait. */
   async #work(): Promise<boolean> {
     const { pages, log, signal } = this.#parts;
     if (pages.next !== Infinity || signal.aborted) return false;
@@ -154,7 +154,7 @@ export class BackgroundSplitter {
       search.advance(dataOfSlot(last).lt);
     }
     this.#steps += 1;
-    // Repeating a search of one step costs less than a batch.
+    // Do not store the end of a one-step search: repeating it costs less than a synced batch.
     const isDue = last === undefined ? this.#steps > 1 : this.#steps % STEPS_PER_WRITE === 0;
     if (isDue) await requestBatch(store);
   }

@@ -37,7 +37,7 @@ interface OpenedTree {
   readonly search: SpanSearch;
 }
 
-/** The parts that need the store. */
+/** The parts of the tree that exist only after `start` has supplied the store. */
 interface StartedTree {
   readonly scanner: PageScanner;
   readonly splitter: SpanSplitter;
@@ -123,7 +123,7 @@ export class HashTree implements Derivation {
 
   /** Reads the records of slots through their spans. @throws KvError before `start` */
   get spans(): SpanReader {
-    return this.#require().reader;
+    return this.#requireStarted().reader;
   }
 
   /** Counts the records of those slots that have spans. */
@@ -133,7 +133,7 @@ export class HashTree implements Derivation {
 
   /** Whether any slot is being split or waits for it. */
   isSplitting(): boolean {
-    const { backgroundSplitter, splitter } = this.#require();
+    const { backgroundSplitter, splitter } = this.#requireStarted();
     return backgroundSplitter.hasWork || splitter.isBusy;
   }
 
@@ -172,7 +172,7 @@ export class HashTree implements Derivation {
    */
   async verify(range?: VerifiedRange): Promise<TreeVerdict> {
     const { env, storage } = this.#parts;
-    const { scanner } = this.#require();
+    const { scanner } = this.#requireStarted();
     const { signal } = this.#tasks;
     const parts = { pages: this.#pages, scanner, storage, clock: env.clock, signal };
     return await new TreeVerifier(parts).verify(range);
@@ -193,7 +193,7 @@ export class HashTree implements Derivation {
       .concat(this.#table.takeOperations(), this.#search.takeOperations());
   }
 
-  #require(): StartedTree {
+  #requireStarted(): StartedTree {
     if (this.#started === undefined) throw new KvError('KV_NOT_READY', 'the store is not open yet');
     return this.#started;
   }

@@ -71,10 +71,10 @@ export class PageScanner {
     const { storage, clock, signal } = this.#parts;
     const snapshot = (): AsyncIterable<HeadEntry> =>
       readsValues ? wholeHeads(storage.iterate(range)) : storage.iterateHeads(range);
-    return await this.#watching(scan.watch, snapshot, async (entries) => {
+    return await this.#runWatched(scan.watch, snapshot, async (entries) => {
       let pausedMs = clock.monotonicMs();
       for await (const entry of entries) {
-        this.#refuseStop();
+        this.#throwIfStopped();
         scan.add(entry);
         const workMs = pauses ? clock.monotonicMs() - pausedMs : 0;
         if (workMs < STORE_LIMITS.treeWorkMs) continue;
@@ -94,10 +94,10 @@ export class PageScanner {
     const watch = new FirstPageWatch(id);
     const snapshot = (): AsyncIterable<HeadEntry> =>
       this.#parts.storage.iterateHeads({ limit: 1, ...dataFrom(id) });
-    await this.#watching(watch, snapshot, async (entries) => {
+    await this.#runWatched(watch, snapshot, async (entries) => {
       let found: PageId = Infinity;
       for await (const { key } of entries) found = pageIdOfData(key);
-      this.#refuseStop();
+      this.#throwIfStopped();
       use(Math.min(found, watch.first));
     });
   }
@@ -115,7 +115,7 @@ export class PageScanner {
   }
 
   /** Starts the watch at the moment of the snapshot. */
-  async #watching<T>(
+  async #runWatched<T>(
     watch: Watch,
     snapshot: () => AsyncIterable<HeadEntry>,
     use: (entries: AsyncIterable<HeadEntry>) => Promise<T>,
@@ -135,7 +135,7 @@ export class PageScanner {
 
   /** Runs `take` between batches, when every change derived so far is durable and visible. */
   async #atRest<T>(take: () => T): Promise<T> {
-    this.#refuseStop();
+    this.#throwIfStopped();
     return await new Promise<T>((resolve, reject) => {
       this.#parts.store.atRest((failed) => {
         try {
@@ -148,7 +148,7 @@ export class PageScanner {
     });
   }
 
-  #refuseStop(): void {
+  #throwIfStopped(): void {
     if (this.#parts.signal.aborted) throw new KvError('KV_NOT_READY', 'the store is closing');
   }
 }

@@ -70,7 +70,7 @@ export class SpanReader {
     if (checked === 'split') return undefined;
     // The slot may have been split while the read waited.
     if (checked !== 'unknown') return equalBytes(checked.end, range.lt) ? checked.heads : undefined;
-    const heads = await limit.read(deadlineMs, (cost) => this.#page(range, cost));
+    const heads = await limit.read(deadlineMs, (cost) => this.#readPage(range, cost));
     return heads.length > table.limits.slotRecords ? undefined : heads;
   }
 
@@ -89,7 +89,7 @@ export class SpanReader {
       if (state === undefined) break;
       if (state === 'intact') continue;
       const range = { gte: key, lt: dataOfSlot(slot).lt };
-      const heads = await limit.read(deadlineMs, (cost) => this.#page(range, cost));
+      const heads = await limit.read(deadlineMs, (cost) => this.#readPage(range, cost));
       const last = heads[table.limits.slotRecords];
       return { heads, end: last === undefined ? range.lt : keyAfter(last.key), state };
     }
@@ -99,12 +99,12 @@ export class SpanReader {
     );
   }
 
-  /** The common case does not wait for the writer. */
+  /** Compares a cover's heads with its hash. It waits for the writer only if they seem to differ. */
   async #check(key: Uint8Array, cost: ReadCost): Promise<CheckedHeads | 'split' | 'unknown'> {
     const cover = await this.#withCover(key, (found) => found);
     if (cover === undefined) return 'unknown';
     if (cover.needsSplit) return 'split';
-    const heads = await this.#page(cover, cost);
+    const heads = await this.#readPage(cover, cost);
     if (heads.length > this.#parts.table.limits.slotRecords) return 'split';
     if (heads.some(({ record }) => typeof record === 'string'))
       return { heads, end: cover.lt, state: 'corrupt' };
@@ -161,7 +161,7 @@ export class SpanReader {
   }
 
   /** Reads up to one head more than a small slot can have. */
-  #page({ gte, lt }: KeyBounds, cost: ReadCost): Promise<readonly HashedHead[]> {
+  #readPage({ gte, lt }: KeyBounds, cost: ReadCost): Promise<readonly HashedHead[]> {
     const { store, table } = this.#parts;
     return hashHeads(store.scanHeads({ gte, lt, limit: table.limits.slotRecords + 1 }), cost);
   }

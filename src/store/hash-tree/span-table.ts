@@ -173,7 +173,10 @@ export class SpanTable implements Watch {
     if (spans.length === 1) this.replace(slot, []);
   }
 
-  /** Deeper cuts go first, which keeps the shallow ones that other replicas share. */
+  /**
+   * Whether a small span should merge into the one before it. The deepest bounds are removed first,
+   * because other replicas share the shallow ones, and repair can only compare equal spans.
+   */
   #joinsPrevious(spans: SlotSpans, index: number): boolean {
     if (index === 0 || index === spans.length) return false;
     if (spans.recordsAt(index - 1) + spans.recordsAt(index) > this.limits.spanRecords / 2)

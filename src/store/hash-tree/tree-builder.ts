@@ -48,7 +48,7 @@ export class TreeBuilder {
     const { clock, log, signal } = this.#parts;
     const startMs = clock.monotonicMs();
     try {
-      // The scan of a large page has already rested on the way.
+      // Cap the pause, because the scan of a large page has already paused between its steps.
       if (await this.#step())
         return Math.max(1, Math.min(STORE_LIMITS.treeWorkMs, clock.monotonicMs() - startMs));
       await this.#sleep();
@@ -68,7 +68,7 @@ export class TreeBuilder {
     this.#woken = new Deferred<void>();
   }
 
-  /** Returns false when there is nothing to do. */
+  /** Computes one unknown page. Returns false if none is left. */
   async #step(): Promise<boolean> {
     const { pages, signal } = this.#parts;
     const lost = this.#nextLost();

@@ -281,7 +281,7 @@ class WriteBudget {
     const earned = Math.min(max, Math.floor(this.#creditBytes / PAGE_BYTES));
     this.#creditBytes = Math.min(max * PAGE_BYTES, this.#creditBytes) - earned * PAGE_BYTES;
     const early = this.#buggify('grid.early-page') ? 1 : 0;
-    return Math.max(earned + early, this.#overdue());
+    return Math.max(earned + early, this.#countOverdue());
   }
 
   /** Returns how many clean pages buggify evicts even though the cache has room. */
@@ -290,7 +290,7 @@ class WriteBudget {
   }
 
   /** Returns how many pages must be written regardless of credit. */
-  #overdue(): number {
+  #countOverdue(): number {
     const { count, sizeBytes } = this.#log;
     const backlog = Math.max(
       count / STORE_LIMITS.treeDeltas,

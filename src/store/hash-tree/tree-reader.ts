@@ -40,7 +40,7 @@ export class TreeReader {
   async leaves(namespace: number, runs: readonly LeafRun[]): Promise<LeafHashes | undefined> {
     const all = emptyLeaves(leavesIn(runs));
     let at = 0;
-    const known = await this.#each(partsOf(namespace, runs), (part, leaves) => {
+    const known = await this.#visitPages(partsOf(namespace, runs), (part, leaves) => {
       if (leaves !== undefined) all.set(leaves.subarray(2 * part.from, 2 * part.to), at);
       at += 2 * (part.to - part.from);
     });
@@ -57,13 +57,13 @@ export class TreeReader {
   ): Promise<readonly Hash64[] | undefined> {
     const roots = pieces.map(() => NO_RECORDS);
     const parts = pieces.flatMap((runs, piece) => partsOf(namespace, runs, piece));
-    const known = await this.#each(parts, ({ from, to, piece }, leaves) => {
+    const known = await this.#visitPages(parts, ({ from, to, piece }, leaves) => {
       if (leaves !== undefined) roots[piece] = xorOf(roots[piece]!, foldLeaves(leaves, from, to));
     });
     return known ? roots : undefined;
   }
 
-  async #each(
+  async #visitPages(
     parts: readonly PagePart[],
     use: (part: PagePart, leaves: LeafHashes | undefined) => void,
   ): Promise<boolean> {

@@ -105,7 +105,7 @@ export class TreeVerifier {
     const { clock, signal } = this.#parts;
     const startMs = clock.monotonicMs();
     await work();
-    // The scan of a large page has already rested on the way.
+    // Cap the pause, because the scan of a large page has already paused between its steps.
     const workMs = Math.min(STORE_LIMITS.treeWorkMs, clock.monotonicMs() - startMs);
     if (workMs > 0) await pause(clock, workMs, signal);
   }
@@ -114,9 +114,9 @@ export class TreeVerifier {
   async #pageFrom(id: PageId): Promise<PageId> {
     let first: PageId = Infinity;
     for (const cached of this.#pages.cache.ids()) if (cached >= id) first = Math.min(first, cached);
-    for await (const { key } of this.#first({ gte: keys.pageKey(id), lt: keys.PAGES.lt }))
+    for await (const { key } of this.#readFirst({ gte: keys.pageKey(id), lt: keys.PAGES.lt }))
       first = Math.min(first, keys.pageIdOfKey(key));
-    for await (const { key } of this.#first(keys.dataFrom(id)))
+    for await (const { key } of this.#readFirst(keys.dataFrom(id)))
       first = Math.min(first, keys.pageIdOfData(key));
     return first;
   }
@@ -129,7 +129,7 @@ export class TreeVerifier {
     return (await compareSlot(this.#parts, keys.namespaceOf(id), leaf)) === 'differs';
   }
 
-  #first(range: KeyRange): ReturnType<RecordStorage['iterate']> {
+  #readFirst(range: KeyRange): ReturnType<RecordStorage['iterate']> {
     return this.#storage.iterate({ ...range, limit: 1 });
   }
 

@@ -45,7 +45,7 @@ export async function buildIndexes(parts: IndexBuilderParts, signal: AbortSignal
   let next: Uint8Array | undefined = DATA_KEYS.gte;
   while (next !== undefined && !signal.aborted) {
     const from: Uint8Array = next;
-    next = (await parts.pace.work(signal, () => enterPage(parts, from))).next;
+    next = (await parts.pace.work(signal, () => indexPage(parts, from))).next;
   }
   if (signal.aborted) return;
   const mark = { type: 'put', key: INDEXED_KEY, value: sealU48(INDEXED_KEY, INDEXES) } as const;
@@ -58,10 +58,10 @@ interface Page {
   readonly next: Uint8Array | undefined;
 }
 
-async function enterPage(parts: IndexBuilderParts, from: Uint8Array): Promise<Page> {
+async function indexPage(parts: IndexBuilderParts, from: Uint8Array): Promise<Page> {
   const range = { gte: from, lt: DATA_KEYS.lt, limit: PAGE_RECORDS };
   const page = await takeHeads(parts.store, range);
-  await Promise.all(page.map((entry) => enter(parts, entry)));
+  await Promise.all(page.map((entry) => indexRecord(parts, entry)));
   const last = page.at(-1);
   return {
     sizeBytes: page.reduce((bytes, { key, head }) => bytes + key.length + head.bytes.length, 0),
@@ -74,7 +74,10 @@ async function isBuilt(store: BackgroundStore): Promise<boolean> {
   return (await takeEntries(store, range)).length > 0;
 }
 
-async function enter({ store, clock }: IndexBuilderParts, { key, head }: HeadEntry): Promise<void> {
+async function indexRecord(
+  { store, clock }: IndexBuilderParts,
+  { key, head }: HeadEntry,
+): Promise<void> {
   const copy = decodeHead(key, head);
   if (typeof copy !== 'object') return;
   if (!copy.tombstone && copy.expiresAtMs === undefined) return;

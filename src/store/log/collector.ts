@@ -155,7 +155,7 @@ export class Collector {
     this.#evacuation?.changed(key, hash, before);
   }
 
-  /** Call after each frame. */
+  /** Wakes an idle collector if garbage or the log has grown enough. Call it after each frame. */
   wake(): void {
     if (this.#sleeping === undefined) return;
     const { env, table } = this.#parts;
@@ -344,7 +344,7 @@ export class Collector {
   async #evacuate({ number, bytes, liveBytes }: Segment, evacuation: Evacuation): Promise<void> {
     const { write, gapBefore } = this.#parts;
     const credit = CREDIT_PER_PASS * Math.max(1 - MAX_LIVE_SHARE, 1 - liveBytes / bytes);
-    // The count already includes the frame in flight; wait until the index does.
+    // The live count already includes the frame in flight. Wait until the index does, or they would differ.
     await write({ moves: [], operations: [] });
     await this.#write(evacuation.markByFrames(), credit);
     if (!evacuation.isBalanced && (evacuation.hasGap || number < gapBefore()))

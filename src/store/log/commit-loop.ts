@@ -9,10 +9,10 @@ import type { Checkpoints } from './checkpoints.js';
 import type { Collector } from './collector.js';
 import type { Compression } from './compression.js';
 import type { BackgroundWrite } from './evacuation.js';
-import type { Placed } from './frame-writer.js';
-import { logBytesOf, NOTHING_REPLACED, type Replaced } from './frame.js';
+import type { OnPlaced } from './frame-writer.js';
+import { logBytesOf, NOTHING_REPLACED, type ReplacedRecord } from './frame.js';
 import type { Place } from './index-entry.js';
-import { Locator, type Located, type LocatorParts } from './locator.js';
+import { Locator, type LocatedKey, type LocatorParts } from './locator.js';
 import { APPLIED_KEY, SEGMENTS_KEY } from './own-keys.js';
 import type { RecordLog } from './record-log.js';
 import type { SegmentTable } from './segment-table.js';
@@ -30,7 +30,7 @@ interface CommitLoopParts {
   readonly onFailed: (error: unknown) => void;
 }
 
-interface Write extends BackgroundWrite {
+interface QueuedWrite extends BackgroundWrite {
   /** Called when the index has caught up with the log and no write is in flight. */
   readonly atRest?: (() => void) | undefined;
   readonly done: Deferred<void>;
@@ -46,7 +46,7 @@ export class CommitLoop {
   /** Listeners that run once, just before the next segment begins. */
   readonly #atTurn: (() => void)[] = [];
   readonly #parts: CommitLoopParts;
-  readonly #queue: Write[] = [];
+  readonly #queue: QueuedWrite[] = [];
   #isWorking = false;
   #indexedBytes = 0;
   #idle: Deferred<void> | undefined;
@@ -75,11 +75,11 @@ export class CommitLoop {
   }
 
   /** Resolves when the write is durable and in the index. */
-  enqueue({ moves, operations, atRest }: Omit<Write, 'done'>): Promise<void> {
+  enqueue({ moves, operations, atRest }: Omit<QueuedWrite, 'done'>): Promise<void> {
     if (this.#failed !== undefined) return Promise.reject(this.#failed);
     const done = new Deferred<void>();
     this.#queue.push({ moves, operations, atRest, done });
-    if (!this.#isWorking) void this.#work();
+    if (!this.#isWorking) void this.#commitQueued();
     return done.promise;
   }
 
@@ -87,10 +87,10 @@ export class CommitLoop {
    * Commits one frame after another. A usual frame waits only for its write to the log, because each
    * `await` costs more than the work around it.
    */
-  async #work(): Promise<void> {
+  async #commitQueued(): Promise<void> {
     const { index, log, compression, locating, collector } = this.#parts;
     this.#isWorking = true;
-    let writes: readonly Write[] = [];
+    let writes: readonly QueuedWrite[] = [];
     try {
       while (this.#queue.length > 0) {
         if (log.isTurning) await this.#beginSegment();
@@ -102,8 +102,8 @@ export class CommitLoop {
         if (upgrading !== undefined) await upgrading;
         if (locator.operations.length > 0) {
           const entries: BatchOperation[] = [];
-          await log.append(locator.operations, this.#placing(locator, entries));
-          await index.write(this.#indexBatch(locator, entries), { sync: false });
+          await log.append(locator.operations, this.#placeOperations(locator, entries));
+          await index.write(this.#completeIndexBatch(locator, entries), { sync: false });
           locator.finish();
           collector.wake();
         }
@@ -120,7 +120,7 @@ export class CommitLoop {
     this.#idle = undefined;
   }
 
-  #acknowledge(writes: readonly Write[]): void {
+  #acknowledge(writes: readonly QueuedWrite[]): void {
     for (const { done, atRest } of writes) {
       atRest?.();
       done.resolve();
@@ -133,14 +133,14 @@ export class CommitLoop {
   }
 
   /** Stops all writes, because it is unknown how much of a failed batch reached the log. */
-  fail(error: unknown, writes: readonly Write[] = []): void {
+  fail(error: unknown, writes: readonly QueuedWrite[] = []): void {
     this.#failed ??= asError(error);
     this.#parts.onFailed(error);
     for (const { done } of [...writes, ...this.#queue.splice(0)]) done.reject(error);
   }
 
   /** Counts each operation as the frame is encoded, and adds the entries of raw keys to `entries`. */
-  #placing({ records }: Locator, entries: BatchOperation[]): Placed {
+  #placeOperations({ records }: Locator, entries: BatchOperation[]): OnPlaced {
     const { log, table, carried } = this.#parts;
     const { segment } = log.end;
     let next = 0;
@@ -156,7 +156,7 @@ export class CommitLoop {
   }
 
   /** Completes the index's batch for the frame that has just become durable. */
-  #indexBatch(locator: Locator, entries: BatchOperation[]): readonly BatchOperation[] {
+  #completeIndexBatch(locator: Locator, entries: BatchOperation[]): readonly BatchOperation[] {
     locator.addEntries(entries);
     const value = sealU48(APPLIED_KEY, this.#parts.log.end.number);
     entries.push({ type: 'put', key: APPLIED_KEY, value });
@@ -166,7 +166,7 @@ export class CommitLoop {
   }
 
   /** Notes a key's new location and returns the record that it replaces. */
-  #replace(record: Located, place: Place | undefined): Replaced {
+  #replace(record: LocatedKey, place: Place | undefined): ReplacedRecord {
     const { key, hash, place: before } = record;
     record.place = place ?? 'none';
     if (!record.isProposal) this.#parts.locating.places.invalidate(hash);

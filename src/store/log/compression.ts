@@ -10,7 +10,7 @@ import { headOf, INLINE_BYTES, plainLength, type Place } from './index-entry.js'
 import { SAVED_KEY } from './own-keys.js';
 import { isDataKey, isRecordKey, isWholeValue } from './record-keys.js';
 
-/** A smaller gain is not worth the work in every read. */
+/** A value stays plain unless it shrinks to this share, because each read must decompress it. */
 const MAX_RATIO = 7 / 8;
 
 /** Returns a value as it was written. A damaged compressed value is empty, and so corrupt. */
@@ -67,12 +67,12 @@ export class Compression {
     if (operation.type === 'del') return { kind: isRecordKey(key) ? 'remove' : 'remove-raw', key };
     const { value, isNew } = operation;
     if (!isRecordKey(key)) return { kind: 'put-raw', key, value };
-    const stored = this.#compressed(key, value);
+    const stored = this.#compress(key, value);
     return { kind: 'put', key, value: stored?.value ?? value, original: stored?.original, isNew };
   };
 
   /** Returns the compressed form, if it is wanted and worthwhile. */
-  #compressed(key: Uint8Array, plain: Uint8Array): StoredValue | undefined {
+  #compress(key: Uint8Array, plain: Uint8Array): StoredValue | undefined {
     if (this.wants(key, plain.length) !== true) return undefined;
     const block = compress(plain);
     if (block.length > plain.length * MAX_RATIO) return undefined;
@@ -83,14 +83,17 @@ export class Compression {
 
   /** Returns the other form of an intact value of the log, if it should have that. */
   converted(key: Uint8Array, stored: Uint8Array, place: Place): StoredValue | undefined {
-    if (place.savedBytes === 0) return this.#compressed(key, stored);
+    if (place.savedBytes === 0) return this.#compress(key, stored);
     const plainBytes = plainLength(place);
     if (this.wants(key, plainBytes) !== false) return undefined;
     const value = plainValue(key, stored, place);
     return isWholeValue(key, value, plainBytes) ? { value } : undefined;
   }
 
-  /** Adds the new count to a frame. The first such frame must wait for the directory's format. */
+  /**
+   * Adds the new count of saved bytes to a frame. The first such frame must wait until `FORMAT` names
+   * compression, or an older release could misread its values.
+   */
   count(frame: {
     readonly operations: FrameOperation[];
     addedSavings(): number;

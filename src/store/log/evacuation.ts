@@ -86,7 +86,7 @@ const STEP_ENTRIES = 512;
 export class Evacuation {
   /** A frame was unreadable, so its removals are lost. */
   hasGap = false;
-  /** The result of `findUnconverted`. After `move`, whether one stayed so for lack of room. */
+  /** Whether a value still needs compressing or decompressing. After `move`, it lacked the room. */
   hasUnconverted = false;
   /** Bytes that the heads of the moved values add to the log. They do not count as live. */
   headBytes = 0;
@@ -155,19 +155,19 @@ export class Evacuation {
     const reader = this.#openReader();
     const differs = (key: Uint8Array, place: Place): boolean =>
       compression.wants(key, plainLength(place)) === (place.savedBytes === 0);
-    for await (const { records, bytes } of this.#pages(differs)) {
+    for await (const { records, bytes } of this.#readPages(differs)) {
       for (const { key, place } of records) {
         const value = await reader.bytes(place.position, place.length);
         this.hasUnconverted = compression.converted(key, value, place) !== undefined;
         if (this.hasUnconverted) return;
       }
-      yield scanned(bytes);
+      yield scanOnlyStep(bytes);
     }
   }
 
   /** Marks the segment's records that the index points to. */
   async *markByFrames(): AsyncGenerator<EvacuationStep, void, undefined> {
-    const pages = this.#pages((key, place) => !this.#isKnownDead(key, place));
+    const pages = this.#readPages((key, place) => !this.#isKnownDead(key, place));
     for await (const { records, removals, bytes } of pages) {
       this.#hasRemovals ||= removals.length > 0;
       const keys = records.map(({ key }) => key);
@@ -176,7 +176,7 @@ export class Evacuation {
         const entry = held[at] && decodeIndexEntry(key, held[at]);
         if (entry !== undefined && isSamePlace(entry.place, place)) this.#mark(key, place);
       }
-      yield scanned(bytes);
+      yield scanOnlyStep(bytes);
     }
   }
 
@@ -191,7 +191,7 @@ export class Evacuation {
           this.#strays.push({ key, place });
           this.#mark(key, place);
         }
-        if (++seen % STEP_ENTRIES === 0) yield scanned(limits.moveBytes);
+        if (++seen % STEP_ENTRIES === 0) yield scanOnlyStep(limits.moveBytes);
       }
   }
 
@@ -200,12 +200,12 @@ export class Evacuation {
     const { liveBytes, bytes } = this.#parts.victim;
     this.#isMoving = true;
     if (liveBytes === 0 && !this.#hasRemovals) {
-      yield scanned(bytes);
+      yield scanOnlyStep(bytes);
       return;
     }
     // Use a second reader, because value reads trail the frame scan and would move its window back.
     const reader = this.#openReader();
-    for await (const page of this.#pages((_, place) => this.#isMarked(place)))
+    for await (const page of this.#readPages((_, place) => this.#isMarked(place)))
       yield await this.#read(reader, page);
     for (const stray of this.#strays)
       yield await this.#read(reader, { records: [stray], removals: [], bytes: stray.place.length });
@@ -228,7 +228,7 @@ export class Evacuation {
     return new SegmentReader(files, victim, { bytes: victim.bytes, skipsBadBlocks: true });
   }
 
-  async *#pages(
+  async *#readPages(
     isWanted: (key: Uint8Array, place: Place) => boolean,
   ): AsyncGenerator<Page, void, undefined> {
     const { keyFileBytes, limits, oldest, pacer } = this.#parts;
@@ -270,7 +270,7 @@ export class Evacuation {
       const logged = await reader.bytes(place.position, place.length);
       const value = isWholeValue(key, logged, place.length)
         ? logged
-        : await this.#inline(key, place);
+        : await this.#readInlineCopy(key, place);
       const stored = value && this.#formOf(key, value, place);
       if (stored !== undefined)
         moves.push({ key, from: place, isUnchanged: this.#isUnchanged, ...stored });
@@ -291,7 +291,7 @@ export class Evacuation {
   }
 
   /** The index's copy of a small value. */
-  async #inline(key: Uint8Array, place: Place): Promise<Uint8Array | undefined> {
+  async #readInlineCopy(key: Uint8Array, place: Place): Promise<Uint8Array | undefined> {
     const held = await this.#parts.index.get(key);
     const value = held && decodeIndexEntry(key, held)?.value;
     return value !== undefined && isWholeValue(key, value, place.length) ? value : undefined;
@@ -306,7 +306,7 @@ function emptyPage(): Page {
   return { records: [], removals: [], entries: 0, bytes: 0, wantedBytes: 0 };
 }
 
-function scanned(scannedBytes: number): EvacuationStep {
+function scanOnlyStep(scannedBytes: number): EvacuationStep {
   return { moves: [], operations: [], movedBytes: 0, scannedBytes };
 }
 

@@ -2,7 +2,7 @@ import { assert } from '../../stdx/assert.js';
 import { writeU16be, writeU32be, writeU48be } from '../../stdx/bytes.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import * as codec from './frame.js';
-import type { FrameOperation, Replaced } from './frame.js';
+import type { FrameOperation, ReplacedRecord } from './frame.js';
 import { HEAD_BYTES, headOf, INLINE_BYTES, type Place } from './index-entry.js';
 
 type PutOperation = Extract<FrameOperation, { readonly kind: 'put' }>;
@@ -23,7 +23,7 @@ export interface FrameTarget {
  * Returns the record that a put or removal replaces. Called once per operation, in order, with the
  * location of its value if it has one.
  */
-export type Placed = (operation: FrameOperation, place: Place | undefined) => Replaced;
+export type OnPlaced = (operation: FrameOperation, place: Place | undefined) => ReplacedRecord;
 
 /** Encodes frames one at a time into a reused buffer. */
 export class FrameWriter {
@@ -35,15 +35,15 @@ export class FrameWriter {
   #bodyAt = 0;
 
   /** Encodes a frame. The result is valid until the next call. */
-  write(target: FrameTarget, operations: readonly FrameOperation[], placed: Placed): Uint8Array {
+  write(target: FrameTarget, operations: readonly FrameOperation[], placed: OnPlaced): Uint8Array {
     const { directoryBytes, bodyBytes } = sizeOf(operations);
-    const frame = this.#room(codec.FRAME_HEADER + directoryBytes + bodyBytes);
+    const frame = this.#makeRoom(codec.FRAME_HEADER + directoryBytes + bodyBytes);
     this.#frame = frame;
     this.#entryAt = codec.FRAME_HEADER;
     this.#bodyAt = codec.FRAME_HEADER + directoryBytes;
     for (const operation of operations)
-      if (operation.kind === 'put') this.#put(target, operation, placed);
-      else this.#other(operation, placed(operation, undefined));
+      if (operation.kind === 'put') this.#writePut(target, operation, placed);
+      else this.#writeOther(operation, placed(operation, undefined));
     assert(this.#bodyAt === frame.length, 'the frame has its computed length');
     writeU32be(frame, 0, codec.MAGIC);
     writeU16be(frame, 4, target.isFirst === true ? codec.FLAG_FIRST : 0);
@@ -56,71 +56,75 @@ export class FrameWriter {
     return frame;
   }
 
-  #put({ segment, position }: FrameTarget, operation: PutOperation, placed: Placed): void {
+  #writePut({ segment, position }: FrameTarget, operation: PutOperation, placed: OnPlaced): void {
     const { key, value, original } = operation;
     const { length } = value;
     const savedBytes = original?.savedBytes ?? 0;
     const head = original?.head ?? (length < INLINE_BYTES ? undefined : headOf(value));
-    this.#begin(head === undefined ? codec.PUT : codec.PUT_LARGE, key, original && codec.SNAPPY);
+    this.#beginEntry(
+      head === undefined ? codec.PUT : codec.PUT_LARGE,
+      key,
+      original && codec.SNAPPY,
+    );
     const place = { segment, position: position + this.#bodyAt, length, savedBytes, head };
     const replaced = placed(operation, place);
-    this.#u32(replaced.segment);
-    this.#u32(replaced.bytes);
-    this.#u32(value.length);
-    if (head !== undefined) this.#bytes(head);
-    if (original !== undefined) this.#u32(savedBytes);
+    this.#writeU32(replaced.segment);
+    this.#writeU32(replaced.bytes);
+    this.#writeU32(value.length);
+    if (head !== undefined) this.#writeBytes(head);
+    if (original !== undefined) this.#writeU32(savedBytes);
     this.#frame.set(value, this.#bodyAt);
     this.#bodyAt += value.length;
   }
 
-  #other(operation: Exclude<FrameOperation, PutOperation>, replaced: Replaced): void {
+  #writeOther(operation: Exclude<FrameOperation, PutOperation>, replaced: ReplacedRecord): void {
     switch (operation.kind) {
       case 'remove':
-        this.#begin(codec.REMOVE, operation.key);
-        this.#u32(replaced.segment);
-        this.#u32(replaced.bytes);
+        this.#beginEntry(codec.REMOVE, operation.key);
+        this.#writeU32(replaced.segment);
+        this.#writeU32(replaced.bytes);
         return;
       case 'carried':
-        this.#begin(codec.CARRIED, operation.key);
-        this.#u32(operation.origin.segment);
-        this.#u32(operation.origin.position);
+        this.#beginEntry(codec.CARRIED, operation.key);
+        this.#writeU32(operation.origin.segment);
+        this.#writeU32(operation.origin.position);
         return;
       case 'put-raw':
-        this.#begin(codec.PUT_RAW, operation.key);
-        this.#u32(operation.value.length);
-        this.#bytes(operation.value);
+        this.#beginEntry(codec.PUT_RAW, operation.key);
+        this.#writeU32(operation.value.length);
+        this.#writeBytes(operation.value);
         return;
       case 'remove-raw':
-        this.#begin(codec.REMOVE_RAW, operation.key);
+        this.#beginEntry(codec.REMOVE_RAW, operation.key);
         return;
       case 'drop':
-        this.#begin(codec.DROP, NO_KEY);
-        this.#u32(operation.segment);
+        this.#beginEntry(codec.DROP, NO_KEY);
+        this.#writeU32(operation.segment);
         return;
       default:
         unreachable(operation);
     }
   }
 
-  #begin(op: number, key: Uint8Array, valueCodec = 0): void {
+  #beginEntry(op: number, key: Uint8Array, valueCodec = 0): void {
     this.#frame[this.#entryAt] = op;
     this.#frame[this.#entryAt + 1] = valueCodec;
     writeU16be(this.#frame, this.#entryAt + 2, key.length);
     this.#entryAt += codec.ENTRY;
-    this.#bytes(key);
+    this.#writeBytes(key);
   }
 
-  #u32(value: number): void {
+  #writeU32(value: number): void {
     writeU32be(this.#frame, this.#entryAt, value);
     this.#entryAt += 4;
   }
 
-  #bytes(bytes: Uint8Array): void {
+  #writeBytes(bytes: Uint8Array): void {
     this.#frame.set(bytes, this.#entryAt);
     this.#entryAt += bytes.length;
   }
 
-  #room(length: number): Uint8Array {
+  #makeRoom(length: number): Uint8Array {
     if (this.#buffer.length < length) {
       const grown = new Uint8Array(Math.max(length, 2 * this.#buffer.length));
       if (grown.length > KEPT_BYTES) return grown.subarray(0, length);

@@ -37,7 +37,8 @@ export const SNAPPY_FIELDS = HEAD_BYTES + 4;
 
 /** Log bytes that a record occupies, and frees when it is replaced. */
 export function logBytesOf(key: Uint8Array, place: Place): number {
-  // A compressed value can be tiny. With its head as garbage, it would be collected for ever.
+  // Count the head of a compressed value as live. The value can be tiny, and its segment would
+  // otherwise always look like garbage and be rewritten for ever.
   const headBytes = place.savedBytes > 0 ? SNAPPY_FIELDS : 0;
   return ENTRY + PUT_FIELDS + headBytes + key.length + place.length;
 }
@@ -48,12 +49,12 @@ export function removalBytesOf(key: Uint8Array): number {
 }
 
 /** The segment and size of the record that an operation replaces. Segment 0 means none. */
-export interface Replaced {
+export interface ReplacedRecord {
   readonly segment: number;
   readonly bytes: number;
 }
 
-export const NOTHING_REPLACED: Replaced = { segment: 0, bytes: 0 };
+export const NOTHING_REPLACED: ReplacedRecord = { segment: 0, bytes: 0 };
 
 /** A value in the form in which it is appended. */
 export interface StoredValue {
@@ -158,7 +159,7 @@ export function checksumOf(whole: Uint8Array, seed: number, position: number): n
 /** A decoded directory entry. */
 export interface FrameEntry {
   readonly operation: FrameOperation;
-  readonly replaced: Replaced;
+  readonly replaced: ReplacedRecord;
   /** The location of the value, for a put. */
   readonly place: Place | undefined;
 }
@@ -231,18 +232,23 @@ export class DirectoryCursor {
       return { operation: { kind: 'remove', key }, replaced, place: undefined };
     }
     if (op === PUT_RAW)
-      return plain({ kind: 'put-raw', key, value: directory.subarray(at + 4, this.#end) });
-    if (op === REMOVE_RAW) return plain({ kind: 'remove-raw', key });
-    if (op !== CARRIED) return plain({ kind: 'drop', segment: readU32be(directory, at) });
+      return entryWithoutPlace({
+        kind: 'put-raw',
+        key,
+        value: directory.subarray(at + 4, this.#end),
+      });
+    if (op === REMOVE_RAW) return entryWithoutPlace({ kind: 'remove-raw', key });
+    if (op !== CARRIED)
+      return entryWithoutPlace({ kind: 'drop', segment: readU32be(directory, at) });
     const origin = { segment: readU32be(directory, at), position: readU32be(directory, at + 4) };
-    return plain({ kind: 'carried', key, origin });
+    return entryWithoutPlace({ kind: 'carried', key, origin });
   }
 }
 
-function plain(operation: FrameOperation): FrameEntry {
+function entryWithoutPlace(operation: FrameOperation): FrameEntry {
   return { operation, replaced: NOTHING_REPLACED, place: undefined };
 }
 
-function readReplaced(directory: Uint8Array, at: number): Replaced {
+function readReplaced(directory: Uint8Array, at: number): ReplacedRecord {
   return { segment: readU32be(directory, at), bytes: readU32be(directory, at + 4) };
 }

@@ -40,15 +40,15 @@ export class FreeSpace {
 
   /** How hard the collector must work to keep the room, from 0 to 1. */
   pressure(garbageBytes: number): number {
-    return this.#along(COLLECTING, garbageBytes);
+    return this.#responseStrength(COLLECTING, garbageBytes);
   }
 
   /** How strictly writers must wait for the collector, from 0 to 1. */
   shortage(garbageBytes: number): number {
-    return this.#along(THROTTLING, garbageBytes);
+    return this.#responseStrength(THROTTLING, garbageBytes);
   }
 
-  #along({ from, to }: typeof COLLECTING, garbageBytes: number): number {
+  #responseStrength({ from, to }: typeof COLLECTING, garbageBytes: number): number {
     const ownBytes = garbageBytes - this.borrowedBytes;
     if (ownBytes <= 0) return 0;
     const share = ownBytes / (ownBytes + this.roomBytes);

@@ -17,7 +17,7 @@ export interface LocatorParts {
 }
 
 /** A key of the frame being built. */
-export interface Located {
+export interface LocatedKey {
   readonly key: Uint8Array;
   readonly hash: number;
   readonly isProposal: boolean;
@@ -37,10 +37,10 @@ export class Locator {
   /** The frame's operations. */
   readonly operations: FrameOperation[] = [];
   /** The key of each record operation, by position. Operations on the same key share it. */
-  readonly records: (Located | undefined)[] = [];
+  readonly records: (LocatedKey | undefined)[] = [];
   readonly #parts: LocatorParts;
-  readonly #located = new Map<string, Located>();
-  #unknown: Located[] = [];
+  readonly #located = new Map<string, LocatedKey>();
+  #unknown: LocatedKey[] = [];
 
   constructor(parts: LocatorParts) {
     this.#parts = parts;
@@ -61,7 +61,7 @@ export class Locator {
     return this.#unknown.length > 0 ? this.#lookUp() : undefined;
   }
 
-  #recordOf(operation: FrameOperation): Located | undefined {
+  #recordOf(operation: FrameOperation): LocatedKey | undefined {
     if (operation.kind === 'remove') return this.#find(operation.key, undefined);
     if (operation.kind !== 'put') return undefined;
     return this.#find(operation.key, operation.isNew === true ? 'none' : undefined);
@@ -90,7 +90,7 @@ export class Locator {
 
   /** How the frame changes the bytes that compression saves. Call it before the frame is encoded. */
   addedSavings(): number {
-    const latest = new Map<Located, number>();
+    const latest = new Map<LocatedKey, number>();
     let bytes = 0;
     for (const [at, record] of this.records.entries()) {
       if (record === undefined) continue;
@@ -111,7 +111,7 @@ export class Locator {
 
   /** Call it when the index has that batch. */
   finish(): void {
-    const changed: Located[] = [];
+    const changed: LocatedKey[] = [];
     // The location of a skipped move may lack its head.
     for (const record of this.#located.values())
       if (record.entry !== undefined) changed.push(record);
@@ -119,7 +119,7 @@ export class Locator {
   }
 
   /** `stated` is the location that the caller vouches for. */
-  #find(key: Uint8Array, stated: KnownPlace | undefined): Located {
+  #find(key: Uint8Array, stated: KnownPlace | undefined): LocatedKey {
     const name = byteText(key);
     const earlier = this.#located.get(name);
     if (earlier !== undefined) return earlier;

@@ -81,14 +81,14 @@ export class LogReads {
   }
 
   iterate(range: KeyRange): AsyncIterable<StorageEntry> {
-    return eachOfPages(this.#pages(this.#proposals.iterate(range)));
+    return eachOfPages(this.#readPages(this.#proposals.iterate(range)));
   }
 
   iterateHeads(range: KeyRange): AsyncIterable<HeadEntry> {
     return headsIn(this.#proposals.iterate(range), this.#onScanError);
   }
 
-  async *#pages(
+  async *#readPages(
     entries: AsyncIterable<StorageEntry>,
   ): AsyncGenerator<StorageEntry[], void, undefined> {
     let page: StorageEntry[] = [];

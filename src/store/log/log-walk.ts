@@ -131,7 +131,7 @@ export async function walkLog(
   if (reader === undefined) {
     if (steps.acceptsLoss !== true)
       throw new StoreDamage(`Segment ${from.segment} of the log is damaged or missing`);
-    const later = await findLater(segments, undefined, end);
+    const later = await findLaterFrame(segments, undefined, end);
     if (later === undefined) return end;
     reader = later.reader;
     steps.entered(reader.id);
@@ -155,9 +155,9 @@ export async function walkLog(
       steps.entered(reader.id);
       continue;
     }
-    const later = await findLater(segments, reader, end);
+    const later = await findLaterFrame(segments, reader, end);
     if (later === undefined) break;
-    if (steps.acceptsLoss !== true) throw gapBefore(end);
+    if (steps.acceptsLoss !== true) throw gapError(end);
     if (later.reader.id.number !== end.segment) steps.entered(later.reader.id);
     reader = later.reader;
     end = endBefore(later.frame);
@@ -173,7 +173,7 @@ export async function walkLog(
     await steps.apply(last, readerOfLast);
   }
   if (steps.acceptsLoss !== true) await noteTail(segments, end, steps.env);
-  await cutBehind(segments, end);
+  await truncateAfter(segments, end);
   return end;
 }
 
@@ -195,7 +195,7 @@ function endBefore({ segment, position, number }: Frame): LogEnd {
 /**
  * Finds the next intact frame after `end`. If there is one, everything before it was once durable.
  */
-async function findLater(
+async function findLaterFrame(
   segments: SegmentFiles,
   reader: SegmentReader | undefined,
   end: LogEnd,
@@ -210,7 +210,7 @@ async function findLater(
   return undefined;
 }
 
-function gapBefore({ segment, position, number }: LogEnd): StoreDamage {
+function gapError({ segment, position, number }: LogEnd): StoreDamage {
   const place = `segment ${segment} at ${position}`;
   return new StoreDamage(`The log is damaged in ${place}: frame ${number + 1} is missing`);
 }
@@ -264,7 +264,7 @@ async function endsInDirectory(
   return length % BLOCK_BYTES === 0 && length < directoryEnd;
 }
 
-async function cutBehind(segments: SegmentFiles, { segment, position }: LogEnd): Promise<void> {
+async function truncateAfter(segments: SegmentFiles, { segment, position }: LogEnd): Promise<void> {
   if (segments.lengthOf(segment) > position) {
     await segments.files.cut(segmentName(segment), position);
     segments.lengths.set(segment, position);

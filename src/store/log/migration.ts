@@ -22,7 +22,7 @@ export interface MigrationParts {
   readonly index: Storage;
   /** Folder of the index. */
   readonly folder: string;
-  /** Stops the migration too. */
+  /** Reports damage to the index, which also stops the migration. */
   readonly onIndexDamage: (detail: string) => void;
   readonly table: SegmentTable;
   readonly limits: LogLimits;
@@ -38,7 +38,7 @@ const MIB = 1024 * 1024;
  * The migration pauses unless this many parts fit above the disk reserve.
  */
 const ROOM_PARTS = 4;
-/** It may use the reserve for a remainder that is this many times smaller than the free space. */
+/** The migration may use the reserve for a remainder that is this many times smaller than the free space. */
 const SMALL_REMAINDER = 16;
 const AGAIN_MS = 10_000;
 /** The doubling retry interval for unreadable records. The scrub heals them within a week. */
@@ -136,7 +136,7 @@ export class Migration {
     let partBytes = 0;
     for (let next: Uint8Array | undefined = gte; next !== undefined && !signal.aborted;) {
       await this.#measure([{ gte: next, lt }, ...later]);
-      // Waiting in the middle of a part would keep the room that its compaction frees.
+      // Wait only between parts, because the compaction at the end of a part is what frees room.
       if (partBytes === 0) await this.#awaitRoom();
       const from: Uint8Array = next;
       const page = await this.#pace.work(signal, () => this.#movePage({ gte: from, lt }));
@@ -163,7 +163,7 @@ export class Migration {
     })) {
       last = key;
       entries += 1;
-      const found = this.#outsideLog(key, value);
+      const found = this.#findValueOutsideLog(key, value);
       if (found === undefined) continue;
       if (!isWholeValue(key, found.value, found.value.length)) {
         // Leave it until other replicas heal it. In the log, a corrupt value would look like a torn
@@ -185,7 +185,7 @@ export class Migration {
    * Returns the value if it is not in the log: either a format 1 value, or a small value whose
    * segment is lost.
    */
-  #outsideLog(key: Uint8Array, held: Uint8Array): Omit<Move, 'key'> | undefined {
+  #findValueOutsideLog(key: Uint8Array, held: Uint8Array): Omit<Move, 'key'> | undefined {
     const entry = decodeIndexEntry(key, held);
     if (entry === undefined) return { value: held, from: 'index' };
     if (entry.value === undefined) return undefined;

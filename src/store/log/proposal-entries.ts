@@ -9,7 +9,7 @@ import type { KnownPlace } from './place-cache.js';
 /** More held entries than this are written to the index. */
 const HELD_ENTRIES = 2_048;
 
-interface Held {
+interface HeldEntry {
   readonly entry: Extract<BatchOperation, { type: 'put' }>;
   readonly place: KnownPlace;
 }
@@ -23,7 +23,7 @@ interface Held {
  */
 export class ProposalEntries {
   readonly #index: Storage;
-  readonly #held = new ChurnMap<string, Held>();
+  readonly #held = new ChurnMap<string, HeldEntry>();
   /** The proposal keys in the index. Undefined until they are loaded. */
   #stored: Set<string> | undefined;
 
@@ -96,12 +96,12 @@ export class ProposalEntries {
       for (const [, { entry }] of this.#held.entries())
         if (compareBytes(entry.key, range.gte) >= 0 && compareBytes(entry.key, range.lt) < 0)
           held.push(entry);
-    return held.length === 0 ? stored : merged(stored, held, range);
+    return held.length === 0 ? stored : mergeEntries(stored, held, range);
   }
 }
 
 /** An entry that is being spilled may be in both sources. */
-async function* merged(
+async function* mergeEntries(
   stored: AsyncIterable<StorageEntry>,
   held: StorageEntry[],
   { reverse = false, limit = Infinity }: KeyRange,

@@ -32,7 +32,7 @@ const COUNTED = [HINT_KEYS, TOMBSTONE_ENTRIES, EXPIRY_ENTRIES];
  * The newest non-empty segment. Its first frame holds the state that is not moved out of older
  * segments.
  */
-interface Newest {
+interface NewestSegment {
   readonly first: Frame;
   /** The older segments that are needed, with their lengths. */
   readonly older: SegmentTable;
@@ -104,15 +104,18 @@ async function dropPartlyLost(index: Storage, lost: KeyRanges): Promise<void> {
 }
 
 /** @throws StoreDamage when the log has no segment table or does not hold all records */
-export async function findNewest(segments: SegmentFiles, acceptsLoss = false): Promise<Newest> {
+export async function findNewest(
+  segments: SegmentFiles,
+  acceptsLoss = false,
+): Promise<NewestSegment> {
   for (const number of [...segments.lengths.keys()].sort((a, b) => b - a)) {
     const reader = await segments.open(number);
     const first = await reader?.frameAt(SEGMENT_HEADER);
     if (reader === undefined || first === undefined) continue;
-    const older = acceptsLoss ? await allBefore(segments, first) : segmentsIn(first);
+    const older = acceptsLoss ? await listSegmentsBefore(segments, first) : segmentsIn(first);
     if (older === undefined) throw new StoreDamage('The log has no valid segment table');
     older.drop(number);
-    const { dropped, inLastFrame, isWhole, gapBefore } = await notesIn(reader);
+    const { dropped, inLastFrame, isWhole, gapBefore } = await readLogNotes(reader);
     // A backup may hold the file of a dropped segment, whose records' removals are gone. Only the
     // last frame can be torn, so the replay decides about its drops.
     for (const one of dropped)
@@ -126,7 +129,7 @@ export async function findNewest(segments: SegmentFiles, acceptsLoss = false): P
 }
 
 /** Lists the older segments that exist on disk, except the dropped ones that a backup holds. */
-async function allBefore(segments: SegmentFiles, first: Frame): Promise<SegmentTable> {
+async function listSegmentsBefore(segments: SegmentFiles, first: Frame): Promise<SegmentTable> {
   const stored = segmentsIn(first);
   const table = new SegmentTable();
   for (const [number, bytes] of segments.lengths) {
@@ -155,7 +158,7 @@ interface LogNotes {
   readonly gapBefore: number;
 }
 
-async function notesIn(reader: SegmentReader): Promise<LogNotes> {
+async function readLogNotes(reader: SegmentReader): Promise<LogNotes> {
   const dropped: number[] = [];
   let confirmed = 0;
   const carried = new CarriedKeys();

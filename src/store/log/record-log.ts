@@ -2,7 +2,7 @@ import type { NodeEnv } from '../../env/env.js';
 import type { LogFolder } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
 import { assert } from '../../stdx/assert.js';
-import { FrameWriter, type Placed } from './frame-writer.js';
+import { FrameWriter, type OnPlaced } from './frame-writer.js';
 import { headOfFrame, type FrameOperation } from './frame.js';
 import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
@@ -140,7 +140,7 @@ export class RecordLog {
    * Appends a frame and resolves when it is durable.
    * @throws KvError KV_STORE_FAILED, after which nothing may be appended
    */
-  async append(operations: readonly FrameOperation[], placed: Placed): Promise<void> {
+  async append(operations: readonly FrameOperation[], placed: OnPlaced): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed;
     const { files, keyFiles, table } = this.#parts;
     const active = this.#active;

@@ -25,7 +25,7 @@ export function holdsIn(listed: readonly LogFile[]): readonly number[] {
     .sort((a, b) => b - a);
 }
 
-interface Held {
+interface HeldSegments {
   readonly newest: number;
   readonly numbers: Set<number>;
 }
@@ -37,7 +37,7 @@ interface Held {
 export class SegmentHolds {
   readonly persisted: SegmentHold | undefined;
   readonly #files: Files;
-  readonly #holds = new Set<Held>();
+  readonly #holds = new Set<HeldSegments>();
   /** The sizes of dropped segments whose files are still there. */
   readonly #dropped = new Map<number, number>();
   #droppedBytes = 0;
@@ -88,7 +88,7 @@ export class SegmentHolds {
   }
 
   /** @param created settles when the hold's file exists; undefined if it has none */
-  #hold(held: Held, created: Promise<void> | undefined): SegmentHold {
+  #hold(held: HeldSegments, created: Promise<void> | undefined): SegmentHold {
     const { newest, numbers } = held;
     let file = created;
     this.#holds.add(held);

@@ -1,6 +1,6 @@
 import { assert } from '../../stdx/assert.js';
 import { readU32be, writeU32be } from '../../stdx/bytes.js';
-import type { Replaced } from './frame.js';
+import type { ReplacedRecord } from './frame.js';
 import type { SegmentId } from './segment.js';
 
 export interface Segment extends SegmentId {
@@ -83,7 +83,7 @@ export class SegmentTable {
   }
 
   /** Subtracts a replaced record from its segment's live bytes. */
-  release({ segment, bytes }: Replaced): void {
+  release({ segment, bytes }: ReplacedRecord): void {
     this.count(segment, 'liveBytes', -bytes);
   }
 

@@ -26,7 +26,7 @@ export class WriteThrottle {
 
   /**
    * The size at which a batch should end. It halves when a wait runs out while space is short, so
-   * that even the slowest collector sets the rate, and grows back with the batches that are paid.
+   * that even the slowest collector sets the rate, and grows again with each later batch.
    */
   get batchBytes(): number {
     return this.#batchBytes;
@@ -40,7 +40,7 @@ export class WriteThrottle {
     const cost = Math.max(Number(isAtLimit), shortage * MAX_COST);
     this.#batchBytes = shortage === 0 ? Infinity : this.#batchBytes * BATCH_GROWTH;
     if (cost === 0) return undefined;
-    // Forgive only earlier debt, so that a batch of large values pays in full.
+    // Cap the debt before charging this batch, so that a batch of large values is charged in full.
     this.#creditBytes = Math.max(-this.#maxBytes, this.#creditBytes) - bytes * cost;
     if (this.#creditBytes >= 0) return undefined;
     const waiting = (this.#waiting ??= new Deferred());

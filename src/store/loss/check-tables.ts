@@ -4,7 +4,7 @@ import type { TableCheck } from '../../env/storage.js';
 import { StoreDamage, type DamagedFile } from '../../env/store-damage.js';
 import { notedFile, noteFirstDamage, noteRun, readRun } from './run-note.js';
 
-interface Checked {
+interface TableCheckParts {
   readonly env: Pick<NodeEnv, 'disk' | 'log' | 'clock'>;
   readonly folder: string;
 }
@@ -27,7 +27,7 @@ export class TableDamage extends StoreDamage {
  * next start continues where it stopped.
  * @throws TableDamage
  */
-export async function checkBeforeOpen({ env, folder }: Checked): Promise<void> {
+export async function checkBeforeOpen({ env, folder }: TableCheckParts): Promise<void> {
   const { disk, clock, log } = env;
   const { state, detail } = await readRun(disk);
   if (state === 'damaged') throw new TableDamage(detail, false, notedFile(detail));
@@ -45,20 +45,20 @@ export async function checkBeforeOpen({ env, folder }: Checked): Promise<void> {
  * Checks all tables without a time limit. Records any unreadable table, so that the store is not
  * opened in that state.
  */
-export async function noteDamage(checked: Checked): Promise<void> {
+export async function noteDamage(checked: TableCheckParts): Promise<void> {
   const { damage } = await checkTables(checked);
   if (damage?.isReadable === false) await noteFirstDamage(checked.env.disk, damage.message);
 }
 
 /** Checks all tables of a small map. @throws TableDamage when one cannot be read */
-export async function refuseUnreadable(checked: Checked): Promise<void> {
+export async function refuseUnreadable(checked: TableCheckParts): Promise<void> {
   const { damage } = await checkTables(checked);
   if (damage?.isReadable === false) throw damage;
 }
 
 /** Returns the worst damage found and, if it reached a limit, the last table checked. */
 async function checkTables(
-  { env, folder }: Checked,
+  { env, folder }: TableCheckParts,
   { after = '', untilMs = Infinity, maxBytes = Infinity } = {},
 ): Promise<{ readonly damage: TableDamage | undefined; readonly last: string }> {
   let damage: TableDamage | undefined;

@@ -80,7 +80,7 @@ export class DroppedFrames {
     await writeNote(this.#env, { ...this.#note, owesBatch: false });
   }
 
-  /** Durably ends the comparison. @throws KvError KV_STORE_FAILED */
+  /** Deletes the note, once every slot has been compared with the other owners. @throws KvError KV_STORE_FAILED */
   async forget(): Promise<void> {
     if (this.#note !== undefined) await this.#env.disk.replaceFile(FILE, new Uint8Array(0));
     this.#note = undefined;
@@ -118,7 +118,7 @@ function slotsIn(frame: Frame): Slots {
   for (const { operation } of frameEntries(frame)) {
     if (operation.kind === 'drop') continue;
     const { key } = operation;
-    // Promises and expiries in every slot rest on these two.
+    // Every slot relies on the clock ceiling for Paxos promises, and on the watermark for expiries.
     if (equalBytes(key, CEILING_KEY) || equalBytes(key, EXPIRED_KEY)) return 'all';
     const isRecord = isDataKey(key) && key.length >= DATA_KEY_HEADER;
     const address = isRecord ? decodeDataKey(key) : decodeStateKey(key);

@@ -50,7 +50,7 @@ export async function openShard(parts: ShardParts): Promise<OpenShard> {
     return opened;
   } catch (error) {
     if (!(error instanceof StoreDamage) || parts.acceptLoss === undefined) throw advised(error);
-    return await openWithout(parts, error, parts.acceptLoss);
+    return await openAfterLoss(parts, error, parts.acceptLoss);
   }
 }
 
@@ -67,7 +67,7 @@ async function openWhole(parts: ShardParts): Promise<OpenShard> {
   }
 }
 
-async function openWithout(
+async function openAfterLoss(
   parts: ShardParts,
   { message }: StoreDamage,
   report: (what: string) => void,
@@ -95,17 +95,17 @@ async function openWithout(
 /** Opens the storage, salvaging it if any part is unreadable. */
 async function openReadable({ env, options }: ShardParts): Promise<RecordStorage> {
   try {
-    return await opened();
+    return await openAndRead();
   } catch (error) {
     if (!(error instanceof StoreDamage)) throw error;
     // The loss is reported only once, after the reset. Salvage can take minutes, so log that it has
     // started.
     env.log.info('salvaging the readable parts of the store');
     await env.records.salvage();
-    return await opened();
+    return await openAndRead();
   }
 
-  async function opened(): Promise<RecordStorage> {
+  async function openAndRead(): Promise<RecordStorage> {
     const storage = await env.records.open(options);
     await readOrClose(storage);
     return storage;

@@ -67,7 +67,7 @@ export async function resetAfterDataLoss(
   const marker = markerKey(sequence);
   const operations: BatchOperation[] = [
     ...[hashTree.STATE_KEY, INDEXED_KEY, SCRUB_KEY].map((key) => ({ type: 'del', key }) as const),
-    ...(await readableCeiling(storage)),
+    ...(await dropDamagedCeiling(storage)),
     { type: 'put', key: WRITER_KEY, value: seal(WRITER_KEY, random.bytes(8)) },
     {
       type: 'put',
@@ -92,7 +92,7 @@ async function lastSequence(storage: Storage): Promise<number> {
  * Deletes the clock ceiling if it is damaged. This is safe because versions under the new writer id
  * cannot collide with old ones.
  */
-async function readableCeiling(storage: Storage): Promise<readonly BatchOperation[]> {
+async function dropDamagedCeiling(storage: Storage): Promise<readonly BatchOperation[]> {
   const ceiling = await storage.get(CEILING_KEY);
   const isWhole = ceiling === undefined || unsealU48(CEILING_KEY, ceiling) !== undefined;
   return isWhole ? [] : [{ type: 'del', key: CEILING_KEY }];

@@ -96,7 +96,7 @@ export class Scrubber {
       () => this.#damagedTables.size,
     );
     this.#logPass = new LogPass(parts.log);
-    this.#pace = new Pacer(parts.env, () => this.#bounds());
+    this.#pace = new Pacer(parts.env, () => this.#currentPace());
   }
 
   /** Queues a record to be checked ahead of the scan, and healed if it is corrupt. */
@@ -153,7 +153,7 @@ export class Scrubber {
       onError,
     });
     await loops.idle();
-    if (this.#isPlaced) await this.#end();
+    if (this.#isPlaced) await this.#savePlacesAtStop();
   }
 
   /**
@@ -186,9 +186,9 @@ export class Scrubber {
    * Saves the position for the next run. If the store has failed, that run resumes from an earlier
    * position.
    */
-  async #end(): Promise<void> {
+  async #savePlacesAtStop(): Promise<void> {
     try {
-      await this.#note();
+      await this.#savePlaces();
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       this.#parts.env.log.debug('could not save the scrub position', { error });
@@ -217,7 +217,7 @@ export class Scrubber {
       this.#place = placeAtStart(Math.min(nowMs, dueMs), this.#place);
       this.#logPass = new LogPass(log);
     }
-    if (this.#isDone() || this.#isNoteDue()) await this.#note();
+    if (this.#isDone() || this.#isNoteDue()) await this.#savePlaces();
     const restMs = this.#isDone() ? beganAtMs + cycleMs - nowMs : this.#aheadMs();
     return Math.min(Math.max(1, restMs), STORE_LIMITS.scrubAgainMs);
   }
@@ -268,7 +268,7 @@ export class Scrubber {
     }
   }
 
-  #bounds(): Pace {
+  #currentPace(): Pace {
     const { cycleMs, sizeBytes } = this.#parts;
     const needed = sizeBytes() / (cycleMs / 1000);
     const lateness = -this.#aheadMs() / (cycleMs * SCHEDULE.urgent);
@@ -364,7 +364,7 @@ export class Scrubber {
     return this.#parts.env.clock.monotonicMs() - this.#notedMs >= STORE_LIMITS.scrubNoteMs;
   }
 
-  async #note(): Promise<void> {
+  async #savePlaces(): Promise<void> {
     const { env, store } = this.#parts;
     if (this.#notedPlace === this.#place) return;
     this.#notedMs = env.clock.monotonicMs();

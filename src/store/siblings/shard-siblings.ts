@@ -15,7 +15,7 @@ export interface StoredSiblingState {
   readonly count?: Uint8Array | undefined;
 }
 
-/** With more runs than this, all slots get one new salt. */
+/** If the salts form more runs of slots than this, all slots get one new salt, which bounds their size. */
 const RUNS_MAX = 1024;
 const TWO_32 = 0x1_0000_0000;
 const NOTHING: readonly BatchOperation[] = [];

@@ -66,7 +66,7 @@ export class FileLogFolder implements LogFolder {
   }
 
   async list(): Promise<readonly LogFile[]> {
-    this.#check();
+    this.#requireOpen();
     try {
       const entries = await withDescriptor('change', () =>
         readdir(this.#path, { withFileTypes: true }),
@@ -95,7 +95,7 @@ export class FileLogFolder implements LogFolder {
     });
   }
 
-  /** Every client write waits for this, so it does without the promises of `#change`. */
+  /** Bypasses `#change`, whose extra promises would delay every client write. */
   async write(name: string, position: number, content: Uint8Array): Promise<void> {
     this.#beginChange();
     const file = this.#files.take(name, 'write');
@@ -115,7 +115,7 @@ export class FileLogFolder implements LogFolder {
     }
   }
 
-  /** Writes to a deleted file succeed, and are gone when it closes. */
+  /** Fails if the file was deleted. Writes to it would succeed, and vanish when it closes. */
   async #requireFile(name: string): Promise<void> {
     this.#nextStatMs = performance.now() + STAT_MS;
     await stat(join(this.#path, name));
@@ -135,7 +135,7 @@ export class FileLogFolder implements LogFolder {
     try {
       return readSync(descriptor, content, 0, content.length, position) === content.length;
     } catch {
-      // The second attempt reports the error.
+      // The caller reads again in the thread pool, and reports the error from there.
       return false;
     } finally {
       this.#inline.end();
@@ -143,7 +143,7 @@ export class FileLogFolder implements LogFolder {
   }
 
   async #readInPool(name: string, position: number, content: Uint8Array): Promise<Uint8Array> {
-    this.#check();
+    this.#requireOpen();
     const file = this.#files.take(name, 'read');
     const io = beginIo();
     try {
@@ -220,7 +220,7 @@ export class FileLogFolder implements LogFolder {
   }
 
   #beginChange(): void {
-    this.#check();
+    this.#requireOpen();
     if (this.#failed !== undefined) throw this.#failed;
     this.#changing += 1;
   }
@@ -233,7 +233,7 @@ export class FileLogFolder implements LogFolder {
     return (this.#failed ??= failure(`The log folder ${this.#path} cannot ${what}`, cause));
   }
 
-  #check(): void {
+  #requireOpen(): void {
     if (!this.#open)
       throw new KvError('KV_STORE_FAILED', `The log folder ${this.#path} is closed.`);
   }

@@ -2,12 +2,15 @@ import { openSync, readSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { isIoLate } from '../../../host/pending-io.js';
 
-/** No disk is faster than `surely`. Without a counter, a read within `probably` passes as cached. */
+/**
+ * A read within `surely` came from the page cache, because no disk is that fast. If the system does
+ * not count disk reads, a read within `probably` counts as cached too.
+ */
 const CACHED_MS = { surely: 0.03, probably: 0.15 };
 /** After a cold read, the pool is used for this multiple of its duration, and this many cached reads. */
 const REST_TIMES = { min: 16, max: 4096 };
 const REST_MS_MAX = 60_000;
-/** The multiple doubles if fewer reads than this came between two cold ones. */
+/** The multiple in `REST_TIMES` doubles if fewer reads than this came between two cold ones. */
 const CACHED_READS = { counted: 1024, timed: 32 };
 /** After a cold read in the pool, the next ones are not watched for this long, to save system calls. */
 const WATCH_AGAIN_MS = 10;
@@ -53,7 +56,7 @@ export class InlineReads {
     const nowMs = this.#nowMs();
     const tookMs = nowMs - this.#beganMs;
     this.#cachedReads += 1;
-    // A slow read may only have waited for a core.
+    // Ask the system, because a slow read may have waited for a CPU core instead of the disk.
     const isCold = tookMs > CACHED_MS.surely && this.#disk.hasThreadRead();
     if (!(isCold ?? tookMs > CACHED_MS.probably)) return;
     const isSoon = this.#cachedReads < CACHED_READS[isCold === true ? 'counted' : 'timed'];
@@ -73,7 +76,7 @@ export class InlineReads {
       const isCached = this.#disk.processBlocks() === blocks;
       this.#nextWatchMs = isCached ? nowMs : nowMs + WATCH_AGAIN_MS;
       this.#cachedReads = isCached ? this.#cachedReads + 1 : 0;
-      // Reads of other files break a run too, so a long one may never come.
+      // Disk reads of other files also reset the count, so after a while accept the shortest run.
       const needed = nowMs - this.#beganMs < REST_MS_MAX ? this.#restTimes : REST_TIMES.min;
       if (this.#cachedReads < needed) return;
       this.#cachedReads = 0;

@@ -31,7 +31,7 @@ export class PinnedFiles {
     const ballastBytes = Number((await statOf(at('ballast')))?.size ?? 0);
     const cost = { files: 0 };
     const spaces = [
-      ...(await this.#backups(node, dev, cost)),
+      ...(await this.#measureBackups(node, dev, cost)),
       await folderSpace('audit', at('audit'), dev),
       await folderSpace('salvage', at(SHARD_FOLDER, 'lost'), dev),
       { kind: 'ballast', path: at('ballast'), bytes: ballastBytes, sharedBytes: 0 },
@@ -40,7 +40,7 @@ export class PinnedFiles {
   };
 
   /** A file that several directories link counts once, for the first of them. */
-  async #backups(
+  async #measureBackups(
     node: Node,
     dev: bigint,
     cost: { files: number },

@@ -1,7 +1,7 @@
 import { transientBytes } from '../../../stdx/transient-bytes.js';
 
 /** The newest entry that one table or memtable has for a key. */
-export interface Found {
+export interface FoundEntry {
   /** LevelDB's sequence number. The entry with the highest one is current. */
   readonly sequence: number;
   /** Undefined for a deletion. */

@@ -13,7 +13,7 @@ import { FileDamage, type FileCheck } from './tables/file-check.js';
 import { Manifest, tableName, type ListedTable } from './tables/manifest.js';
 import { runCheck } from './tables/run-check.js';
 
-interface Cut {
+interface TableCut {
   readonly table: ListedTable;
   /** Undefined if the whole table must go. */
   readonly blocks: readonly TableBlock[] | undefined;
@@ -33,7 +33,7 @@ export async function planCut(path: string): Promise<DamageCut | undefined> {
     if (!name.endsWith('.ldb')) return undefined;
     tables.push(name);
   }
-  const cuts: Cut[] = [];
+  const cuts: TableCut[] = [];
   const listed = await attempt(path, () => listTables(path));
   for (const table of listed)
     if (tables.includes(tableName(table.number)))
@@ -51,7 +51,7 @@ async function listTables(path: string): Promise<readonly ListedTable[]> {
   return [...manifest.tables.values()];
 }
 
-async function cutOf(path: string, table: ListedTable): Promise<Cut> {
+async function cutOf(path: string, table: ListedTable): Promise<TableCut> {
   const blocks: TableBlock[] = [];
   try {
     const index = await onFile(join(path, tableName(table.number)), function* (bytes) {
@@ -65,7 +65,7 @@ async function cutOf(path: string, table: ListedTable): Promise<Cut> {
   } catch (error) {
     const code = errorCode(error);
     if (!(error instanceof FileDamage) && code !== 'ENOENT' && code !== 'EIO') throw error;
-    return { table, blocks: undefined, lost: { gte: table.firstKey, lt: after(table.lastKey) } };
+    return { table, blocks: undefined, lost: { gte: table.firstKey, lt: keyAfter(table.lastKey) } };
   }
 }
 
@@ -84,14 +84,15 @@ function keysIn(
   while (reader.isValid) {
     // The index key of the last block can lie far beyond the table.
     const last = reader.compare(lastKey) > 0 ? lastKey : reader.key.slice(0, reader.keyEnd);
-    if (offsets.has(reader.handle().offset)) lost = { gte: lost?.gte ?? before, lt: after(last) };
+    if (offsets.has(reader.handle().offset))
+      lost = { gte: lost?.gte ?? before, lt: keyAfter(last) };
     before = last;
     reader.next();
   }
   return lost;
 }
 
-async function applyCuts(path: string, cuts: readonly Cut[]): Promise<void> {
+async function applyCuts(path: string, cuts: readonly TableCut[]): Promise<void> {
   for (const { table, blocks } of cuts) {
     const file = join(path, tableName(table.number));
     await (blocks === undefined ? blankTable(file, table.bytes) : blankBlocks(file, blocks));
@@ -126,6 +127,6 @@ function bytesOf(tables: readonly ListedTable[]): number {
   return tables.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-function after(key: Uint8Array): Uint8Array {
+function keyAfter(key: Uint8Array): Uint8Array {
   return concatBytes(key, Uint8Array.of(0));
 }

@@ -41,7 +41,7 @@ const MAX_SWITCH_POLLS = 20;
 export async function flushLog(path: string, steps: FlushSteps): Promise<void> {
   const before = await logsIn(path);
   // An open LevelDB always has a log. If another process removed it, its absence proves nothing.
-  if (before.length === 0) throw unproven(path, 'its log is missing');
+  if (before.length === 0) throw unprovenFlush(path, 'its log is missing');
   let polls = MAX_FLUSH_POLLS;
   for (let tries = 0; tries < TRIES; tries++) {
     // Two logs mean that a background flush is running. Switching now would block all writes until
@@ -52,7 +52,7 @@ export async function flushLog(path: string, steps: FlushSteps): Promise<void> {
     if (!before.some((name) => left.includes(name))) return;
     if (await steps.recover()) tries -= 1;
   }
-  throw unproven(path, `${before.join(', ')} is still in use`);
+  throw unprovenFlush(path, `${before.join(', ')} is still in use`);
 }
 
 /**
@@ -64,12 +64,12 @@ async function switchBetweenWrites(path: string, steps: FlushSteps): Promise<voi
   await steps.betweenWrites(async () => {
     const known = await logsIn(path);
     flushed = steps.switchLog();
-    await Promise.race([flushed, newLog(path, known)]);
+    await Promise.race([flushed, awaitNewLog(path, known)]);
   });
   await flushed;
 }
 
-async function newLog(path: string, known: readonly string[]): Promise<void> {
+async function awaitNewLog(path: string, known: readonly string[]): Promise<void> {
   for (let polls = 0; polls < MAX_SWITCH_POLLS; polls++) {
     if ((await logsIn(path)).some((name) => !known.includes(name))) return;
     await sleep(SWITCH_POLL_MS);
@@ -82,11 +82,11 @@ async function logsIn(path: string): Promise<readonly string[]> {
       LOG_FILE.test(name),
     );
   } catch (cause) {
-    throw unproven(path, errorMessage(cause), cause);
+    throw unprovenFlush(path, errorMessage(cause), cause);
   }
 }
 
-function unproven(path: string, why: string, cause?: unknown): KvError {
+function unprovenFlush(path: string, why: string, cause?: unknown): KvError {
   const message = `The store in ${path} cannot flush its memtable: ${why}`;
   return new KvError('KV_STORE_FAILED', message, { cause });
 }

@@ -3,8 +3,8 @@ import { nextTurn } from '../../../host/turn.js';
 import { asError } from '../../../stdx/as-error.js';
 import { eachOfPages } from '../../../stdx/each-of-pages.js';
 import type { Eventually } from '../../../stdx/eventually.js';
-import type { Found } from './cursor.js';
-import type { Memtable, Visible } from './memtable.js';
+import type { FoundEntry } from './cursor.js';
+import type { Memtable, VisibleBatches } from './memtable.js';
 import { mergeCursors, type OnDeletions } from './merge-cursors.js';
 import { bloomHash, type BloomKey } from './tables/bloom-filter.js';
 import type { HeldTables, LiveTables } from './tables/live-tables.js';
@@ -28,7 +28,7 @@ export interface LevelReaderParts {
 
 interface MemtableView {
   readonly memtable: Memtable;
-  readonly visible: Visible;
+  readonly visible: VisibleBatches;
 }
 
 interface Iteration {
@@ -86,7 +86,7 @@ export class LevelReader {
 
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     const { counts } = this.#parts.cache;
-    const views = this.#views();
+    const views = this.#viewMemtables();
     const held = this.#parts.tables.hold();
     const values: (Uint8Array | undefined)[] = [];
     let waiting: Promise<void>[] = [];
@@ -110,7 +110,7 @@ export class LevelReader {
       if (waiting.length > 0) await Promise.all(waiting);
       return values;
     } catch (error) {
-      // The other reads still use their files.
+      // Wait before the tables are released, because the other reads still use their files.
       await Promise.allSettled(waiting);
       throw error;
     } finally {
@@ -122,7 +122,7 @@ export class LevelReader {
     const reverse = range.reverse === true;
     const held = this.#parts.tables.hold();
     const cursors = [
-      ...this.#views().map(({ memtable, visible }, age) =>
+      ...this.#viewMemtables().map(({ memtable, visible }, age) =>
         memtable.cursor({ reverse, rank: Number.MAX_SAFE_INTEGER - age, ...visible }),
       ),
       ...held.set.runs.map(({ tables }) => new TableCursor(tables, range)),
@@ -130,7 +130,7 @@ export class LevelReader {
     const iteration = { held, reading: Promise.resolve() };
     this.#iterations.add(iteration);
     const pages = mergeCursors(cursors, range, this.#parts.onDeletions);
-    const entries = eachOfPages(this.#pages(iteration, pages));
+    const entries = eachOfPages(this.#readPages(iteration, pages));
     const ending: AsyncIterableIterator<StorageEntry> = {
       [Symbol.asyncIterator]: () => ending,
       next: () => entries.next(),
@@ -153,7 +153,7 @@ export class LevelReader {
     for (const { held } of open) held.release();
   }
 
-  async *#pages(
+  async *#readPages(
     iteration: Iteration,
     pages: ReturnType<typeof mergeCursors>,
   ): AsyncGenerator<StorageEntry[], void, undefined> {
@@ -173,12 +173,12 @@ export class LevelReader {
     if (this.#iterations.delete(iteration)) iteration.held.release();
   }
 
-  #views(): readonly MemtableView[] {
+  #viewMemtables(): readonly MemtableView[] {
     return this.#parts.memtables().map((memtable) => ({ memtable, visible: memtable.visible }));
   }
 }
 
-function findIn(views: readonly MemtableView[], bloomKey: BloomKey): Found | undefined {
+function findIn(views: readonly MemtableView[], bloomKey: BloomKey): FoundEntry | undefined {
   for (const { memtable, visible } of views) {
     const found = memtable.find(bloomKey, visible);
     if (found !== undefined) return found;

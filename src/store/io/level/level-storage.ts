@@ -46,7 +46,7 @@ const LEVELS = 7;
  */
 const NOTHING = new Uint8Array(0);
 
-interface Opened {
+interface OpenedLevel {
   readonly level: Level;
   readonly tables: LiveTables;
   readonly cache: TableCache;
@@ -65,7 +65,7 @@ export class LevelStorage implements Storage {
   readonly #writes: WriteBuffer;
   readonly #reader: LevelReader;
   readonly #timer: NodeJS.Timeout;
-  /** The first takes the writes. The others are being flushed. */
+  /** The first memtable takes the writes. The others are being flushed. */
   #memtables: readonly Memtable[] = [new Memtable()];
   readonly #flushes = new TaskQueue();
   readonly #options: StorageOptions;
@@ -77,13 +77,17 @@ export class LevelStorage implements Storage {
   #isFollowing = false;
   #purging: Promise<void> | undefined;
   #nextPurgeMs = 0;
-  /** Fails all writes. */
+  /** Once set, all writes fail with this error. */
   #failure: KvError | undefined;
-  /** Fails all reads too: the storage is closed, or its tables can no longer be trusted. */
+  /** Once set, reads fail too: the storage is closed, or its tables can no longer be trusted. */
   #stopped: KvError | undefined;
   #closed: Promise<void> | undefined;
 
-  private constructor(path: string, options: StorageOptions, { level, tables, cache }: Opened) {
+  private constructor(
+    path: string,
+    options: StorageOptions,
+    { level, tables, cache }: OpenedLevel,
+  ) {
     this.#path = path;
     this.#options = options;
     this.#level = level;
@@ -105,7 +109,7 @@ export class LevelStorage implements Storage {
       },
       closed: closedError,
     });
-    this.#timer = setInterval(() => void this.#follow(), REFRESH_MS).unref();
+    this.#timer = setInterval(() => void this.#followCompactions(), REFRESH_MS).unref();
   }
 
   /** @throws KvError KV_STORE_FAILED, KV_DATA_DIR_LOCKED */
@@ -154,7 +158,7 @@ export class LevelStorage implements Storage {
       });
     if (written !== undefined) await written;
     if (options.sync) memtable.reveal(batch);
-    // This bounds the number of memtables.
+    // Waiting for the earlier flush bounds the number of memtables.
     if (earlierFlush !== undefined) await earlierFlush;
   }
 
@@ -267,11 +271,11 @@ export class LevelStorage implements Storage {
     const frozen = this.#memtables;
     const submitted = this.#writes.submit();
     this.#memtables = [new Memtable(), ...frozen];
-    // If it fails, the next flush covers these memtables too.
+    // If this flush fails, the next one covers these memtables too.
     await this.#flushes.run(async () => {
       await submitted;
       for (let seen = -1; seen !== this.#reopenings;) {
-        // A reopening also deletes logs, which proves nothing.
+        // A reopening deletes LevelDB's logs too, so their absence would not prove a flush.
         await this.#reopening?.promise;
         seen = this.#reopenings;
         await flushLog(this.#path, {
@@ -293,7 +297,7 @@ export class LevelStorage implements Storage {
     });
   }
 
-  async #follow(): Promise<void> {
+  async #followCompactions(): Promise<void> {
     if (this.#isFollowing) return;
     this.#isFollowing = true;
     // Reads go on with the tables that they have, and the next flush reports a lasting failure.

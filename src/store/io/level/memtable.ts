@@ -1,5 +1,5 @@
 import type { BatchOperation } from '../../../env/storage.js';
-import { copyOf, type Cursor, type Found } from './cursor.js';
+import { copyOf, type Cursor, type FoundEntry } from './cursor.js';
 import { bloomHash, type BloomKey } from './tables/bloom-filter.js';
 
 /** An address is a chunk number and an offset in 4-byte words. */
@@ -25,7 +25,7 @@ const HEAD = 0;
 const OPERATION_BYTES = 32;
 
 /** The batches that a reader sees: those up to `last`, except the hidden ones. */
-export interface Visible {
+export interface VisibleBatches {
   readonly last: number;
   readonly hidden: readonly number[];
 }
@@ -53,7 +53,7 @@ export class Memtable {
   #height = 1;
   #heightSeed = 1;
   #sizeBytes = 0;
-  #visible: Visible = { last: 0, hidden: [] };
+  #visible: VisibleBatches = { last: 0, hidden: [] };
 
   constructor() {
     this.#allocate(LINKS + MAX_HEIGHT);
@@ -89,7 +89,7 @@ export class Memtable {
   }
 
   /** What a reader sees now. Later changes do not alter the result. */
-  get visible(): Visible {
+  get visible(): VisibleBatches {
     return this.#visible;
   }
 
@@ -109,7 +109,7 @@ export class Memtable {
     this.#visible = { last, hidden: hidden.filter((other) => other !== batch) };
   }
 
-  find({ key, hash }: BloomKey, visible: Visible): Found | undefined {
+  find({ key, hash }: BloomKey, visible: VisibleBatches): FoundEntry | undefined {
     const node = this.#table[this.#pairOf(key, hash) + 1]!;
     if (node === HEAD) return undefined;
     const version = this.#versionOf(node, visible);
@@ -117,7 +117,7 @@ export class Memtable {
   }
 
   /** Returns a cursor over the newest visible version of each key. `rank` becomes its `sequence`. */
-  cursor(options: Visible & { readonly reverse: boolean; readonly rank: number }): Cursor {
+  cursor(options: VisibleBatches & { readonly reverse: boolean; readonly rank: number }): Cursor {
     this.#link();
     let node = HEAD;
     let version = HEAD;
@@ -261,7 +261,7 @@ export class Memtable {
     return this.#bytes[node >>> OFFSET_BITS]!.subarray(at, at + (this.#word(node, SHAPE) >>> 4));
   }
 
-  #versionOf(node: number, { last, hidden }: Visible): number {
+  #versionOf(node: number, { last, hidden }: VisibleBatches): number {
     let version = this.#word(node, NEWEST);
     while (version !== HEAD) {
       const batch = this.#word(version, BATCH);

@@ -14,7 +14,7 @@ const UNUSED_KEY = new Uint8Array(64);
 
 export interface WriteBufferParts {
   readonly level: Level;
-  /** All that may not be in tables yet, newest first. The first takes the writes. */
+  /** The memtables that may not be in tables yet, newest first. The first takes the writes. */
   readonly memtables: () => readonly Memtable[];
   /** Reopens LevelDB and runs `rewrite`, if that can cure the error. Otherwise it throws. */
   readonly recover: (error: unknown, rewrite: () => Promise<void>) => Promise<void>;
@@ -81,7 +81,7 @@ export class WriteBuffer {
     return this.#lastBatch;
   }
 
-  /** Meets any error of LevelDB's background work, which only a write reports. */
+  /** Makes a dummy write, because only a write reports an error of LevelDB's background work. */
   check(): Promise<void> {
     return this.inTurn(async () => {
       if (this.#failed !== undefined) throw this.#failed;
@@ -99,7 +99,7 @@ export class WriteBuffer {
     }
   }
 
-  /** Relies on no log of LevelDB, which skips one that it cannot open. */
+  /** Writes all memtables to LevelDB again, because a reopening skips a log that it cannot open. */
   async #rewrite(): Promise<void> {
     const batch = this.#parts.level.batch();
     for (const memtable of [...this.#parts.memtables()].reverse()) memtable.takeAll(adderTo(batch));
@@ -118,7 +118,7 @@ export class WriteBuffer {
     await this.#steps.settled;
   }
 
-  /** Returns undefined after it has set `#failed`. */
+  /** Collects the changes into a batch. If that fails, it sets `#failed` and returns undefined. */
   #takeBatch(): ReturnType<Level['batch']> | undefined {
     try {
       // A chained batch passes operations straight to LevelDB. An array batch clones them and looks

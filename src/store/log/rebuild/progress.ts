@@ -13,7 +13,7 @@ export interface ProgressEnv extends Pick<NodeEnv, 'clock' | 'log'> {
 export class Progress {
   readonly #env: ProgressEnv;
   readonly #step: string;
-  /** The estimate leaves out the work before a restart. */
+  /** Where this run began, so that work before a restart does not distort the estimate. */
   #start: { readonly ms: number; readonly share: number } | undefined;
   #loggedMs: number;
 

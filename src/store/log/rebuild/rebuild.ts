@@ -149,7 +149,7 @@ class Rebuild {
     await this.#spill(undefined);
   }
 
-  /** The segment's header is not needed: the plan has its seed. */
+  /** Reads a segment's frames. A damaged header does no harm, because the plan has the seed. */
   async #readSegment(
     segment: Segment,
     from: Origin,
@@ -167,7 +167,7 @@ class Rebuild {
         if (isBefore(frame, from)) continue;
         if (this.#buffer.sizeBytes >= this.#runBytes)
           await this.#spill({ segment: number, position: frame.position });
-        const cursor = this.#enter(frame);
+        const cursor = this.#enterFrame(frame);
         for (let at = this.#addEntries(cursor, reader); at; at = this.#addEntries(cursor, reader))
           this.#add(number, await reader.withValue(at));
       }
@@ -175,7 +175,7 @@ class Rebuild {
     }
   }
 
-  #enter(frame: Frame): DirectoryCursor {
+  #enterFrame(frame: Frame): DirectoryCursor {
     const { segment, seed, end } = frame;
     if (this.#table.get(segment) === undefined)
       this.#table.add({ number: segment, seed }, SEGMENT_HEADER);

@@ -48,7 +48,7 @@ export class BlockReader {
       if (this.#isRestartBelow(middle, key)) low = middle;
       else high = middle - 1;
     }
-    this.#read(this.#restart(low));
+    this.#read(this.#restartOffset(low));
     while (this.isValid && this.compare(key) < 0) this.next();
   }
 
@@ -66,10 +66,10 @@ export class BlockReader {
     let high = this.#restarts - 1;
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
-      if (this.#restart(middle) < end) low = middle;
+      if (this.#restartOffset(middle) < end) low = middle;
       else high = middle - 1;
     }
-    this.#read(this.#restart(low));
+    this.#read(this.#restartOffset(low));
     while (this.#valueEnd < end) this.next();
   }
 
@@ -94,14 +94,14 @@ export class BlockReader {
   /** Returns the block that an entry of an index points to. */
   handle(): FilePart {
     this.#at = this.#valueAt;
-    return { offset: this.#varint(), length: this.#varint() };
+    return { offset: this.#readVarint(), length: this.#readVarint() };
   }
 
   /** Compares in place, which saves copying the key. */
   #isRestartBelow(number: number, key: Uint8Array): boolean {
-    this.#at = this.#restart(number) + 1;
-    const length = this.#varint() - KEY_SUFFIX_BYTES;
-    this.#varint();
+    this.#at = this.#restartOffset(number) + 1;
+    const length = this.#readVarint() - KEY_SUFFIX_BYTES;
+    this.#readVarint();
     const bytes = this.#bytes;
     const at = this.#at;
     for (let i = 0; i < length && i < key.length; i++)
@@ -109,7 +109,7 @@ export class BlockReader {
     return length < key.length;
   }
 
-  #restart(number: number): number {
+  #restartOffset(number: number): number {
     return (this.#start + readU32le(this.#bytes, this.#restartsAt + 4 * number)) | 0;
   }
 
@@ -117,9 +117,9 @@ export class BlockReader {
     this.#entryAt = this.#at = entryAt;
     this.isValid = entryAt < this.#restartsAt;
     if (!this.isValid) return;
-    const shared = this.#varint();
-    const length = shared + this.#varint();
-    const valueBytes = this.#varint();
+    const shared = this.#readVarint();
+    const length = shared + this.#readVarint();
+    const valueBytes = this.#readVarint();
     if (length > this.key.length) {
       const longer = new Uint8Array(2 * length);
       longer.set(this.key);
@@ -134,7 +134,7 @@ export class BlockReader {
     this.#valueEnd = at + valueBytes;
   }
 
-  #varint(): number {
+  #readVarint(): number {
     let byte = this.#bytes[this.#at++]!;
     if (byte < 128) return byte;
     let value = byte & 127;

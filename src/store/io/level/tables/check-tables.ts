@@ -37,7 +37,7 @@ export async function* checkTables(
   const current = await checkCurrent();
   if (current !== undefined) yield current;
   else if (await isHeadless(path).catch((cause: unknown) => refuseFile(path, cause)))
-    yield missing('CURRENT');
+    yield missingFile('CURRENT');
   if (named === '') return;
 
   const manifest = new Manifest();
@@ -45,12 +45,12 @@ export async function* checkTables(
   const readOn = async (name = named): Promise<TableCheck | undefined> => {
     const read = await check(name, (bytes) => manifest.readOn(bytes));
     if (read === undefined) await checkCurrent();
-    return name === named ? (read ?? missing(name)) : undefined;
+    return name === named ? (read ?? missingFile(name)) : undefined;
   };
   const first = await readOn();
   yield* first === undefined ? checkTables(path, after) : [first];
   if (first === undefined || first.damage !== undefined) return;
-  for (const number of inTurn([...manifest.tables.keys()], after)) {
+  for (const number of orderTablesAfter([...manifest.tables.keys()], after)) {
     const listedBytes = manifest.tables.get(number)?.bytes;
     // The table was deleted during the check.
     if (listedBytes === undefined) continue;
@@ -66,7 +66,7 @@ export async function* checkTables(
       return;
     }
     if (again.damage !== undefined) yield again;
-    else if (manifest.tables.has(number)) yield missing(name);
+    else if (manifest.tables.has(number)) yield missingFile(name);
   }
 }
 
@@ -95,7 +95,7 @@ function* checkListed(bytes: number, listedBytes: number): FileCheck<void> {
 }
 
 /** Orders table numbers ascending, starting after the table named `after` and wrapping around. */
-function inTurn(numbers: readonly number[], after = ''): readonly number[] {
+function orderTablesAfter(numbers: readonly number[], after = ''): readonly number[] {
   const last = Number.parseInt(after, 10);
   const sorted = [...numbers].sort((a, b) => a - b);
   return [
@@ -104,7 +104,7 @@ function inTurn(numbers: readonly number[], after = ''): readonly number[] {
   ];
 }
 
-function missing(name: string): TableCheck {
+function missingFile(name: string): TableCheck {
   return { name, bytes: 0, damage: 'is missing', isReadable: false };
 }
 

@@ -23,7 +23,7 @@ interface Generation {
 }
 
 /** A table that LevelDB has deleted, and the generations that have it. */
-interface Dropped {
+interface DroppedTable {
   readonly table: Table;
   readonly first: number;
   readonly last: number;
@@ -55,7 +55,7 @@ export class LiveTables {
   #current: Generation = { number: 0, set: new TableSet([]), readers: 0 };
   /** Earlier generations that still have readers. */
   readonly #earlier = new Set<Generation>();
-  #dropped: readonly Dropped[] = [];
+  #dropped: readonly DroppedTable[] = [];
   #appliedRecords = 0;
   readonly #refreshes = new TaskQueue();
   #loading: Promise<void> | undefined;
@@ -212,7 +212,8 @@ export class LiveTables {
 
   #closeUnread(): void {
     const read = [...this.#earlier].map(({ number }) => number);
-    const isRead = ({ first, last }: Dropped): boolean => read.some((n) => n >= first && n <= last);
+    const isRead = ({ first, last }: DroppedTable): boolean =>
+      read.some((n) => n >= first && n <= last);
     const closing = this.#dropped.filter((one) => !isRead(one)).map(({ table }) => table.close());
     this.#dropped = this.#dropped.filter(isRead);
     // Closing a file that was only read can lose nothing.

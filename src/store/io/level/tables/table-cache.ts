@@ -3,7 +3,7 @@ import { writeU32be } from '../../../../stdx/bytes.js';
 import { InlineReads } from '../../files/inline-reads.js';
 import type { BlockReader } from './block-reader.js';
 
-/** The page cache holds the blocks too, compressed, so more memory helps little. */
+/** The memory for data blocks. More helps little, because the page cache holds them too. */
 const BLOCKS = { share: 0.25, maxBytes: 256 * 1024 * 1024, typicalBytes: 2048 };
 
 /** What the cache keeps for a table. */
@@ -107,7 +107,7 @@ export class TableCache {
     table.filters = undefined;
   }
 
-  /** LevelDB never reuses a table number, and keeps tables below 4 GiB. */
+  /** The cache key of a block. LevelDB never reuses a table number, and keeps tables below 4 GiB. */
   #keyOf({ listed }: CachedTable, offset: number): Uint8Array {
     writeU32be(this.#blockKey, 0, listed.number);
     writeU32be(this.#blockKey, 4, offset);

@@ -64,7 +64,7 @@ export class TableCursor implements Cursor {
   advance(): Promise<void> | undefined {
     this.#step(this.#data);
     if (!this.#data.isValid) return this.#settle();
-    this.#show();
+    this.#exposeEntry();
     return undefined;
   }
 
@@ -79,10 +79,10 @@ export class TableCursor implements Cursor {
       await this.#openBlock();
       this.#enter(this.#data);
     }
-    this.#show();
+    this.#exposeEntry();
   }
 
-  #show(): void {
+  #exposeEntry(): void {
     this.key = this.#data.key;
     this.keyEnd = this.#data.keyEnd;
   }

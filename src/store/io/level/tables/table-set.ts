@@ -1,5 +1,5 @@
 import { compareBytes } from '../../../../stdx/bytes.js';
-import type { Found } from '../cursor.js';
+import type { FoundEntry } from '../cursor.js';
 import type { BloomKey } from './bloom-filter.js';
 import { compareKeys } from './check-table.js';
 import type { Table } from './table.js';
@@ -37,7 +37,7 @@ export class TableSet {
   #findFrom(
     first: number,
     bloomKey: BloomKey,
-    newest: Found | undefined,
+    newest: FoundEntry | undefined,
   ): ReturnType<Table['find']> {
     for (let next = first; next < this.runs.length; next++) {
       const { level, tables } = this.runs[next]!;
@@ -66,6 +66,6 @@ export function firstReaching(tables: readonly Table[], key: Uint8Array): number
   return low;
 }
 
-function newer(a: Found | undefined, b: Found | undefined): Found | undefined {
+function newer(a: FoundEntry | undefined, b: FoundEntry | undefined): FoundEntry | undefined {
   return a === undefined || (b !== undefined && b.sequence > a.sequence) ? b : a;
 }

@@ -5,7 +5,7 @@ import { withDescriptor } from '../../../../host/descriptors.js';
 import { errorCode } from '../../../../stdx/as-error.js';
 import { crc32c } from '../../../../stdx/crc32c.js';
 import { transientBytes } from '../../../../stdx/transient-bytes.js';
-import type { Found } from '../cursor.js';
+import type { FoundEntry } from '../cursor.js';
 import { BlockReader } from './block-reader.js';
 import { mayContain, type BloomKey } from './bloom-filter.js';
 import { checkTable, hasKeysInOrder, readFilters, readIndex } from './check-table.js';
@@ -28,7 +28,7 @@ const closeFile = promisify(close);
 /** Longer reads always use the thread pool. */
 const INLINE_BYTES = 32 * 1024;
 
-/** A lookup uses these between two awaits, so all tables can share them. */
+/** All tables share these readers, because a lookup never holds one across an await. */
 const indexReader = new BlockReader();
 const dataReader = new BlockReader();
 const scratch = new Uint8Array(INLINE_BYTES);
@@ -75,7 +75,7 @@ export class Table {
   }
 
   /** Returns the newest entry of a key. It returns a promise only if it must wait for the disk. */
-  find(bloomKey: BloomKey): Found | undefined | Promise<Found | undefined> {
+  find(bloomKey: BloomKey): FoundEntry | undefined | Promise<FoundEntry | undefined> {
     const index = this.loadIndex();
     return index instanceof Promise
       ? index.then((loaded) => this.#findWith(loaded, bloomKey))
@@ -105,7 +105,7 @@ export class Table {
     } catch (error) {
       if (error instanceof FileDamage && error.isReadable && this.#parts.usesDamagedBlocks())
         return;
-      throw this.#failure(error);
+      throw this.#failureOf(error);
     }
   }
 
@@ -116,9 +116,9 @@ export class Table {
 
   /** Verifies and decompresses a block. `stored` begins with it. */
   decode(block: FilePart, stored: Uint8Array): Uint8Array {
-    if (hasValidChecksum(block, stored)) return this.#content(block, stored);
+    if (hasValidChecksum(block, stored)) return this.#contentOf(block, stored);
     if (!this.#parts.usesDamagedBlocks()) throw this.#damagedBlock(block);
-    const content = this.#content(block, stored);
+    const content = this.#contentOf(block, stored);
     if (!hasKeysInOrder(content)) throw this.#damagedBlock(block);
     return content;
   }
@@ -143,24 +143,24 @@ export class Table {
       : this.#findIn(block, stored, key);
   }
 
-  #findIn(block: FilePart, stored: Uint8Array, key: Uint8Array): Found | undefined {
+  #findIn(block: FilePart, stored: Uint8Array, key: Uint8Array): FoundEntry | undefined {
     const isWhole = hasValidChecksum(block, stored);
-    const content = isWhole ? this.#content(block, stored) : this.decode(block, stored);
+    const content = isWhole ? this.#contentOf(block, stored) : this.decode(block, stored);
     if (isWhole) this.#parts.cache.keepBlock(this, block.offset, content);
     dataReader.reset(content, 0, content.length);
     const found = entryOf(key);
-    // The damage may have changed this very key.
+    // A damaged block cannot prove that a key is absent, because the damage may have changed that key.
     if (!isWhole && found?.value === undefined) throw this.#damagedBlock(block);
     return found;
   }
 
-  #content(block: FilePart, stored: Uint8Array): Uint8Array {
+  #contentOf(block: FilePart, stored: Uint8Array): Uint8Array {
     this.#parts.cache.counts.blocks += 1;
     const content = stored.subarray(0, block.length);
     try {
       return stored[block.length] === 0 ? content : uncompress(content);
     } catch (error) {
-      throw this.#failure(error);
+      throw this.#failureOf(error);
     }
   }
 
@@ -173,7 +173,7 @@ export class Table {
       counts.bytes += bytes;
       return bytes === part.length ? stored : undefined;
     } catch (error) {
-      throw this.#failure(error);
+      throw this.#failureOf(error);
     } finally {
       inline.end();
     }
@@ -185,7 +185,7 @@ export class Table {
     try {
       await (length > INLINE_BYTES ? read() : this.#parts.cache.inline.pooled(read));
     } catch (error) {
-      throw this.#failure(error);
+      throw this.#failureOf(error);
     }
     this.#parts.cache.counts.bytes += length;
     return stored;
@@ -197,20 +197,20 @@ export class Table {
       this.#parts.cache.counts.bytes += content.length;
       return content;
     } catch (error) {
-      throw this.#failure(error);
+      throw this.#failureOf(error);
     }
   }
 
   #damagedBlock({ offset }: FilePart): Error {
-    return this.#failure(new FileDamage(`has a damaged block at byte ${offset}`));
+    return this.#failureOf(new FileDamage(`has a damaged block at byte ${offset}`));
   }
 
-  #failure(error: unknown): Error {
+  #failureOf(error: unknown): Error {
     return tableFailure(join(this.#parts.path, tableName(this.listed.number)), error);
   }
 }
 
-function entryOf(key: Uint8Array): Found | undefined {
+function entryOf(key: Uint8Array): FoundEntry | undefined {
   dataReader.seek(key);
   if (!dataReader.isValid || dataReader.compare(key) !== 0) return undefined;
   return { sequence: dataReader.sequence(), value: dataReader.value() };
