@@ -21,9 +21,9 @@ async function receiveSequences(): Promise<void> {
   await cluster.scheduler.advance(10_000);
 }
 
-/** Kills n2, damages its disk and restarts it with `--accept-loss`. */
+/** Stops n2, damages its disk and restarts it with `--accept-loss`. */
 async function startAfter(damage: () => void): Promise<void> {
-  cluster.kill('n2');
+  await cluster.run(cluster.drain('n2'));
   damage();
   cluster.startOptions = { acceptLoss: true };
   await cluster.start('n2');
