@@ -54,6 +54,20 @@ interface OutputChoice {
   readonly verbose: boolean;
 }
 
+/** What a workflow needs of a command to print its progress and its result. */
+export type Printer = Pick<
+  BaseCommand,
+  | 'print'
+  | 'note'
+  | 'output'
+  | 'format'
+  | 'wantsJson'
+  | 'quiet'
+  | 'verbose'
+  | 'renderOptions'
+  | 'noteOptions'
+>;
+
 type ParsedOutputFlags = Partial<Interfaces.InferredFlags<typeof OUTPUT_FLAGS>>;
 
 /**
@@ -73,7 +87,7 @@ export abstract class BaseCommand extends Command {
    * outcome.
    */
   protected unreadExit: number = EXIT.done;
-  protected readonly output = new Output(process.stdout, process.stderr);
+  readonly output = new Output(process.stdout, process.stderr);
   #choice: OutputChoice = {
     ...earlyFlags(this.argv),
     header: true,
@@ -90,19 +104,19 @@ export abstract class BaseCommand extends Command {
   protected shell: SharedConnection | undefined;
 
   /** True if the output format is JSON or NDJSON. */
-  protected get wantsJson(): boolean {
+  get wantsJson(): boolean {
     return this.#choice.format === 'json' || this.#choice.format === 'ndjson';
   }
 
-  protected get format(): OutputFormat {
+  get format(): OutputFormat {
     return this.#choice.format;
   }
 
-  protected get quiet(): boolean {
+  get quiet(): boolean {
     return this.#choice.quiet;
   }
 
-  protected get verbose(): boolean {
+  get verbose(): boolean {
     return this.#choice.verbose;
   }
 
@@ -112,7 +126,7 @@ export abstract class BaseCommand extends Command {
   }
 
   /** Rendering options for standard output. */
-  protected get renderOptions(): RenderOptions {
+  get renderOptions(): RenderOptions {
     const { stdout } = process;
     const wide = this.#choice.format === 'wide';
     return {
@@ -127,7 +141,7 @@ export abstract class BaseCommand extends Command {
   }
 
   /** Rendering options for standard error. */
-  protected get noteOptions(): RenderOptions {
+  get noteOptions(): RenderOptions {
     const { stderr } = process;
     return {
       width: stderr.isTTY ? Math.max(40, stderr.columns || 80) : 80,
@@ -198,7 +212,7 @@ export abstract class BaseCommand extends Command {
   }
 
   /** Prints the result and its warnings in the requested format and sets the exit code. */
-  protected async print(result: CommandResult): Promise<void> {
+  async print(result: CommandResult): Promise<void> {
     if (result.exit !== undefined) process.exitCode = result.exit;
     if (this.wantsJson) {
       const documents = this.#choice.format === 'ndjson' ? (result.each ?? [result]) : [result];
@@ -227,7 +241,7 @@ export abstract class BaseCommand extends Command {
   }
 
   /** Prints a line to standard error unless -q is set. */
-  protected async note(text: string): Promise<void> {
+  async note(text: string): Promise<void> {
     if (!this.#choice.quiet) await this.output.note(`${text}\n`);
   }
 

@@ -106,7 +106,7 @@ export abstract class ClientCommand extends BaseCommand {
    * Runs `use` with a client. Ctrl-C aborts `signal` and stops the command.
    * @throws KvError, Interrupted
    */
-  protected async withClient<T>(
+  async withClient<T>(
     flags: ConnectionFlags,
     use: (client: KvClient, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {

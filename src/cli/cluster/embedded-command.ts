@@ -41,13 +41,13 @@ export async function runEmbedded(
   };
   let exitCode = 0;
   class Embedded extends (loaded as CommandClass) {
-    protected override readonly output = new Output(sink, sink);
+    override readonly output = new Output(sink, sink);
 
-    protected override get renderOptions(): RenderOptions {
+    override get renderOptions(): RenderOptions {
       return options;
     }
 
-    protected override get noteOptions(): RenderOptions {
+    override get noteOptions(): RenderOptions {
       return options;
     }
 
@@ -55,7 +55,7 @@ export async function runEmbedded(
       return {};
     }
 
-    protected override withClient<T>(
+    override withClient<T>(
       _flags: unknown,
       use: (client: KvClient, signal: AbortSignal) => Promise<T>,
     ): Promise<T> {
@@ -66,7 +66,7 @@ export async function runEmbedded(
       return super.carryOut(described, { ...request, confirm: call.confirm }, call.signal);
     }
 
-    protected override print({ exit = 0, ...result }: CommandResult): Promise<void> {
+    override print({ exit = 0, ...result }: CommandResult): Promise<void> {
       exitCode = exit;
       // A plan already contains its warnings.
       return super.print(call.args.includes('--dry-run') ? { ...result, warnings: [] } : result);

@@ -69,7 +69,7 @@ export abstract class TopologyCommand extends ClientCommand {
    * Adds a note that the plan continues when Ctrl-C interrupts a watch.
    * @throws KvError, Interrupted
    */
-  protected override async withClient<T>(
+  override async withClient<T>(
     flags: ConnectionFlags,
     use: (client: KvClient, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
