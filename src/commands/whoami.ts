@@ -1,5 +1,5 @@
 import { renderCaller } from '../cli/security/render-users.js';
-import { UserCommand } from '../cli/security/user-command.js';
+import { UserCommand } from '../cli/security/user-calls.js';
 
 /** Shows the identity and roles of the caller. */
 export default class Whoami extends UserCommand {

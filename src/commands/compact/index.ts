@@ -7,7 +7,7 @@ import {
   PARALLEL_FLAG,
   RANGE_FLAG,
   StorageCommand,
-} from '../../cli/storage/storage-command.js';
+} from '../../cli/storage/storage-calls.js';
 import { failedExit } from '../../cli/storage/storage-verdict.js';
 
 /** Runs a manual compaction. */

@@ -1,5 +1,5 @@
 import { renderJobs } from '../../cli/storage/render-storage-jobs.js';
-import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-command.js';
+import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-calls.js';
 
 /** Shows compaction progress. */
 export default class CompactStatus extends StorageCommand {

@@ -1,5 +1,5 @@
 import { missingExit } from '../../cli/each-node.js';
-import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-command.js';
+import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-calls.js';
 import type { StorageJobView } from '../../core/views/storage-views.js';
 
 /** Stops running compactions. */

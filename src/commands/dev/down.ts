@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
+import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-calls.js';
 import { isAlive } from '../../host/dev-state.js';
 import { KvError } from '../../core/errors.js';
 

@@ -5,7 +5,7 @@ import { renderStatus } from '../../cli/cluster/render-status.js';
 import { clusterProbe } from '../../cli/dev/cluster-probe.js';
 import { callSupervisor } from '../../cli/dev/control-socket.js';
 import { requireSecure } from '../../cli/dev/dev-certificates.js';
-import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-command.js';
+import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-calls.js';
 import { devLogin, devPaths, isSecure } from '../../cli/dev/dev-dir.js';
 import { devHint, localFlags, nodesHint } from '../../cli/dev/dev-hint.js';
 import { devDir, type DevProcessView, type DevState } from '../../host/dev-state.js';

@@ -1,4 +1,4 @@
-import { DevCommand, DIR_FLAG, PROCESS_ARG } from '../../cli/dev/dev-command.js';
+import { DevCommand, DIR_FLAG, PROCESS_ARG } from '../../cli/dev/dev-calls.js';
 
 /** Asks the supervisor to pause one node or the router. */
 export default class DevPause extends DevCommand {

@@ -1,6 +1,6 @@
 import { devDir } from '../../host/dev-state.js';
 import { callSupervisor } from '../../cli/dev/control-socket.js';
-import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
+import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-calls.js';
 import { devPaths } from '../../cli/dev/dev-dir.js';
 
 /** Lists the processes of the local cluster. */

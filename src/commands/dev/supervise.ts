@@ -1,6 +1,6 @@
 import { devDir } from '../../host/dev-state.js';
 import { clusterProbe } from '../../cli/dev/cluster-probe.js';
-import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-command.js';
+import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-calls.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';
 import { Supervisor } from '../../cli/dev/supervisor.js';
 import { onStopSignals } from '../../cli/dev/until-stopped.js';

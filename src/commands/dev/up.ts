@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { callSupervisor } from '../../cli/dev/control-socket.js';
 import { requireSecure } from '../../cli/dev/dev-certificates.js';
-import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-command.js';
+import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-calls.js';
 import { devPaths } from '../../cli/dev/dev-dir.js';
 import { devDir, type DevState } from '../../host/dev-state.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';

@@ -1,5 +1,5 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { onlyHintsFor, TARGET_ARG } from '../../cli/hints/hints-command.js';
+import { onlyHintsFor, TARGET_ARG } from '../../cli/hints/hint-actions.js';
 import { renderHints } from '../../cli/hints/render-hints.js';
 import { hintsFacts } from '../../cli/output/results.js';
 

@@ -1,4 +1,4 @@
-import { HintsCommand, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints/hints-command.js';
+import { HintsCommand, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints/hint-actions.js';
 
 /** Pauses hint replay. */
 export default class HintsPause extends HintsCommand {

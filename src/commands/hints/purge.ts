@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import { confirmByName, hasUser } from '../../cli/confirm.js';
-import { HintsCommand, HOLDER_FLAG } from '../../cli/hints/hints-command.js';
+import { HintsCommand, HOLDER_FLAG } from '../../cli/hints/hint-actions.js';
 import { formatSize } from '../../stdx/size.js';
 
 /** Deletes stored hints. */

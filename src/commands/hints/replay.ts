@@ -1,4 +1,4 @@
-import { HintsCommand, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints/hints-command.js';
+import { HintsCommand, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints/hint-actions.js';
 
 /** Replays hints now. */
 export default class HintsReplay extends HintsCommand {

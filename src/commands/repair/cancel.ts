@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core';
 import { endedText, knownRepair } from '../../cli/repair/known-repairs.js';
-import { RepairCommand } from '../../cli/repair/repair-command.js';
+import { RepairCommand } from '../../cli/repair/follow-repair.js';
 
 /** Stops a repair. */
 export default class RepairCancel extends RepairCommand {

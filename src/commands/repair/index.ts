@@ -7,7 +7,7 @@ import {
   renderRepairPlan,
   type ShownRepairPlan,
 } from '../../cli/repair/render-repair.js';
-import { endpointOf, RepairCommand } from '../../cli/repair/repair-command.js';
+import { endpointOf, RepairCommand } from '../../cli/repair/follow-repair.js';
 import { tokenRangeFlag } from '../../cli/storage/token-range.js';
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';

@@ -1,6 +1,6 @@
 import { missingWarnings } from '../../cli/output/envelope.js';
 import { renderRepairJobs } from '../../cli/repair/render-repair.js';
-import { RepairCommand } from '../../cli/repair/repair-command.js';
+import { RepairCommand } from '../../cli/repair/follow-repair.js';
 
 /** Lists manually requested repairs. */
 export default class RepairList extends RepairCommand {

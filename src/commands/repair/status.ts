@@ -2,7 +2,7 @@ import { Args } from '@oclif/core';
 import { missingWarnings } from '../../cli/output/envelope.js';
 import { knownRepair } from '../../cli/repair/known-repairs.js';
 import { renderRepairJobs } from '../../cli/repair/render-repair.js';
-import { RepairCommand } from '../../cli/repair/repair-command.js';
+import { RepairCommand } from '../../cli/repair/follow-repair.js';
 
 /** Shows a repair's progress. */
 export default class RepairStatus extends RepairCommand {

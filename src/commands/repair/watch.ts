@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { EXIT } from '../../cli/errors/exit-codes.js';
 import { knownRepair } from '../../cli/repair/known-repairs.js';
-import { RepairCommand } from '../../cli/repair/repair-command.js';
+import { RepairCommand } from '../../cli/repair/follow-repair.js';
 
 /** Watches a repair until it finishes. */
 export default class RepairWatch extends RepairCommand {

@@ -1,6 +1,6 @@
 import { missingExit } from '../../cli/each-node.js';
 import { type OutcomeWording, renderOutcomes } from '../../cli/storage/render-storage-jobs.js';
-import { NODE_FLAG, PARALLEL_FLAG, StorageCommand } from '../../cli/storage/storage-command.js';
+import { NODE_FLAG, PARALLEL_FLAG, StorageCommand } from '../../cli/storage/storage-calls.js';
 import { failedExit } from '../../cli/storage/storage-verdict.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';

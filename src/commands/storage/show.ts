@@ -1,5 +1,5 @@
 import { renderStorage } from '../../cli/storage/render-storage.js';
-import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-command.js';
+import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-calls.js';
 
 /** Shows each node's storage statistics. */
 export default class StorageShow extends StorageCommand {

@@ -1,5 +1,5 @@
 import { renderTombstones } from '../../cli/storage/render-tombstones.js';
-import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-command.js';
+import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-calls.js';
 
 /** Shows the tombstones on each node. */
 export default class StorageTombstones extends StorageCommand {

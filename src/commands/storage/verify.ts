@@ -4,7 +4,7 @@ import {
   PARALLEL_FLAG,
   RANGE_FLAG,
   StorageCommand,
-} from '../../cli/storage/storage-command.js';
+} from '../../cli/storage/storage-calls.js';
 import { isIntact, verdictExit, verdictLines } from '../../cli/storage/storage-verdict.js';
 import { countOf } from '../../stdx/wording.js';
 

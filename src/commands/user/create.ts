@@ -9,7 +9,7 @@ import { cleanText } from '../../cli/output/show-key.js';
 import { Authority, issueTime, type Issued } from '../../cli/security/authority.js';
 import { findAuthority, ISSUE_FLAGS } from '../../cli/security/find-authority.js';
 import { issuedLines } from '../../cli/security/render-certificates.js';
-import { UserCommand } from '../../cli/security/user-command.js';
+import { UserCommand } from '../../cli/security/user-calls.js';
 import {
   NEW_PASSWORD_FLAGS,
   newPassword,

@@ -1,4 +1,4 @@
-import { UserCommand } from '../../cli/security/user-command.js';
+import { UserCommand } from '../../cli/security/user-calls.js';
 import { CONFIRM_USER_FLAGS, USER_ARGS } from '../../cli/security/user-flags.js';
 
 /** Deletes a user. */

@@ -1,4 +1,4 @@
-import { UserCommand } from '../../cli/security/user-command.js';
+import { UserCommand } from '../../cli/security/user-calls.js';
 import { USER_ARGS } from '../../cli/security/user-flags.js';
 
 /** Locks a user out. */

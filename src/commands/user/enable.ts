@@ -1,4 +1,4 @@
-import { UserCommand } from '../../cli/security/user-command.js';
+import { UserCommand } from '../../cli/security/user-calls.js';
 import { USER_ARGS } from '../../cli/security/user-flags.js';
 
 /** Lets a disabled user log in again. */

@@ -1,5 +1,5 @@
 import { renderUsers } from '../../cli/security/render-users.js';
-import { stageWarnings, UserCommand } from '../../cli/security/user-command.js';
+import { stageWarnings, UserCommand } from '../../cli/security/user-calls.js';
 
 /** Lists the cluster's users. */
 export default class UserList extends UserCommand {

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { UserCommand } from '../../cli/security/user-command.js';
+import { UserCommand } from '../../cli/security/user-calls.js';
 import { NEW_PASSWORD_FLAGS, newPassword, USER_ARGS } from '../../cli/security/user-flags.js';
 import { checkUserName, userNamed } from '../../core/security/security-changes.js';
 

@@ -1,4 +1,4 @@
-import { UserCommand } from '../../cli/security/user-command.js';
+import { UserCommand } from '../../cli/security/user-calls.js';
 import { roleFlag, SCOPE_FLAG, USER_ARGS } from '../../cli/security/user-flags.js';
 
 /** Takes roles from a user. */

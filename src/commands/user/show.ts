@@ -1,5 +1,5 @@
 import { renderUser } from '../../cli/security/render-users.js';
-import { UserCommand } from '../../cli/security/user-command.js';
+import { UserCommand } from '../../cli/security/user-calls.js';
 import { USER_ARGS } from '../../cli/security/user-flags.js';
 import { userNamed } from '../../core/security/security-changes.js';
 

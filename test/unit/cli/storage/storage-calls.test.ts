@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Interrupted } from '../../../../src/cli/errors/exit-codes.js';
 import { progressOf } from '../../../../src/cli/storage/render-storage-jobs.js';
-import { followJob } from '../../../../src/cli/storage/storage-command.js';
+import { followJob } from '../../../../src/cli/storage/storage-calls.js';
 import { verdictExit, verdictLines } from '../../../../src/cli/storage/storage-verdict.js';
 import { parseTokenRange } from '../../../../src/cli/storage/token-range.js';
 import type { StorageJobView, VerdictView } from '../../../../src/core/views/storage-views.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { heldHints } from '../../../../src/cli/hints/hints-command.js';
+import { heldHints } from '../../../../src/cli/hints/hint-actions.js';
 import { hintsFacts } from '../../../../src/cli/output/results.js';
 import type { HintReport } from '../../../../src/core/views/hint-views.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
