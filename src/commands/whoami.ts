@@ -1,8 +1,9 @@
+import { ClientCommand } from '../cli/client-command.js';
 import { renderCaller } from '../cli/security/render-users.js';
-import { UserCommand } from '../cli/security/user-calls.js';
+import { callUsers } from '../cli/security/user-calls.js';
 
 /** Shows the identity and roles of the caller. */
-export default class Whoami extends UserCommand {
+export default class Whoami extends ClientCommand {
   static override readonly summary = 'show your user and roles';
 
   static override readonly description = `Shows how the node sees this connection, with the current context, variables and flags.`;
@@ -14,7 +15,7 @@ export default class Whoami extends UserCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Whoami);
-    const view = await this.callUsers(flags, (users, ms) => users.whoAmI(ms));
+    const view = await callUsers(this, flags, (users, ms) => users.whoAmI(ms));
     const { cluster, viewedFrom, user = null, auth, address, stage } = view;
     await this.print({
       cluster,

@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import { KvError } from '../../core/errors.js';
-import { BaseCommand } from '../base-command.js';
+import type { Printer } from '../base-command.js';
 import { pathFlag } from '../flags.js';
 import { adviceLines } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
@@ -62,58 +62,53 @@ function roleOf({ state }: DevProcessView): 'ok' | 'warn' | 'bad' {
   return state === 'killed' || state === 'exited' ? 'bad' : 'warn';
 }
 
-/** A command that acts on the local cluster in a directory. */
-export abstract class DevCommand extends BaseCommand {
-  protected override async init(): Promise<void> {
-    await super.init();
-    if (process.platform === 'win32')
-      throw new KvError(
-        'KV_USAGE',
-        'nodes do not run on Windows: start the local cluster in WSL 2',
-      );
-  }
+/** Returns the directory that --dir selects. @throws KvError KV_USAGE where no node can run */
+export function clusterDir(dirFlag: string | undefined): string {
+  if (process.platform === 'win32')
+    throw new KvError('KV_USAGE', 'nodes do not run on Windows: start the local cluster in WSL 2');
+  return devDir(dirFlag, process.env);
+}
 
-  /** Sends a request to the supervisor. @throws KvError KV_UNREACHABLE if none is running */
-  protected async callSupervisor(
-    dirFlag: string | undefined,
-    request: ControlRequest,
-  ): Promise<DevState> {
-    const { dir, socket } = devPaths(devDir(dirFlag, process.env));
-    const state = await callSupervisor(socket, request);
-    if (state !== undefined) return state;
-    throw new KvError('KV_UNREACHABLE', `no local cluster is running in ${dir}`, {
-      hints: [devHint(dir, 'kv dev up')],
-    });
-  }
+/** Sends a request to the supervisor. @throws KvError KV_UNREACHABLE if none is running */
+export async function controlCluster(
+  dirFlag: string | undefined,
+  request: ControlRequest,
+): Promise<DevState> {
+  const { dir, socket } = devPaths(clusterDir(dirFlag));
+  const state = await callSupervisor(socket, request);
+  if (state !== undefined) return state;
+  throw new KvError('KV_UNREACHABLE', `no local cluster is running in ${dir}`, {
+    hints: [devHint(dir, 'kv dev up')],
+  });
+}
 
-  /** Returns the recorded state of a cluster that is not running, with all nodes stopped. */
-  protected recorded(dirFlag: string | undefined): DevState {
-    const { dir, stateFile } = devPaths(devDir(dirFlag, process.env));
-    const { nodes = [], router } = readDevState(stateFile) ?? {};
-    const stopped = { pid: undefined, state: 'stopped' } as const;
-    return {
-      version: 1,
+/** Returns the recorded state of a cluster that is not running, with all nodes stopped. */
+export function recordedState(dirFlag: string | undefined): DevState {
+  const { dir, stateFile } = devPaths(clusterDir(dirFlag));
+  const { nodes = [], router } = readDevState(stateFile) ?? {};
+  const stopped = { pid: undefined, state: 'stopped' } as const;
+  return {
+    version: 1,
+    dir,
+    pid: 0,
+    mode: 'background',
+    nodes: nodes.map((node) => ({ ...node, ...stopped })),
+    router: router && { ...router, ...stopped },
+  };
+}
+
+export async function printDevState(printer: Printer, state: DevState): Promise<void> {
+  const { dir, nodes, router } = state;
+  await printer.print({
+    result: {
       dir,
-      pid: 0,
-      mode: 'background',
-      nodes: nodes.map((node) => ({ ...node, ...stopped })),
-      router: router && { ...router, ...stopped },
-    };
-  }
-
-  protected async printState(state: DevState): Promise<void> {
-    const { dir, nodes, router } = state;
-    await this.print({
-      result: {
-        dir,
-        running: state.pid !== 0,
-        secure: isSecure(dir),
-        nodes: nodes.map(withPid),
-        router: router && withPid(router),
-      },
-      text: (options) => `${[...lines(state, options)].join('\n')}\n`,
-    });
-  }
+      running: state.pid !== 0,
+      secure: isSecure(dir),
+      nodes: nodes.map(withPid),
+      router: router && withPid(router),
+    },
+    text: (options) => `${[...lines(state, options)].join('\n')}\n`,
+  });
 }
 
 /** Sets `"pid": null` for a node without a process, so that the key is always present. */

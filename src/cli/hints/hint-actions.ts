@@ -4,7 +4,7 @@ import { hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.j
 import type { HintsAction } from '../../core/views/hint-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { namesText } from '../../stdx/wording.js';
-import { ClientCommand, type ConnectionFlags } from '../client-command.js';
+import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import { queryEach, missingExit, nodesNamed } from '../each-node.js';
 import { missingWarnings, type Warning } from '../output/envelope.js';
 
@@ -34,71 +34,69 @@ export const HOLDER_FLAG = {
   holder: Flags.string({ helpValue: 'NODE', summary: 'only hints stored on this node' }),
 };
 
-/** A command that applies an action to the hints on every holder. */
-export abstract class HintsCommand extends ClientCommand {
-  /** Sends the action to each holder and prints the results. */
-  protected async act(
-    action: HintsAction,
-    {
-      flags,
-      target = '',
-    }: {
-      readonly flags: ConnectionFlags & { readonly holder?: string | undefined };
-      readonly target?: string | undefined;
-    },
-  ): Promise<void> {
-    const { status, responses, missing, held } = await this.withClient(flags, async (client) => {
-      const view = await client.status({ about: target, complete: target === '' });
-      if (target !== '') hintsOf(view, target);
-      const holders = holdersOf(view, flags.holder);
-      const names = holders.map(({ name }) => name);
-      return {
-        status: view,
-        held: action === 'replay' ? heldHints(view, target, names) : NOTHING_HELD,
-        ...(await queryEach({ among: holders, name: flags.holder }, ({ endpoint }) =>
-          client.hints(endpoint, action, target),
-        )),
-      };
-    });
-    const acted = responses.map(({ node, hints }) => ({
-      node,
-      hints: Math.max(0, hints - (held.on.get(node) ?? 0)),
-    }));
-    const hints = acted.reduce((sum, one) => sum + one.hints, 0);
-    const isHeld = action === 'pause' || held.warnings.length > 0;
-    const nothing = hints === 0 && isHeld ? NOTHING[action] : undefined;
-    const on = namesText(acted.flatMap((one) => (one.hints === 0 ? [] : one.node)));
-    await this.print({
-      cluster: status.cluster,
-      viewedFrom: status.viewedFrom,
-      result: { action, target: target === '' ? undefined : target, hints, holders: acted },
-      warnings: [...held.warnings, ...missingWarnings(missing)],
-      partial: missing,
-      exit: missingExit(missing),
-      text: () =>
-        nothing !== undefined
-          ? `${nothing}\n`
-          : `${hints === 1 ? '1 hint' : `${hints} hints`} ${LABELS[action]}${on === '' ? '' : ` on ${on}`}\n`,
-    });
-  }
-
-  /**
-   * Totals the hints for a node on one holder or all.
-   * @throws KvError KV_USAGE for an unknown node name
-   */
-  protected async hintsFor(
-    client: KvClient,
-    name: string,
-    holder: string | undefined,
-  ): Promise<Pick<TargetHints, 'count' | 'bytes'>> {
-    const view = await client.status({ about: name, complete: false });
-    const holders = holdersOf(view, holder).map((node) => node.name);
-    const kept = (hintsOf(view, name)?.holders ?? []).filter(({ node }) => holders.includes(node));
+/** Sends the action to each holder and prints the results. */
+export async function actOnHints(
+  command: ClientCommand,
+  action: HintsAction,
+  {
+    flags,
+    target = '',
+  }: {
+    readonly flags: ConnectionFlags & { readonly holder?: string | undefined };
+    readonly target?: string | undefined;
+  },
+): Promise<void> {
+  const { status, responses, missing, held } = await command.withClient(flags, async (client) => {
+    const view = await client.status({ about: target, complete: target === '' });
+    if (target !== '') hintsOf(view, target);
+    const holders = holdersOf(view, flags.holder);
+    const names = holders.map(({ name }) => name);
     return {
-      count: kept.reduce((sum, { count }) => sum + count, 0),
-      bytes: kept.reduce((sum, { bytes }) => sum + bytes, 0),
+      status: view,
+      held: action === 'replay' ? heldHints(view, target, names) : NOTHING_HELD,
+      ...(await queryEach({ among: holders, name: flags.holder }, ({ endpoint }) =>
+        client.hints(endpoint, action, target),
+      )),
     };
-  }
+  });
+  const acted = responses.map(({ node, hints }) => ({
+    node,
+    hints: Math.max(0, hints - (held.on.get(node) ?? 0)),
+  }));
+  const hints = acted.reduce((sum, one) => sum + one.hints, 0);
+  const isHeld = action === 'pause' || held.warnings.length > 0;
+  const nothing = hints === 0 && isHeld ? NOTHING[action] : undefined;
+  const on = namesText(acted.flatMap((one) => (one.hints === 0 ? [] : one.node)));
+  await command.print({
+    cluster: status.cluster,
+    viewedFrom: status.viewedFrom,
+    result: { action, target: target === '' ? undefined : target, hints, holders: acted },
+    warnings: [...held.warnings, ...missingWarnings(missing)],
+    partial: missing,
+    exit: missingExit(missing),
+    text: () =>
+      nothing !== undefined
+        ? `${nothing}\n`
+        : `${hints === 1 ? '1 hint' : `${hints} hints`} ${LABELS[action]}${on === '' ? '' : ` on ${on}`}\n`,
+  });
+}
+
+/**
+ * Totals the hints for a node on one holder or all.
+ * @throws KvError KV_USAGE for an unknown node name
+ */
+export async function hintsFor(
+  client: KvClient,
+  name: string,
+  holder: string | undefined,
+): Promise<Pick<TargetHints, 'count' | 'bytes'>> {
+  const view = await client.status({ about: name, complete: false });
+  const holders = holdersOf(view, holder).map((node) => node.name);
+  const kept = (hintsOf(view, name)?.holders ?? []).filter(({ node }) => holders.includes(node));
+  return {
+    count: kept.reduce((sum, { count }) => sum + count, 0),
+    bytes: kept.reduce((sum, { bytes }) => sum + bytes, 0),
+  };
 }
 
 /** Returns the named holder, or else all nodes that responded. */

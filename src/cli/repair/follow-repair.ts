@@ -7,7 +7,7 @@ import type { NodeView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { parseAddress } from '../../host/host-port.js';
 import { countOf, namesText } from '../../stdx/wording.js';
-import { ClientCommand } from '../client-command.js';
+import type { Printer } from '../base-command.js';
 import { Interrupted } from '../errors/exit-codes.js';
 import { missingWarnings, type MissingPart, type Warning } from '../output/envelope.js';
 import { adviceLines } from '../output/lines.js';
@@ -15,7 +15,7 @@ import { ReaderGone } from '../output/output.js';
 import { Progress } from '../sim/progress.js';
 import type { FoundRepair } from './known-repairs.js';
 import { renderRepairJob, repairProgress } from './render-repair.js';
-import { repairsOfAll, type FoundRepairs } from './repairs-of-all.js';
+import { repairsOfAll } from './repairs-of-all.js';
 
 const POLL_MS = 250;
 /**
@@ -26,142 +26,154 @@ const SILENT_MS = 3_000;
 const SILENT_POLL_MS = 1_000;
 const LOST_MS = 60_000;
 
-/** A command that acts on repair jobs. One node drives each job. */
-export abstract class RepairCommand extends ClientCommand {
-  /** Fetches one repair or all repairs from every node, newest first. */
-  protected async repairs(client: KvClient, id: string | undefined): Promise<FoundRepairs> {
-    return await repairsOfAll(client, id);
-  }
+interface RepairWatch {
+  readonly client: KvClient;
+  readonly progress: Progress;
+  readonly signal: AbortSignal;
+}
 
-  /**
-   * Watches a repair until it finishes, printing progress to standard error. Ctrl-C detaches.
-   *
-   * A repair survives a restart of its node, so this waits for the node to return, even at a new
-   * address.
-   * @throws KvError KV_UNREACHABLE if the node does not return; Interrupted
-   */
-  protected async follow(
-    client: KvClient,
-    found: FoundRepair,
-    signal: AbortSignal,
-  ): Promise<RepairJobView> {
-    const progress = new Progress(process.stderr, () => performance.now(), this.#notes);
-    let last = found;
-    try {
-      while (last.job.state === 'running') {
-        await this.#seen(last.job, progress);
-        await sleep(POLL_MS, undefined, { signal });
-        last =
-          (await this.#poll(client, last)) ??
-          (await this.#await(client, last, { progress, signal }));
-      }
-      return last.job;
-    } catch (error) {
-      if (!signal.aborted || isUnread(signal)) throw error;
-      throw new Interrupted();
-    } finally {
-      await progress.end();
-      if (signal.aborted && !isUnread(signal))
-        await this.note(this.#withWatch('Detached; the repair continues.', found.job.id));
+/**
+ * Watches a repair until it finishes, printing progress to standard error. Ctrl-C detaches.
+ *
+ * A repair survives a restart of its node, so this waits for the node to return, even at a new
+ * address.
+ * @throws KvError KV_UNREACHABLE if the node does not return; Interrupted
+ */
+export async function followRepair(
+  printer: Printer,
+  found: FoundRepair,
+  { client, signal }: Omit<RepairWatch, 'progress'>,
+): Promise<RepairJobView> {
+  const progress = new Progress(
+    process.stderr,
+    () => performance.now(),
+    (text) => printer.output.note(text),
+  );
+  let last = found;
+  try {
+    while (last.job.state === 'running') {
+      await printProgress(printer, last.job, progress);
+      await sleep(POLL_MS, undefined, { signal });
+      last =
+        (await pollRepair(client, last)) ??
+        (await awaitNode(printer, last, { client, progress, signal }));
     }
+    return last.job;
+  } catch (error) {
+    if (!signal.aborted || isUnread(signal)) throw error;
+    throw new Interrupted();
+  } finally {
+    await progress.end();
+    if (signal.aborted && !isUnread(signal))
+      await printer.note(withWatchAdvice(printer, 'Detached; the repair continues.', found.job.id));
   }
+}
 
-  /**
-   * Prints a repair's result. A failed or interrupted repair exits like KV_UNAVAILABLE, unless the
-   * caller passes its own warning.
-   */
-  protected async printJob(
-    job: RepairJobView,
-    about: Partial<StatusView> & { readonly missing?: readonly MissingPart[] },
-    hasReported?: Warning,
-  ): Promise<void> {
-    const { missing = [] } = about;
-    await this.print({
-      cluster: about.cluster,
-      viewedFrom: job.node,
-      result: { ...job, dryRun: false },
-      partial: missing,
-      warnings: [
-        ...(hasReported === undefined ? [] : [hasReported]),
-        ...jobWarnings(job),
-        ...missingWarnings(missing),
-      ],
-      exit: UNDONE.has(job.state) && hasReported === undefined ? FAILED_EXIT : undefined,
-      text: (options) => renderRepairJob(job, options),
-    });
+/**
+ * Prints a repair's result. A failed or interrupted repair exits like KV_UNAVAILABLE, unless the
+ * caller passes its own warning.
+ */
+export async function printRepair(
+  printer: Printer,
+  job: RepairJobView,
+  about: Partial<StatusView> & {
+    readonly missing?: readonly MissingPart[];
+    readonly hasReported?: Warning | undefined;
+  },
+): Promise<void> {
+  const { missing = [], hasReported } = about;
+  await printer.print({
+    cluster: about.cluster,
+    viewedFrom: job.node,
+    result: { ...job, dryRun: false },
+    partial: missing,
+    warnings: [
+      ...(hasReported === undefined ? [] : [hasReported]),
+      ...jobWarnings(job),
+      ...missingWarnings(missing),
+    ],
+    exit: UNDONE.has(job.state) && hasReported === undefined ? FAILED_EXIT : undefined,
+    text: (options) => renderRepairJob(job, options),
+  });
+}
+
+async function printProgress(
+  printer: Printer,
+  job: RepairJobView,
+  progress: Progress,
+): Promise<void> {
+  if (printer.format === 'ndjson')
+    await printer.output.data(`${JSON.stringify({ event: 'progress', ...job })}\n`);
+  else if (!printer.quiet) await progress.print(() => repairProgress(job));
+}
+
+/** Polls an unresponsive node long enough for it to restart. @throws KvError KV_UNREACHABLE */
+async function awaitNode(
+  printer: Printer,
+  last: FoundRepair,
+  { client, progress, signal }: RepairWatch,
+): Promise<FoundRepair> {
+  const { id, node } = last.job;
+  const sinceMs = performance.now();
+  let hasWarned = false;
+  for (;;) {
+    await sleep(SILENT_POLL_MS, undefined, { signal });
+    const next = (await pollRepair(client, last)) ?? (await findInCluster(client, last));
+    const silentMs = performance.now() - sinceMs;
+    if (next !== undefined && hasWarned) await printer.note(`${node} is responding again.`);
+    if (next !== undefined) return next;
+    if (silentMs > LOST_MS) throw lost(last.job);
+    if (hasWarned || silentMs < SILENT_MS) continue;
+    hasWarned = true;
+    await progress.end();
+    await printer.note(
+      withWatchAdvice(
+        printer,
+        `${node} is not responding. Waiting for it: repair ${id} will continue, even after a restart.`,
+        id,
+      ),
+    );
   }
+}
 
-  readonly #notes = async (text: string): Promise<void> => {
-    await this.output.note(text);
-  };
+/** Appends the command that reattaches to the repair. */
+function withWatchAdvice(printer: Printer, text: string, id: string): string {
+  return [text, ...adviceLines([`kv repair watch ${id}`], printer.noteOptions)].join('\n');
+}
 
-  async #seen(job: RepairJobView, progress: Progress): Promise<void> {
-    if (this.format === 'ndjson')
-      await this.output.data(`${JSON.stringify({ event: 'progress', ...job })}\n`);
-    else if (!this.quiet) await progress.print(() => repairProgress(job));
+/**
+ * Polls the repair. Returns undefined if its node does not respond.
+ * @throws KvError KV_UNAVAILABLE if the node no longer has the job
+ */
+async function pollRepair(
+  client: KvClient,
+  { endpoint, job }: FoundRepair,
+): Promise<FoundRepair | undefined> {
+  try {
+    const { node, jobs } = await client.repair(endpoint, { action: 'jobs', job: job.id });
+    // Another node may have taken over the address.
+    if (node !== job.node) return undefined;
+    if (jobs[0] !== undefined) return { endpoint, job: jobs[0] };
+  } catch (error) {
+    if (error instanceof KvError && error.row.retryable) return undefined;
+    throw error;
   }
+  throw new KvError('KV_UNAVAILABLE', `${job.node} no longer has a record of repair ${job.id}`, {
+    hints: ['kv repair list', 'kv repair'],
+  });
+}
 
-  /** Polls an unresponsive node long enough for it to restart. @throws KvError KV_UNREACHABLE */
-  async #await(
-    client: KvClient,
-    last: FoundRepair,
-    { progress, signal }: { readonly progress: Progress; readonly signal: AbortSignal },
-  ): Promise<FoundRepair> {
-    const { id, node } = last.job;
-    const sinceMs = performance.now();
-    let hasWarned = false;
-    for (;;) {
-      await sleep(SILENT_POLL_MS, undefined, { signal });
-      const next = (await this.#poll(client, last)) ?? (await this.#findInCluster(client, last));
-      const silentMs = performance.now() - sinceMs;
-      if (next !== undefined && hasWarned) await this.note(`${node} is responding again.`);
-      if (next !== undefined) return next;
-      if (silentMs > LOST_MS) throw lost(last.job);
-      if (hasWarned || silentMs < SILENT_MS) continue;
-      hasWarned = true;
-      await progress.end();
-      await this.note(
-        this.#withWatch(
-          `${node} is not responding. Waiting for it: repair ${id} will continue, even after a restart.`,
-          id,
-        ),
-      );
-    }
-  }
-
-  /** Appends the command that reattaches to the repair. */
-  #withWatch(text: string, id: string): string {
-    return [text, ...adviceLines([`kv repair watch ${id}`], this.noteOptions)].join('\n');
-  }
-
-  /**
-   * Polls the repair. Returns undefined if its node does not respond.
-   * @throws KvError KV_UNAVAILABLE if the node no longer has the job
-   */
-  async #poll(client: KvClient, { endpoint, job }: FoundRepair): Promise<FoundRepair | undefined> {
-    try {
-      const { node, jobs } = await client.repair(endpoint, { action: 'jobs', job: job.id });
-      // Another node may have taken over the address.
-      if (node !== job.node) return undefined;
-      if (jobs[0] !== undefined) return { endpoint, job: jobs[0] };
-    } catch (error) {
-      if (error instanceof KvError && error.row.retryable) return undefined;
-      throw error;
-    }
-    throw new KvError('KV_UNAVAILABLE', `${job.node} no longer has a record of repair ${job.id}`, {
-      hints: ['kv repair list', 'kv repair'],
-    });
-  }
-
-  /** Finds the repair through the cluster, in case its node has a new address. */
-  async #findInCluster(client: KvClient, { job }: FoundRepair): Promise<FoundRepair | undefined> {
-    try {
-      const { found } = await this.repairs(client, job.id);
-      return found.find((one) => one.job.node === job.node);
-    } catch (error) {
-      if (error instanceof KvError && error.row.retryable) return undefined;
-      throw error;
-    }
+/** Finds the repair through the cluster, in case its node has a new address. */
+async function findInCluster(
+  client: KvClient,
+  { job }: FoundRepair,
+): Promise<FoundRepair | undefined> {
+  try {
+    const { found } = await repairsOfAll(client, job.id);
+    return found.find((one) => one.job.node === job.node);
+  } catch (error) {
+    if (error instanceof KvError && error.row.retryable) return undefined;
+    throw error;
   }
 }
 

@@ -3,7 +3,9 @@ import type { AdminCalls } from '../../core/admin-calls.js';
 import { KvError } from '../../core/errors.js';
 import type { RingView } from '../../core/views/ring-views.js';
 import type { StatusQuery } from '../../core/views/status-views.js';
-import type { RingResponses } from './ring-snapshot.js';
+import type { CommandResult } from '../base-command.js';
+import type { ClientCommand, ConnectionFlags } from '../client-command.js';
+import { ringSnapshot, type RingResponses, type RingSnapshot } from './ring-snapshot.js';
 
 /** Maximum number of attempts to get responses from a single epoch. */
 const TRIES = 4;
@@ -64,4 +66,15 @@ export async function sameEpoch<T>(
     }
     throw new KvError('KV_EPOCH_CHANGED', 'the ring kept changing while it was being read');
   });
+}
+
+/** Prints a result that is computed locally from one node's view of the ring. @throws KvError */
+export async function printFromRing(
+  command: ClientCommand,
+  flags: ConnectionFlags,
+  compute: (snapshot: RingSnapshot) => Pick<CommandResult, 'result' | 'text'>,
+): Promise<void> {
+  const snapshot = ringSnapshot(await command.withClient(flags, (client) => fetchRing(client)));
+  const { cluster, viewedFrom, atMs, warnings } = snapshot;
+  await command.print({ cluster, viewedFrom, atMs, warnings, ...compute(snapshot) });
 }

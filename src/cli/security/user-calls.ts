@@ -8,7 +8,8 @@ import type {
 } from '../../core/security/user-views.js';
 import { assert } from '../../stdx/assert.js';
 import { namesText } from '../../stdx/wording.js';
-import { ClientCommand, type ConnectionFlags } from '../client-command.js';
+import type { Printer } from '../base-command.js';
+import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import { confirmByName, hasUser } from '../confirm.js';
 import type { Warning } from '../output/envelope.js';
 import { document } from '../output/lines.js';
@@ -34,63 +35,71 @@ const DONE: Readonly<Record<UserChange['action'], string>> = {
   delete: 'deleted',
 };
 
-/** A command that shows or changes users. */
-export abstract class UserCommand extends ClientCommand {
-  /**
-   * Asks the first node that responds. Does not fail over, because an unanswered change may have
-   * been applied.
-   */
-  protected async callUsers<T>(
-    flags: ConnectionFlags,
-    query: (users: UserCalls, timeoutMs: number) => Promise<T>,
-  ): Promise<T> {
-    return await this.withClient(flags, async (client) => {
-      const { name, users } = await client.askAny(async (node, ms) => ({
-        // The first call includes the login, which may queue behind others.
-        name: (await node.describe(Math.max(ms, (flags.timeout ?? 0) / 2))).name,
-        users: node.users,
-      }));
-      assert(users !== undefined, 'a gRPC connection has the user calls');
-      try {
-        return await query(users, flags.timeout ?? CALL_MS);
-      } catch (error) {
-        throw explainMissingMethod(error, name, 'security');
-      }
-    });
-  }
+/**
+ * Asks the first node that responds. Does not fail over, because an unanswered change may have
+ * been applied.
+ */
+export async function callUsers<T>(
+  command: ClientCommand,
+  flags: ConnectionFlags,
+  query: (users: UserCalls, timeoutMs: number) => Promise<T>,
+): Promise<T> {
+  return await command.withClient(flags, async (client) => {
+    const { name, users } = await client.askAny(async (node, ms) => ({
+      // The first call includes the login, which may queue behind others.
+      name: (await node.describe(Math.max(ms, (flags.timeout ?? 0) / 2))).name,
+      users: node.users,
+    }));
+    assert(users !== undefined, 'a gRPC connection has the user calls');
+    try {
+      return await query(users, flags.timeout ?? CALL_MS);
+    } catch (error) {
+      throw explainMissingMethod(error, name, 'security');
+    }
+  });
+}
 
-  /** Makes a change and prints the result. */
-  protected async changeUser(flags: ConnectionFlags, change: UserChange): Promise<void> {
-    const changed = await this.callUsers(flags, (users, ms) => users.change(change, ms));
-    await this.printChanged(change, changed);
-  }
+/** Makes a change and prints the result. */
+export async function changeUser(
+  command: ClientCommand,
+  flags: ConnectionFlags,
+  change: UserChange,
+): Promise<void> {
+  const changed = await callUsers(command, flags, (users, ms) => users.change(change, ms));
+  await printUserChanged(command, change, changed);
+}
 
-  /** Checks that the user exists, then asks for the name to be typed. */
-  protected async confirmUser(flags: ConfirmFlags, name: string, what: string): Promise<void> {
-    userNamed(await this.callUsers(flags, (users, ms) => users.list(ms)), name);
-    const interactive = hasUser() && !flags['no-input'] && !this.wantsJson;
-    await confirmByName({ name, what, given: flags.confirm, interactive });
-  }
+/** Checks that the user exists, then asks for the name to be typed. */
+export async function confirmUser(
+  command: ClientCommand,
+  flags: ConfirmFlags,
+  { name, what }: { readonly name: string; readonly what: string },
+): Promise<void> {
+  userNamed(await callUsers(command, flags, (users, ms) => users.list(ms)), name);
+  const interactive = hasUser() && !flags['no-input'] && !command.wantsJson;
+  await confirmByName({ name, what, given: flags.confirm, interactive });
+}
 
-  /** `more` follows the user, in the JSON and in the text. */
-  protected async printChanged(
-    { action, name }: UserChange,
-    changed: UserChanged,
-    more?: { readonly result: object; readonly text: string },
-  ): Promise<void> {
-    const { cluster, viewedFrom, epoch, user, behind } = changed;
-    const head = document([`${DONE[action]} user ${name}, epoch ${epoch}`]);
-    await this.print({
-      cluster,
-      viewedFrom,
-      result: { action, name, epoch, user, behind, ...more?.result },
-      warnings: [...behindWarnings(behind), ...stageWarnings(changed)],
-      text: (options) =>
-        this.quiet
-          ? ''
-          : [head, user && renderUser(user, options), more?.text].filter(Boolean).join('\n'),
-    });
-  }
+/** `more` follows the user, in the JSON and in the text. */
+export async function printUserChanged(
+  printer: Printer,
+  { action, name }: UserChange,
+  changed: UserChanged & {
+    readonly more?: { readonly result: object; readonly text: string } | undefined;
+  },
+): Promise<void> {
+  const { cluster, viewedFrom, epoch, user, behind, more } = changed;
+  const head = document([`${DONE[action]} user ${name}, epoch ${epoch}`]);
+  await printer.print({
+    cluster,
+    viewedFrom,
+    result: { action, name, epoch, user, behind, ...more?.result },
+    warnings: [...behindWarnings(behind), ...stageWarnings(changed)],
+    text: (options) =>
+      printer.quiet
+        ? ''
+        : [head, user && renderUser(user, options), more?.text].filter(Boolean).join('\n'),
+  });
 }
 
 /** Warns that roles restrict nobody who can also connect without a login. */

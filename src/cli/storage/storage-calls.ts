@@ -5,7 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { StorageJobRequest, StorageJobView } from '../../core/views/storage-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { namesText } from '../../stdx/wording.js';
-import { ClientCommand, type ConnectionFlags } from '../client-command.js';
+import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import { queryEach, queryNodes, type QueriedNode, type NodeResponses } from '../each-node.js';
 import { Interrupted } from '../errors/exit-codes.js';
 import { missingWarnings, type Facts } from '../output/envelope.js';
@@ -41,81 +41,84 @@ interface JobFlags extends ConnectionFlags {
   readonly node?: string | undefined;
 }
 
-/** A command that contacts each node about its own storage. */
-export abstract class StorageCommand extends ClientCommand {
-  /** Runs a job on all nodes, a few at a time, or only on the named node, and prints progress. */
-  protected async work(
-    flags: JobFlags,
-    request: Pick<StorageJobRequest, 'kind' | 'range'>,
-    onInterrupt: (nodes: string, count: number) => string,
-  ): Promise<NodeResponses<StorageJobView>> {
-    const progress = new Progress(
-      process.stderr,
-      () => performance.now(),
-      (text) => (this.wantsJson || this.quiet ? Promise.resolve() : this.output.note(text)),
-    );
-    const working = new Set<string>();
-    try {
-      return await this.withClient(flags, async (client, signal) => {
-        const status = await client.status();
-        const isLarge = status.nodes.length > VIEW_LIMITS.completeMembers;
-        const atOnce = flags.parallel ?? (isLarge ? VIEW_LIMITS.nodesAtOnce : 1);
-        const total = status.nodes.filter(({ report }) => report !== undefined).length;
-        const isCounted = flags.node === undefined && (isLarge || atOnce > 1);
-        let ended = 0;
-        const seen = async (job: StorageJobView): Promise<void> => {
-          // One line follows the job that started first.
-          if (job.node !== [...working][0]) return;
-          const count = isCounted ? `${ended}/${total} nodes  ` : '';
-          await progress.print(() => `${count}${progressOf(job)}`);
-        };
-        const selection = { among: status.nodes, name: flags.node, atOnce };
-        const found = await queryEach(selection, async ({ name, endpoint }) => {
-          if (signal.aborted) throw new Interrupted();
-          working.add(name);
-          const call = (action: StorageJobRequest['action']): Promise<StorageJobView> =>
-            client.askNode(endpoint, (node, ms) => node.storageJob({ ...request, action }, ms));
-          return await followJob({ range: request.range, call }, signal, seen).finally(() => {
-            if (!signal.aborted) working.delete(name);
-            ended += 1;
-          });
+interface JobOrder extends Pick<StorageJobRequest, 'kind' | 'range'> {
+  /** Says what becomes of the jobs that were running at Ctrl-C. */
+  readonly onInterrupt: (nodes: string, count: number) => string;
+}
+
+/** Runs a job on all nodes, a few at a time, or only on the named node, and prints progress. */
+export async function runStorageJob(
+  command: ClientCommand,
+  flags: JobFlags,
+  { onInterrupt, ...request }: JobOrder,
+): Promise<NodeResponses<StorageJobView>> {
+  const progress = new Progress(
+    process.stderr,
+    () => performance.now(),
+    (text) => (command.wantsJson || command.quiet ? Promise.resolve() : command.output.note(text)),
+  );
+  const working = new Set<string>();
+  try {
+    return await command.withClient(flags, async (client, signal) => {
+      const status = await client.status();
+      const isLarge = status.nodes.length > VIEW_LIMITS.completeMembers;
+      const atOnce = flags.parallel ?? (isLarge ? VIEW_LIMITS.nodesAtOnce : 1);
+      const total = status.nodes.filter(({ report }) => report !== undefined).length;
+      const isCounted = flags.node === undefined && (isLarge || atOnce > 1);
+      let ended = 0;
+      const seen = async (job: StorageJobView): Promise<void> => {
+        // One line follows the job that started first.
+        if (job.node !== [...working][0]) return;
+        const count = isCounted ? `${ended}/${total} nodes  ` : '';
+        await progress.print(() => `${count}${progressOf(job)}`);
+      };
+      const selection = { among: status.nodes, name: flags.node, atOnce };
+      const found = await queryEach(selection, async ({ name, endpoint }) => {
+        if (signal.aborted) throw new Interrupted();
+        working.add(name);
+        const call = (action: StorageJobRequest['action']): Promise<StorageJobView> =>
+          client.askNode(endpoint, (node, ms) => node.storageJob({ ...request, action }, ms));
+        return await followJob({ range: request.range, call }, signal, seen).finally(() => {
+          if (!signal.aborted) working.delete(name);
+          ended += 1;
         });
-        return { status, ...found };
       });
-    } catch (error) {
-      await progress.end();
-      // No job can be running before the first node is contacted.
-      if (error instanceof Interrupted && working.size > 0)
-        await this.note(onInterrupt(namesText([...working]), working.size));
-      throw error;
-    } finally {
-      await progress.end();
-    }
+      return { status, ...found };
+    });
+  } catch (error) {
+    await progress.end();
+    // No job can be running before the first node is contacted.
+    if (error instanceof Interrupted && working.size > 0)
+      await command.note(onInterrupt(namesText([...working]), working.size));
+    throw error;
+  } finally {
+    await progress.end();
   }
+}
 
-  /** Sends a quick request to every node, or only to the named node. */
-  protected async queryEach<T>(
-    flags: JobFlags,
-    call: (node: QueriedNode, client: Parameters<typeof queryNodes>[0]) => Promise<T>,
-  ): Promise<NodeResponses<T>> {
-    return await this.withClient(flags, (client) =>
-      queryNodes(client, flags.node, (node) => call(node, client)),
-    );
-  }
+/** Sends a quick request to every node, or only to the named node. */
+export async function queryStorage<T>(
+  command: ClientCommand,
+  flags: JobFlags,
+  call: (node: QueriedNode, client: Parameters<typeof queryNodes>[0]) => Promise<T>,
+): Promise<NodeResponses<T>> {
+  return await command.withClient(flags, (client) =>
+    queryNodes(client, flags.node, (node) => call(node, client)),
+  );
+}
 
-  /** Builds the result fields shared by storage commands. */
-  protected factsOf(
-    { status, missing }: Omit<NodeResponses<unknown>, 'responses'>,
-    result: object,
-  ): Facts {
-    return {
-      cluster: status.cluster,
-      viewedFrom: status.viewedFrom,
-      result,
-      partial: missing,
-      warnings: missingWarnings(missing),
-    };
-  }
+/** Builds the result fields shared by storage commands. */
+export function storageFacts(
+  { status, missing }: Omit<NodeResponses<unknown>, 'responses'>,
+  result: object,
+): Facts {
+  return {
+    cluster: status.cluster,
+    viewedFrom: status.viewedFrom,
+    result,
+    partial: missing,
+    warnings: missingWarnings(missing),
+  };
 }
 
 const POLL_MS = 300;

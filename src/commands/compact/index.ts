@@ -1,17 +1,20 @@
 import { Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { missingExit } from '../../cli/each-node.js';
 import { adviceLines } from '../../cli/output/lines.js';
 import { renderJobs } from '../../cli/storage/render-storage-jobs.js';
 import {
   NODE_FLAG,
   PARALLEL_FLAG,
+  queryStorage,
   RANGE_FLAG,
-  StorageCommand,
+  runStorageJob,
+  storageFacts,
 } from '../../cli/storage/storage-calls.js';
 import { failedExit } from '../../cli/storage/storage-verdict.js';
 
 /** Runs a manual compaction. */
-export default class Compact extends StorageCommand {
+export default class Compact extends ClientCommand {
   static override readonly summary = 'compact tables, dropping obsolete records';
 
   static override readonly description = `Nodes reclaim space automatically as data is written. Use this command to reclaim it now, for example after many deletes. It garbage-collects the record log, applies each namespace's compression to older values, and compacts the index; with --range, it only compacts the index.
@@ -38,19 +41,21 @@ Nodes compact one at a time, or 16 at a time above 32 members. Ctrl-C detaches; 
     const { flags } = await this.parse(Compact);
     const request = { kind: 'compact', range: flags.range } as const;
     const found = flags.detach
-      ? await this.queryEach(flags, ({ endpoint }, client) =>
+      ? await queryStorage(this, flags, ({ endpoint }, client) =>
           client.askNode(endpoint, (node, ms) =>
             node.storageJob({ ...request, action: 'start' }, ms),
           ),
         )
-      : await this.work(flags, request, (nodes, count) =>
-          [
-            `Detached; ${nodes} ${count === 1 ? 'continues' : 'continue'}.`,
-            ...adviceLines(['kv compact status'], this.noteOptions),
-          ].join('\n'),
-        );
+      : await runStorageJob(this, flags, {
+          ...request,
+          onInterrupt: (nodes, count) =>
+            [
+              `Detached; ${nodes} ${count === 1 ? 'continues' : 'continue'}.`,
+              ...adviceLines(['kv compact status'], this.noteOptions),
+            ].join('\n'),
+        });
     await this.print({
-      ...this.factsOf(found, { detached: flags.detach, jobs: found.responses }),
+      ...storageFacts(found, { detached: flags.detach, jobs: found.responses }),
       exit: failedExit(found.responses) ?? missingExit(found.missing),
       text: (options) => renderJobs(found.responses, options),
     });

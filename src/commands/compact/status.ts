@@ -1,8 +1,9 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { renderJobs } from '../../cli/storage/render-storage-jobs.js';
-import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-calls.js';
+import { NODE_FLAG, queryStorage, storageFacts } from '../../cli/storage/storage-calls.js';
 
 /** Shows compaction progress. */
-export default class CompactStatus extends StorageCommand {
+export default class CompactStatus extends ClientCommand {
   static override readonly summary = "show the status of each node's latest compaction";
 
   static override readonly examples = [
@@ -15,12 +16,12 @@ export default class CompactStatus extends StorageCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(CompactStatus);
     const request = { kind: 'compact', action: 'status', range: undefined } as const;
-    const found = await this.queryEach(flags, ({ endpoint }, client) =>
+    const found = await queryStorage(this, flags, ({ endpoint }, client) =>
       client.askNode(endpoint, (node, ms) => node.storageJob(request, ms)),
     );
     const isNone = found.responses.every(({ state }) => state === 'none');
     await this.print({
-      ...this.factsOf(found, { jobs: found.responses }),
+      ...storageFacts(found, { jobs: found.responses }),
       text: (options) =>
         isNone
           ? 'no compaction has been requested since these nodes started\n'

@@ -1,9 +1,10 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { missingExit } from '../../cli/each-node.js';
-import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-calls.js';
+import { NODE_FLAG, queryStorage, storageFacts } from '../../cli/storage/storage-calls.js';
 import type { StorageJobView } from '../../core/views/storage-views.js';
 
 /** Stops running compactions. */
-export default class CompactStop extends StorageCommand {
+export default class CompactStop extends ClientCommand {
   static override readonly summary =
     'stop compactions after the current part, keeping finished work';
 
@@ -16,7 +17,7 @@ export default class CompactStop extends StorageCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(CompactStop);
-    const found = await this.queryEach(flags, async ({ endpoint }, client) => {
+    const found = await queryStorage(this, flags, async ({ endpoint }, client) => {
       const call = (action: 'status' | 'stop'): Promise<StorageJobView> =>
         client.askNode(endpoint, (node, ms) =>
           node.storageJob({ kind: 'compact', action, range: undefined }, ms),
@@ -27,7 +28,7 @@ export default class CompactStop extends StorageCommand {
     });
     const stopping = found.responses.flatMap(({ job, isStopping }) => (isStopping ? [job] : []));
     await this.print({
-      ...this.factsOf(found, { stopped: stopping }),
+      ...storageFacts(found, { stopped: stopping }),
       exit: missingExit(found.missing),
       text: () =>
         stopping.length === 0

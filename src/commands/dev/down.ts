@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-calls.js';
+import { BaseCommand } from '../../cli/base-command.js';
+import { controlCluster, DIR_FLAG, printDevState, recordedState } from '../../cli/dev/dev-calls.js';
 import { isAlive } from '../../host/dev-state.js';
 import { KvError } from '../../core/errors.js';
 
@@ -7,7 +8,7 @@ const DOWN_MS = 20_000;
 const POLL_MS = 50;
 
 /** Stops the local cluster, whether it runs in the foreground or background. */
-export default class DevDown extends DevCommand {
+export default class DevDown extends BaseCommand {
   static override readonly summary = 'stop the local cluster and keep its data';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %>'];
@@ -16,13 +17,13 @@ export default class DevDown extends DevCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(DevDown);
-    const { pid } = await this.callSupervisor(flags.dir, { op: 'down' });
+    const { pid } = await controlCluster(flags.dir, { op: 'down' });
     const deadlineMs = performance.now() + DOWN_MS;
     while (isAlive(pid)) {
       if (performance.now() > deadlineMs)
         throw new KvError('KV_NOT_READY', `process ${pid} did not stop within ${DOWN_MS / 1000} s`);
       await sleep(POLL_MS);
     }
-    await this.printState(this.recorded(flags.dir));
+    await printDevState(this, recordedState(flags.dir));
   }
 }

@@ -1,14 +1,15 @@
 import { once } from 'node:events';
 import { Flags } from '@oclif/core';
+import { BaseCommand } from '../../cli/base-command.js';
 import { hasTerminal, openDashboard } from '../../cli/cluster/open-dashboard.js';
 import { renderStatus } from '../../cli/cluster/render-status.js';
 import { clusterProbe } from '../../cli/dev/cluster-probe.js';
 import { callSupervisor } from '../../cli/dev/control-socket.js';
 import { requireSecure } from '../../cli/dev/dev-certificates.js';
-import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-calls.js';
+import { clusterDir, UP_FLAGS } from '../../cli/dev/dev-calls.js';
 import { devLogin, devPaths, isSecure } from '../../cli/dev/dev-dir.js';
 import { devHint, localFlags, nodesHint } from '../../cli/dev/dev-hint.js';
-import { devDir, type DevProcessView, type DevState } from '../../host/dev-state.js';
+import type { DevProcessView, DevState } from '../../host/dev-state.js';
 import { localTraffic, type DevTraffic } from '../../cli/dev/dev-traffic.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';
 import { requireNoRouter, runningCluster } from '../../cli/dev/running-cluster.js';
@@ -35,7 +36,7 @@ interface DevRequest {
 /**
  * Runs a local cluster in the foreground. Shows the dashboard on a terminal, or else the status.
  */
-export default class Dev extends DevCommand {
+export default class Dev extends BaseCommand {
   static override readonly summary = 'run a local three-node cluster until Ctrl-C';
 
   static override readonly description = `Starts node processes on loopback, waits until they agree on the ring, and opens the dashboard. Without a terminal, it prints the status and runs until it receives a signal. Data is kept for the next run. In another terminal, try \`kv status\`, \`kv put\`, \`kv dev kill n2\` and \`kv dev start n2\`. Each node also serves Redis clients, on port 6379 or the next free one; \`kv dev status\` lists the ports. With --router, a router serves port 7500.
@@ -70,7 +71,7 @@ If the local cluster is already running, this command opens its dashboard and le
     await leaveClusterWorker();
     const { flags } = await this.parse(Dev);
     const { nodes, fresh, secure, router, dashboard } = flags;
-    const wanted: DevRequest = { ...flags, dir: devDir(flags.dir, process.env) };
+    const wanted: DevRequest = { ...flags, dir: clusterDir(flags.dir) };
     const closing = new AbortController();
     let stopped: Promise<void> | undefined;
     const stop = (): void => {

@@ -1,7 +1,8 @@
-import { DevCommand, DIR_FLAG, PROCESS_ARG } from '../../cli/dev/dev-calls.js';
+import { BaseCommand } from '../../cli/base-command.js';
+import { controlCluster, DIR_FLAG, printDevState, PROCESS_ARG } from '../../cli/dev/dev-calls.js';
 
 /** Asks the supervisor to pause one node or the router. */
-export default class DevPause extends DevCommand {
+export default class DevPause extends BaseCommand {
   static override readonly summary = 'pause a local node or router to simulate a stall (SIGSTOP)';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> n2'];
@@ -12,6 +13,6 @@ export default class DevPause extends DevCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(DevPause);
-    await this.printState(await this.callSupervisor(flags.dir, { op: 'pause', node: args.node }));
+    await printDevState(this, await controlCluster(flags.dir, { op: 'pause', node: args.node }));
   }
 }

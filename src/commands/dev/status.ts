@@ -1,10 +1,10 @@
-import { devDir } from '../../host/dev-state.js';
+import { BaseCommand } from '../../cli/base-command.js';
 import { callSupervisor } from '../../cli/dev/control-socket.js';
-import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-calls.js';
+import { clusterDir, DIR_FLAG, printDevState, recordedState } from '../../cli/dev/dev-calls.js';
 import { devPaths } from '../../cli/dev/dev-dir.js';
 
 /** Lists the processes of the local cluster. */
-export default class DevStatus extends DevCommand {
+export default class DevStatus extends BaseCommand {
   static override readonly summary = 'show the processes of the local cluster';
 
   static override readonly examples = [
@@ -16,8 +16,8 @@ export default class DevStatus extends DevCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(DevStatus);
-    const { socket } = devPaths(devDir(flags.dir, process.env));
+    const { socket } = devPaths(clusterDir(flags.dir));
     const state = await callSupervisor(socket, { op: 'status' });
-    await this.printState(state ?? this.recorded(flags.dir));
+    await printDevState(this, state ?? recordedState(flags.dir));
   }
 }

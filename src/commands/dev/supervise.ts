@@ -1,6 +1,6 @@
-import { devDir } from '../../host/dev-state.js';
+import { BaseCommand } from '../../cli/base-command.js';
 import { clusterProbe } from '../../cli/dev/cluster-probe.js';
-import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-calls.js';
+import { clusterDir, UP_FLAGS } from '../../cli/dev/dev-calls.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';
 import { Supervisor } from '../../cli/dev/supervisor.js';
 import { onStopSignals } from '../../cli/dev/until-stopped.js';
@@ -10,14 +10,14 @@ import type { UpReport } from '../../cli/dev/up-report.js';
  * The background process of `kv dev up`. Reports the startup result over IPC, then supervises until
  * stopped.
  */
-export default class DevSupervise extends DevCommand {
+export default class DevSupervise extends BaseCommand {
   static override readonly summary = 'supervise a local cluster in the background';
   static override readonly hidden = true;
   static override readonly flags = UP_FLAGS;
 
   async run(): Promise<void> {
     const { flags } = await this.parse(DevSupervise);
-    const dir = devDir(flags.dir, process.env);
+    const dir = clusterDir(flags.dir);
     const stopped = new Promise<void>((resolve) => {
       const supervisor = new Supervisor({
         dir,

@@ -1,10 +1,11 @@
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
+import { BaseCommand } from '../../cli/base-command.js';
 import { callSupervisor } from '../../cli/dev/control-socket.js';
 import { requireSecure } from '../../cli/dev/dev-certificates.js';
-import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-calls.js';
+import { clusterDir, printDevState, UP_FLAGS } from '../../cli/dev/dev-calls.js';
 import { devPaths } from '../../cli/dev/dev-dir.js';
-import { devDir, type DevState } from '../../host/dev-state.js';
+import type { DevState } from '../../host/dev-state.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';
 import { requireNoRouter } from '../../cli/dev/running-cluster.js';
 import type { UpReport } from '../../cli/dev/up-report.js';
@@ -18,7 +19,7 @@ interface Wanted {
 }
 
 /** Starts the local cluster in the background. */
-export default class DevUp extends DevCommand {
+export default class DevUp extends BaseCommand {
   static override readonly summary = 'start the local cluster in the background, or add to it';
 
   static override readonly examples = [
@@ -33,17 +34,20 @@ export default class DevUp extends DevCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(DevUp);
-    const dir = devDir(flags.dir, process.env);
+    const dir = clusterDir(flags.dir);
     const grown = flags.fresh ? undefined : await this.#grow(dir, flags);
     if (grown !== undefined) {
-      await this.printState(grown);
+      await printDevState(this, grown);
       return;
     }
     const nodes = flags.nodes === undefined ? [] : ['--nodes', String(flags.nodes)];
     const fresh = flags.fresh ? ['--fresh'] : [];
     const secure = flags.secure ? ['--secure'] : [];
     const router = routerFlags(flags.router);
-    await this.printState(await startSupervisor(dir, [...nodes, ...fresh, ...secure, ...router]));
+    await printDevState(
+      this,
+      await startSupervisor(dir, [...nodes, ...fresh, ...secure, ...router]),
+    );
   }
 
   /**

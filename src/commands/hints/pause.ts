@@ -1,7 +1,8 @@
-import { HintsCommand, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints/hint-actions.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { actOnHints, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints/hint-actions.js';
 
 /** Pauses hint replay. */
-export default class HintsPause extends HintsCommand {
+export default class HintsPause extends ClientCommand {
   static override readonly summary = 'pause hint replay until you resume it or the holder restarts';
 
   static override readonly examples = [
@@ -15,6 +16,6 @@ export default class HintsPause extends HintsCommand {
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(HintsPause);
-    await this.act('pause', { flags, target: args.node });
+    await actOnHints(this, 'pause', { flags, target: args.node });
   }
 }

@@ -1,10 +1,11 @@
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { confirmByName, hasUser } from '../../cli/confirm.js';
-import { HintsCommand, HOLDER_FLAG } from '../../cli/hints/hint-actions.js';
+import { actOnHints, hintsFor, HOLDER_FLAG } from '../../cli/hints/hint-actions.js';
 import { formatSize } from '../../stdx/size.js';
 
 /** Deletes stored hints. */
-export default class HintsPurge extends HintsCommand {
+export default class HintsPurge extends ClientCommand {
   static override readonly summary = 'delete the hints for a node and mark their ranges for repair';
 
   static override readonly examples = [
@@ -34,7 +35,7 @@ export default class HintsPurge extends HintsCommand {
   async run(): Promise<void> {
     const { flags, args } = await this.parse(HintsPurge);
     const { count, bytes } = await this.withClient(flags, (client) =>
-      this.hintsFor(client, args.node, flags.holder),
+      hintsFor(client, args.node, flags.holder),
     );
     const size = count === 0 ? '' : ` (${formatSize(bytes)})`;
     const where = flags.holder === undefined ? '' : ` on ${flags.holder}`;
@@ -46,6 +47,6 @@ export default class HintsPurge extends HintsCommand {
       given: flags.confirm,
       interactive: hasUser() && !flags['no-input'] && !this.wantsJson,
     });
-    await this.act('purge', { flags, target: args.node });
+    await actOnHints(this, 'purge', { flags, target: args.node });
   }
 }

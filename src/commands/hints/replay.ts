@@ -1,7 +1,8 @@
-import { HintsCommand, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints/hint-actions.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { actOnHints, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints/hint-actions.js';
 
 /** Replays hints now. */
-export default class HintsReplay extends HintsCommand {
+export default class HintsReplay extends ClientCommand {
   static override readonly summary = 'replay hints now instead of at the next scheduled attempt';
 
   static override readonly examples = [
@@ -15,6 +16,6 @@ export default class HintsReplay extends HintsCommand {
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(HintsReplay);
-    await this.act('replay', { flags, target: args.node });
+    await actOnHints(this, 'replay', { flags, target: args.node });
   }
 }

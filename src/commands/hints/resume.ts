@@ -1,7 +1,8 @@
-import { HintsCommand, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints/hint-actions.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { actOnHints, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints/hint-actions.js';
 
 /** Resumes hint replay. */
-export default class HintsResume extends HintsCommand {
+export default class HintsResume extends ClientCommand {
   static override readonly summary = 'resume hint replay immediately';
 
   static override readonly examples = [
@@ -15,6 +16,6 @@ export default class HintsResume extends HintsCommand {
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(HintsResume);
-    await this.act('resume', { flags, target: args.node });
+    await actOnHints(this, 'resume', { flags, target: args.node });
   }
 }

@@ -1,4 +1,5 @@
 import { Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { KEY_FLAGS } from '../../cli/flags.js';
 import { parseKey } from '../../cli/keys/keys.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
@@ -7,7 +8,7 @@ import {
   renderRepairPlan,
   type ShownRepairPlan,
 } from '../../cli/repair/render-repair.js';
-import { endpointOf, RepairCommand } from '../../cli/repair/follow-repair.js';
+import { endpointOf, followRepair, printRepair } from '../../cli/repair/follow-repair.js';
 import { tokenRangeFlag } from '../../cli/storage/token-range.js';
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
@@ -16,7 +17,7 @@ import { scopeText } from '../../wording/scope-text.js';
 import type { StatusView } from '../../core/views/status-views.js';
 
 /** Repairs ranges now. */
-export default class Repair extends RepairCommand {
+export default class Repair extends ClientCommand {
   static override readonly summary = 'synchronise replicas now and show progress';
 
   static override readonly description =
@@ -103,7 +104,11 @@ export default class Repair extends RepairCommand {
       `Repair ${job.id} started on ${job.node}. Ctrl-C detaches; the repair continues.`,
     );
     const endpoint = endpointOf(viewing(status));
-    await this.printJob(await this.follow(client, { endpoint, job }, signal), status);
+    await printRepair(
+      this,
+      await followRepair(this, { endpoint, job }, { client, signal }),
+      status,
+    );
   }
 
   /** Calls the node that returned the status. That node drives the repair. */

@@ -1,16 +1,17 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { missingWarnings } from '../../cli/output/envelope.js';
 import { renderRepairJobs } from '../../cli/repair/render-repair.js';
-import { RepairCommand } from '../../cli/repair/follow-repair.js';
+import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
 
 /** Lists manually requested repairs. */
-export default class RepairList extends RepairCommand {
+export default class RepairList extends ClientCommand {
   static override readonly summary = 'list manually requested repairs, newest first';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %>'];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(RepairList);
-    const all = await this.withClient(flags, (client) => this.repairs(client, undefined));
+    const all = await this.withClient(flags, (client) => repairsOfAll(client, undefined));
     const { status, found, missing } = all;
     await this.print({
       cluster: status.cluster,

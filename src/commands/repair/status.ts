@@ -1,11 +1,13 @@
 import { Args } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { missingWarnings } from '../../cli/output/envelope.js';
 import { knownRepair } from '../../cli/repair/known-repairs.js';
 import { renderRepairJobs } from '../../cli/repair/render-repair.js';
-import { RepairCommand } from '../../cli/repair/follow-repair.js';
+import { printRepair } from '../../cli/repair/follow-repair.js';
+import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
 
 /** Shows a repair's progress. */
-export default class RepairStatus extends RepairCommand {
+export default class RepairStatus extends ClientCommand {
   static override readonly summary = "show a repair's progress";
 
   static override readonly examples = [
@@ -22,12 +24,12 @@ export default class RepairStatus extends RepairCommand {
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(RepairStatus);
-    const all = await this.withClient(flags, (client) => this.repairs(client, args.repair));
+    const all = await this.withClient(flags, (client) => repairsOfAll(client, args.repair));
     const { cluster, viewedFrom } = all.status;
     if (args.repair !== undefined || all.found.length > 0) {
       // An unreachable node may have a newer repair.
       const missing = args.repair === undefined ? all.missing : [];
-      await this.printJob(knownRepair(all, args.repair).job, { ...all.status, missing });
+      await printRepair(this, knownRepair(all, args.repair).job, { ...all.status, missing });
       return;
     }
     await this.print({

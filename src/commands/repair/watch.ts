@@ -1,10 +1,12 @@
 import { Args } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { EXIT } from '../../cli/errors/exit-codes.js';
 import { knownRepair } from '../../cli/repair/known-repairs.js';
-import { RepairCommand } from '../../cli/repair/follow-repair.js';
+import { followRepair, printRepair } from '../../cli/repair/follow-repair.js';
+import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
 
 /** Watches a repair until it finishes. */
-export default class RepairWatch extends RepairCommand {
+export default class RepairWatch extends ClientCommand {
   static override readonly summary = 'watch a repair until it finishes';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> r-7c1e'];
@@ -22,10 +24,10 @@ export default class RepairWatch extends RepairCommand {
   async run(): Promise<void> {
     const { flags, args } = await this.parse(RepairWatch);
     const { status, job } = await this.withClient(flags, async (client, signal) => {
-      const all = await this.repairs(client, args.repair);
+      const all = await repairsOfAll(client, args.repair);
       const one = knownRepair(all, args.repair);
-      return { status: all.status, job: await this.follow(client, one, signal) };
+      return { status: all.status, job: await followRepair(this, one, { client, signal }) };
     });
-    await this.printJob(job, status);
+    await printRepair(this, job, status);
   }
 }

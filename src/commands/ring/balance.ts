@@ -1,12 +1,13 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
 import { paragraphs } from '../../cli/output/paragraphs.js';
 import { balanceView } from '../../cli/ring/balance-view.js';
+import { printFromRing } from '../../cli/ring/fetch-ring.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
 import { renderBalance } from '../../cli/ring/render-ring-balance.js';
-import { RingCommand } from '../../cli/ring/ring-command.js';
 
 /** Shows the ring's balance. */
-export default class RingBalance extends RingCommand {
+export default class RingBalance extends ClientCommand {
   static override readonly summary = 'show how evenly keys are distributed, now and as planned';
 
   static override readonly description =
@@ -24,12 +25,13 @@ the staged or running plan.`);
 
   async run(): Promise<void> {
     const { flags } = await this.parse(RingBalance);
-    const snapshot = await this.snapshot(flags);
-    const view = balanceView(snapshot, flags.namespace);
-    const { frame, ...balance } = view;
-    await this.printRing(snapshot, {
-      result: { ...frameResult(frame), ...balance },
-      text: (options) => renderBalance(view, options),
+    await printFromRing(this, flags, (snapshot) => {
+      const view = balanceView(snapshot, flags.namespace);
+      const { frame, ...balance } = view;
+      return {
+        result: { ...frameResult(frame), ...balance },
+        text: (options) => renderBalance(view, options),
+      };
     });
   }
 }

@@ -1,12 +1,13 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
 import { paragraphs } from '../../cli/output/paragraphs.js';
 import { diffView } from '../../cli/ring/diff-view.js';
+import { printFromRing } from '../../cli/ring/fetch-ring.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
 import { renderDiff } from '../../cli/ring/render-ring-diff.js';
-import { RingCommand } from '../../cli/ring/ring-command.js';
 
 /** Compares the current ring with the planned one. */
-export default class RingDiff extends RingCommand {
+export default class RingDiff extends ClientCommand {
   static override readonly summary = 'show ownership changes in the staged or running plan';
 
   static override readonly description =
@@ -25,12 +26,13 @@ BYTES estimates the data to copy from current node loads across all namespaces. 
 
   async run(): Promise<void> {
     const { flags } = await this.parse(RingDiff);
-    const snapshot = await this.snapshot(flags);
-    const view = diffView(snapshot, flags.namespace);
-    const { frame, moves, otherNamespaces } = view;
-    await this.printRing(snapshot, {
-      result: { ...frameResult(frame), moves: moves ?? null, otherNamespaces },
-      text: (options) => renderDiff(view, options),
+    await printFromRing(this, flags, (snapshot) => {
+      const view = diffView(snapshot, flags.namespace);
+      const { frame, moves, otherNamespaces } = view;
+      return {
+        result: { ...frameResult(frame), moves: moves ?? null, otherNamespaces },
+        text: (options) => renderDiff(view, options),
+      };
     });
   }
 }

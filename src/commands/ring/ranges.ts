@@ -1,13 +1,14 @@
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
 import { paragraphs } from '../../cli/output/paragraphs.js';
+import { printFromRing } from '../../cli/ring/fetch-ring.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
 import { rangesView } from '../../cli/ring/ranges-view.js';
 import { renderRanges } from '../../cli/ring/render-ring-ranges.js';
-import { RingCommand } from '../../cli/ring/ring-command.js';
 
 /** Lists the ranges of one node or all. */
-export default class RingRanges extends RingCommand {
+export default class RingRanges extends ClientCommand {
   static override readonly summary = 'list ranges and their owners, for one node or all';
 
   static override readonly description =
@@ -34,12 +35,13 @@ Ranges are split at the tokens of joining nodes.`);
   async run(): Promise<void> {
     const { flags, args } = await this.parse(RingRanges);
     const { moving, namespace } = flags;
-    const snapshot = await this.snapshot(flags);
-    const view = rangesView(snapshot, { node: args.node, namespace, moving });
-    const { frame, ...rest } = view;
-    await this.printRing(snapshot, {
-      result: { ...frameResult(frame), ...rest },
-      text: (options) => renderRanges(view, { moving }, options),
+    await printFromRing(this, flags, (snapshot) => {
+      const view = rangesView(snapshot, { node: args.node, namespace, moving });
+      const { frame, ...rest } = view;
+      return {
+        result: { ...frameResult(frame), ...rest },
+        text: (options) => renderRanges(view, { moving }, options),
+      };
     });
   }
 }

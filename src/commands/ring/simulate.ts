@@ -1,9 +1,10 @@
 import { Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
 import { paragraphs } from '../../cli/output/paragraphs.js';
+import { printFromRing } from '../../cli/ring/fetch-ring.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
 import { renderSimulation } from '../../cli/ring/render-ring-simulate.js';
-import { RingCommand } from '../../cli/ring/ring-command.js';
 import { simulateView, type Trial } from '../../cli/ring/simulate-view.js';
 import { wholeWithin } from '../../cli/sim/within.js';
 import { KvError } from '../../core/errors.js';
@@ -12,7 +13,7 @@ import { LIMITS } from '../../core/limits.js';
 const MAX_ADDED = 100;
 
 /** Previews a ring change. */
-export default class RingSimulate extends RingCommand {
+export default class RingSimulate extends ClientCommand {
   static override readonly summary = 'preview the effect of adding or removing nodes';
 
   static override readonly description =
@@ -59,12 +60,13 @@ gets its own. If a plan is staged or running, the simulation starts from the rin
   async run(): Promise<void> {
     const { flags } = await this.parse(RingSimulate);
     const trial = trialOf(flags);
-    const snapshot = await this.snapshot(flags);
-    const view = simulateView(snapshot, trial);
-    const { frame, ...rest } = view;
-    await this.printRing(snapshot, {
-      result: { ...frameResult(frame), ...rest },
-      text: (options) => renderSimulation(view, options),
+    await printFromRing(this, flags, (snapshot) => {
+      const view = simulateView(snapshot, trial);
+      const { frame, ...rest } = view;
+      return {
+        result: { ...frameResult(frame), ...rest },
+        text: (options) => renderSimulation(view, options),
+      };
     });
   }
 }

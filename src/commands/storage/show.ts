@@ -1,8 +1,9 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { renderStorage } from '../../cli/storage/render-storage.js';
-import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-calls.js';
+import { NODE_FLAG, queryStorage, storageFacts } from '../../cli/storage/storage-calls.js';
 
 /** Shows each node's storage statistics. */
-export default class StorageShow extends StorageCommand {
+export default class StorageShow extends ClientCommand {
   static override readonly summary = "show each node's storage: log, tables, disk and scrub";
 
   static override readonly description = `LOG holds the values. TABLES holds their locations and a copy of small values.
@@ -23,11 +24,11 @@ With --node or -o wide, the output also details the log and table levels.`;
 
   async run(): Promise<void> {
     const { flags } = await this.parse(StorageShow);
-    const found = await this.queryEach(flags, ({ endpoint }, client) =>
+    const found = await queryStorage(this, flags, ({ endpoint }, client) =>
       client.askNode(endpoint, (node, ms) => node.storage(ms)),
     );
     await this.print({
-      ...this.factsOf(found, { nodes: found.responses }),
+      ...storageFacts(found, { nodes: found.responses }),
       text: (options) => renderStorage(found.responses, options, Date.now()),
     });
   }

@@ -1,8 +1,9 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { renderTombstones } from '../../cli/storage/render-tombstones.js';
-import { NODE_FLAG, StorageCommand } from '../../cli/storage/storage-calls.js';
+import { NODE_FLAG, queryStorage, storageFacts } from '../../cli/storage/storage-calls.js';
 
 /** Shows the tombstones on each node. */
-export default class StorageTombstones extends StorageCommand {
+export default class StorageTombstones extends ClientCommand {
   static override readonly summary = 'show tombstone counts and what delays their purge';
 
   static override readonly description = `A delete leaves a tombstone. Nodes purge it after its grace period has passed and a repair with all owners of the range has confirmed that they have it.
@@ -19,11 +20,11 @@ WATERMARK AGE is the age of the lowest purge watermark of any range: older tombs
 
   async run(): Promise<void> {
     const { flags } = await this.parse(StorageTombstones);
-    const found = await this.queryEach(flags, ({ endpoint }, client) =>
+    const found = await queryStorage(this, flags, ({ endpoint }, client) =>
       client.askNode(endpoint, (node, ms) => node.tombstones(ms)),
     );
     await this.print({
-      ...this.factsOf(found, { nodes: found.responses }),
+      ...storageFacts(found, { nodes: found.responses }),
       text: (options) => renderTombstones(found.responses, options),
     });
   }

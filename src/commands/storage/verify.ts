@@ -1,15 +1,17 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { renderOutcomes } from '../../cli/storage/render-storage-jobs.js';
 import {
   NODE_FLAG,
   PARALLEL_FLAG,
   RANGE_FLAG,
-  StorageCommand,
+  runStorageJob,
+  storageFacts,
 } from '../../cli/storage/storage-calls.js';
 import { isIntact, verdictExit, verdictLines } from '../../cli/storage/storage-verdict.js';
 import { countOf } from '../../stdx/wording.js';
 
 /** Checks the hash tree against the records. */
-export default class StorageVerify extends StorageCommand {
+export default class StorageVerify extends ClientCommand {
   static override readonly summary = 'check the hash tree against all stored records';
 
   static override readonly description = `Repair uses the hash tree to compare replicas. This command rehashes every record at a lower priority than other traffic. Ctrl-C stops it.
@@ -28,13 +30,13 @@ Exits with 75 if the check is incomplete, because a node did not respond or has 
 
   async run(): Promise<void> {
     const { flags } = await this.parse(StorageVerify);
-    const found = await this.work(
-      flags,
-      { kind: 'verify', range: flags.range },
-      (nodes) => `${nodes} will stop verifying within a minute`,
-    );
+    const found = await runStorageJob(this, flags, {
+      kind: 'verify',
+      range: flags.range,
+      onInterrupt: (nodes) => `${nodes} will stop verifying within a minute`,
+    });
     await this.print({
-      ...this.factsOf(found, { jobs: found.responses }),
+      ...storageFacts(found, { jobs: found.responses }),
       exit: verdictExit(found),
       text: (options) =>
         renderOutcomes(found.responses, options, {

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import type { ConnectionFlags } from '../../cli/client-command.js';
+import { ClientCommand, type ConnectionFlags } from '../../cli/client-command.js';
 import { promptOnTerminal, hasUser } from '../../cli/confirm.js';
 import type { GivenFlags } from '../../cli/errors/advice.js';
 import { pathFlag } from '../../cli/flags.js';
@@ -9,7 +9,7 @@ import { cleanText } from '../../cli/output/show-key.js';
 import { Authority, issueTime, type Issued } from '../../cli/security/authority.js';
 import { findAuthority, ISSUE_FLAGS } from '../../cli/security/find-authority.js';
 import { issuedLines } from '../../cli/security/render-certificates.js';
-import { UserCommand } from '../../cli/security/user-calls.js';
+import { callUsers, printUserChanged } from '../../cli/security/user-calls.js';
 import {
   NEW_PASSWORD_FLAGS,
   newPassword,
@@ -24,7 +24,7 @@ import { checkUserName } from '../../core/security/security-changes.js';
 import { userExists } from '../../core/security/user-entry.js';
 
 /** Creates a user with a password or a certificate. */
-export default class UserCreate extends UserCommand {
+export default class UserCreate extends ClientCommand {
   static override readonly summary = 'create a user with a password or a certificate';
 
   static override readonly description = `Asks for a password, unless you pass --cert or --no-password. A user without a role can only view the cluster; \`kv user grant --help\` describes the roles. On a terminal, it offers to create a namespace that does not exist yet.`;
@@ -59,7 +59,7 @@ export default class UserCreate extends UserCommand {
     const { name } = args;
     checkUserName(name);
     // Report what would fail before asking for a password or creating the user.
-    const { cluster, users } = await this.callUsers(flags, (calls, ms) => calls.list(ms));
+    const { cluster, users } = await callUsers(this, flags, (calls, ms) => calls.list(ms));
     if (users.some((user) => user.name === name)) throw userExists(name);
     const authority = flags.cert ? authorityOf(cluster, flags.authority) : undefined;
     const missing = await this.#agreeOnMissing(flags, flags.role && flags.namespace);
@@ -69,14 +69,14 @@ export default class UserCreate extends UserCommand {
     for (const namespace of missing) await this.#createNamespace(flags, namespace);
     const { role: roles, namespace: namespaces } = flags;
     const change = { action: 'create', name, roles, namespaces, password } as const;
-    const changed = await this.callUsers(flags, (calls, ms) => calls.change(change, ms));
+    const changed = await callUsers(this, flags, (calls, ms) => calls.change(change, ms));
     const certsSinceMs = changed.user?.certsSinceMs ?? 0;
     const certificate = authority && (await issue(authority, { name, certsSinceMs }, flags));
     const more = certificate && {
       result: { certificate },
       text: document(issuedLines(certificate)),
     };
-    await this.printChanged(change, changed, more);
+    await printUserChanged(this, change, { more, ...changed });
     for (const warning of authority?.warnings ?? []) await this.note(cleanText(warning));
   }
 

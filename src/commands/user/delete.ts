@@ -1,8 +1,9 @@
-import { UserCommand } from '../../cli/security/user-calls.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { changeUser, confirmUser } from '../../cli/security/user-calls.js';
 import { CONFIRM_USER_FLAGS, USER_ARGS } from '../../cli/security/user-flags.js';
 
 /** Deletes a user. */
-export default class UserDelete extends UserCommand {
+export default class UserDelete extends ClientCommand {
   static override readonly summary = 'delete a user and revoke their certificates';
 
   static override readonly description = `Closes the user's connections and leaves all keys in place. A new user with the same name inherits no roles, password or certificates.`;
@@ -20,7 +21,7 @@ export default class UserDelete extends UserCommand {
     const { flags, args } = await this.parse(UserDelete);
     const { name } = args;
     const what = `This permanently deletes user ${name} and revokes their certificates.`;
-    await this.confirmUser(flags, name, what);
-    await this.changeUser(flags, { action: 'delete', name, nowMs: Date.now() });
+    await confirmUser(this, flags, { name, what });
+    await changeUser(this, flags, { action: 'delete', name, nowMs: Date.now() });
   }
 }

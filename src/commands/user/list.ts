@@ -1,8 +1,9 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { renderUsers } from '../../cli/security/render-users.js';
-import { stageWarnings, UserCommand } from '../../cli/security/user-calls.js';
+import { callUsers, stageWarnings } from '../../cli/security/user-calls.js';
 
 /** Lists the cluster's users. */
-export default class UserList extends UserCommand {
+export default class UserList extends ClientCommand {
   static override readonly summary = 'list users and their roles';
 
   static override readonly description = `The user admin is built in. Every enabled user can log in with a certificate from the cluster's authority.`;
@@ -14,7 +15,7 @@ export default class UserList extends UserCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(UserList);
-    const view = await this.callUsers(flags, (calls, ms) => calls.list(ms));
+    const view = await callUsers(this, flags, (calls, ms) => calls.list(ms));
     const { cluster, viewedFrom, epoch, stage, users } = view;
     await this.print({
       cluster,

@@ -1,8 +1,9 @@
-import { UserCommand } from '../../cli/security/user-calls.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { changeUser, confirmUser } from '../../cli/security/user-calls.js';
 import { CONFIRM_USER_FLAGS, USER_ARGS } from '../../cli/security/user-flags.js';
 
 /** Revokes a user's certificates. */
-export default class UserRevokeCerts extends UserCommand {
+export default class UserRevokeCerts extends ClientCommand {
   static override readonly summary = 'revoke all certificates issued to a user so far';
 
   static override readonly description = `Closes the connections that use them, including your own. The password keeps working. Afterwards, issue a new certificate with \`kv cert user\`, which needs the authority's key.`;
@@ -20,7 +21,7 @@ export default class UserRevokeCerts extends UserCommand {
     const { flags, args } = await this.parse(UserRevokeCerts);
     const { name } = args;
     const what = `This permanently revokes all certificates of user ${name}.`;
-    await this.confirmUser(flags, name, what);
-    await this.changeUser(flags, { action: 'revoke-certs', name, nowMs: Date.now() });
+    await confirmUser(this, flags, { name, what });
+    await changeUser(this, flags, { action: 'revoke-certs', name, nowMs: Date.now() });
   }
 }

@@ -1,8 +1,9 @@
-import { UserCommand } from '../../cli/security/user-calls.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { changeUser } from '../../cli/security/user-calls.js';
 import { roleFlag, SCOPE_FLAG, USER_ARGS } from '../../cli/security/user-flags.js';
 
 /** Takes roles from a user. */
-export default class UserRevoke extends UserCommand {
+export default class UserRevoke extends ClientCommand {
   static override readonly summary = 'take a role from a user';
 
   static override readonly description = `Also applies to open connections. Without --namespace, the user loses the role everywhere. To revoke certificates, use \`kv user revoke-certs\`.`;
@@ -19,6 +20,6 @@ export default class UserRevoke extends UserCommand {
   async run(): Promise<void> {
     const { flags, args } = await this.parse(UserRevoke);
     const { role: roles, namespace: namespaces } = flags;
-    await this.changeUser(flags, { action: 'revoke', name: args.name, roles, namespaces });
+    await changeUser(this, flags, { action: 'revoke', name: args.name, roles, namespaces });
   }
 }
