@@ -72,7 +72,7 @@ export const ALERTS = {
   },
   KV_RECOVERING: {
     means:
-      'A node accepted data loss, or dropped a bad last frame of its log, and is still recovering the data from other replicas.',
+      'A node accepted data loss, dropped a bad last frame of its log or started from a copy, and is still recovering the data from other replicas.',
     next: 'Until the cluster is healthy, keep all nodes up and do not accept data loss on another node.',
   },
   KV_ROTTEN_COPIES: {

@@ -298,7 +298,7 @@ export const ERRORS = {
   KV_CLUSTER_MISMATCH: row(
     [78, 'FAILED_PRECONDITION', false],
     'A data directory, node or endpoint belongs to a different cluster, or to a diverged history of this one.',
-    'Compare the cluster ids in the message, then correct the address or directory; two clusters can share a name.',
+    'Compare the cluster ids in the message, then correct the address or directory; two clusters can share a name. If the cluster has split, keep one side and stop the other.',
   ),
   KV_ALREADY_INITIALIZED: row(
     [78, 'ALREADY_EXISTS', false],

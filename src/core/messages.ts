@@ -55,6 +55,8 @@ export interface Hello {
   readonly history?: LogHistory | undefined;
   /** Absent before release 0.4.0. */
   readonly lineage?: Lineage | undefined;
+  /** For a receiver whose log does not list the sender yet. Absent before release 0.5.0. */
+  readonly address?: { readonly host: string; readonly port: number } | undefined;
 }
 
 /** The starts of a data directory, which show whether it continues the one that a peer has seen. */

@@ -1663,9 +1663,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"alone_in","number":5,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"aloneIn"},
             {"name":"dropped_frame","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"droppedFrame","proto3Optional":true},
             {"name":"awaited","number":7,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"awaited"},
+            {"name":"copied","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":1,"jsonName":"copied","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_dropped_frame"},
+            {"name":"_copied"},
           ],
         },
         {

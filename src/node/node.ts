@@ -21,6 +21,7 @@ import { DroppedCleaner } from './cleanup/dropped-cleaner.js';
 import type { HintService } from './hints/hint-service.js';
 import { formatAddresses } from './membership/address-fact.js';
 import { ABSTAINS, FACT } from './membership/fact-names.js';
+import { dialledWithinMs } from './metadata/abstention.js';
 import type { AdminForwarder } from './reports/admin-forwarder.js';
 import { revoked } from './security/peer-rules.js';
 import { PeerSecurity } from './security/peer-security.js';
@@ -34,6 +35,8 @@ import { openNode, type OpenedNode } from './wiring/open-node.js';
 const REFRESH_MS = 1_000;
 /** Timeout for announcing shutdown to peers. */
 const ANNOUNCE_MS = 1_000;
+/** Time for the ballot that confirms the metadata of restored nodes. */
+const CONFIRM_MS = 3_000;
 const DRAIN_STEP_MS = 10;
 
 /**
@@ -58,6 +61,7 @@ export class KvNode {
   #left: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
   #ended = false;
+  #abstaining: Promise<void> | undefined;
 
   private constructor(given: NodeOptions, opened: OpenedNode) {
     this.#peerSecurity = new PeerSecurity({
@@ -80,6 +84,7 @@ export class KvNode {
       env: options.env,
       clusterId: () => this.#clusterId,
       clientReport: () => options.clientReport?.() ?? { clientStreams: 0 },
+      addresses: options.addresses,
       startedRack: options.location.rack,
       hintBytes: options.hintBytes,
       redis: options.redis,
@@ -174,9 +179,14 @@ export class KvNode {
   /** What peer discovery and the Redis listener need of gossip. */
   get peers(): Pick<
     NodeServices['membership'],
-    'isAlone' | 'setAddress' | 'setFact' | 'announce' | 'liveFacts'
+    'isAlone' | 'missesMembers' | 'setAddress' | 'setFact' | 'announce' | 'liveFacts'
   > {
     return this.#services.membership;
+  }
+
+  /** Learns the metadata from a member that joined later than this node's epoch. */
+  get unknownPeers(): NodeServices['unknownPeers'] {
+    return this.#services.unknownPeers;
   }
 
   /** Writes the records of a backup. */
@@ -296,7 +306,8 @@ export class KvNode {
     );
     if (starts.abstains()) membership.setFact(FACT.votes, ABSTAINS);
     this.#options.env.transport.start(dispatch, hello);
-    await introduction.run(this.#options.addresses);
+    const { intent } = this.#options;
+    await introduction.run(intent.kind === 'join' ? intent.seeds : []);
   }
 
   async #enter(): Promise<void> {
@@ -355,7 +366,8 @@ export class KvNode {
     this.readiness.ready();
     metadata.resume();
     if (directory.starts.abstains())
-      this.tasks.spawn('regain vote', () =>
+      this.#abstaining = this.tasks.track(
+        'regain vote',
         this.#regainVote().catch((error: unknown) => this.#end(asKvError(error))),
       );
   }
@@ -363,7 +375,11 @@ export class KvNode {
   /** The operator may stop the next node as soon as this one is ready. */
   async #announce(): Promise<void> {
     this.readiness.setAnnouncing(true);
-    const failed = await this.#services.membership.announceStart(this.tasks.signal);
+    const { membership } = this.#services;
+    const failed = await membership.announceStart(this.tasks.signal);
+    // An image or a copy takes no clients while members that it does not know may still turn up.
+    const confirmMs = dialledWithinMs(membership) + CONFIRM_MS;
+    if (this.#abstaining) await within(this.#options.env.clock, confirmMs, this.#abstaining);
     this.readiness.setAnnouncing(false);
     const failure = this.readiness.failure();
     if (this.#ended && failure !== undefined) throw failure;
@@ -379,7 +395,7 @@ export class KvNode {
     if (signal.aborted) return;
     await this.#opened.directory.starts.endAbstention();
     this.#services.membership.setFact(FACT.votes, 'counted');
-    const message = 'takes part in metadata decisions again after its rollback';
+    const message = 'takes part in metadata decisions again: its metadata is confirmed';
     this.events.emit({ kind: 'metadata', severity: 'info', message });
   }
 

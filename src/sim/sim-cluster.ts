@@ -81,6 +81,8 @@ export class SimCluster {
   settings: ClusterSettings = DEFAULT_SETTINGS;
   /** The machines that start with `--accept-rollback`, until their node is up. */
   readonly acceptingRollback = new Set<string>();
+  /** How often the files of each machine's data directory were replaced by a copy. */
+  readonly #copies = new Map<string, number>();
   readonly #machines = new Map<string, SimMachine>();
   readonly #runs = new Map<string, NodeRun>();
   #unsettled: NodeRun | undefined;
@@ -170,6 +172,12 @@ export class SimCluster {
     return machine;
   }
 
+  /** Like `addMachine`, for a copy of the files instead of an image of the whole volume. */
+  copyDirectory(name: string, disk: MemoryDisk): void {
+    this.addMachine(name, disk);
+    this.#copies.set(name, (this.#copies.get(name) ?? 0) + 1);
+  }
+
   /** Sets the addresses of the next node that starts on a machine. */
   moveMachine(name: string, addresses: SimMachine['addresses']): void {
     this.#machines.set(name, { ...this.machine(name), addresses });
@@ -212,6 +220,7 @@ export class SimCluster {
       repairCycleMs: Math.min(REPAIR_CYCLE_MS, this.settings.graceMs),
       acceptLoss: this.acceptingLoss.has(name),
       acceptRollback: this.acceptingRollback.has(name),
+      directoryBirth: () => Promise.resolve(String(this.#copies.get(name) ?? 0)),
       ...this.startOptions,
       intent,
     }).then((node) => {

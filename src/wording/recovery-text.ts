@@ -2,12 +2,18 @@ import { formatDuration } from '../stdx/duration.js';
 import { namesText } from '../stdx/wording.js';
 import type { RecoveryReport } from '../core/repair/repair-views.js';
 
-export const DROPPED_FRAME_TEXT = 'dropped the torn or damaged last frame of its log';
+/** Says why a node that accepted no loss compares its ranges. The text follows the node's name. */
+export function comparingCause(isCopy: boolean | undefined): string {
+  return isCopy === true
+    ? 'started from a copy of its data directory'
+    : 'dropped the torn or damaged last frame of its log';
+}
 
 /** Describes a node's data loss and recovery progress. The text follows the node's name. */
-export function recoveryText({ forMs, ranges, back, droppedFrame }: RecoveryReport): string {
+export function recoveryText(report: RecoveryReport): string {
+  const { forMs, ranges, back, droppedFrame, copied } = report;
   if (droppedFrame === true)
-    return `${DROPPED_FRAME_TEXT} ${formatDuration(forMs)} ago, and has yet to compare ${ranges - back} of ${ranges} ranges`;
+    return `${comparingCause(copied)} ${formatDuration(forMs)} ago, and has yet to compare ${ranges - back} of ${ranges} ranges`;
   return `lost part of its store (accepted ${formatDuration(forMs)} ago) and has recovered ${back} of ${ranges} ranges`;
 }
 

@@ -4,6 +4,8 @@ import type { ClusterMetadata, LogRecovery } from './cluster-metadata.js';
 export interface LogHistory {
   readonly epoch: number;
   readonly recoveries: readonly LogRecovery[];
+  /** The id of the epoch's entry. It shows a fork without a recovery to a log that has the epoch. */
+  readonly entryId?: string | undefined;
 }
 
 export function historyOf({ epoch, recoveries = [] }: ClusterMetadata): LogHistory {

@@ -25,6 +25,8 @@ export interface RecoveryReport {
   readonly aloneIn: readonly string[];
   /** Set if the node accepted no loss, and only dropped the last frame of its log. */
   readonly droppedFrame?: boolean | undefined;
+  /** Set along with `droppedFrame` if the cause is a start from a copy of the data directory. */
+  readonly copied?: boolean | undefined;
   /** Ids of the owners that are down, and without which some ranges cannot be recovered. */
   readonly awaited: readonly string[];
 }

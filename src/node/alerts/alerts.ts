@@ -191,7 +191,8 @@ function clockAlerts(
 
 function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertView[] {
   const { metadata } = context.view;
-  const alerts = otherClusterAlerts(metadata, context.otherClusters);
+  const foreign = context.otherClusters.filter((one) => one.clusterId !== metadata.clusterId);
+  const alerts = [...forkAlerts(context), ...otherClusterAlerts(metadata, foreign)];
   alerts.push(...voterAlerts(context, nodes), ...planAlerts(context), ...healingAlerts(context));
   const { agreed, asked } = agreement(context);
   if (agreed < asked) {
@@ -351,6 +352,15 @@ export function damageAlerts({
   if (log !== undefined && log.stuckSegments > 0)
     alerts.push(alert('warn', 'KV_SEGMENTS_STUCK', { node: name, message: stuckText(log), hints }));
   return alerts;
+}
+
+/** Both sides of a fork raise this alert, even one whose log does not list the other's nodes. */
+function forkAlerts({ view: { metadata }, otherClusters }: ViewContext): AlertView[] {
+  const forked = otherClusters.filter(({ clusterId }) => clusterId === metadata.clusterId);
+  if (forked.length === 0) return [];
+  const names = namesText([...new Set(forked.map(({ name }) => name))].sort());
+  const message = `the cluster has split: this node has different metadata than ${names}, because one side was restored from snapshots or recovered its voters without the other. Each side takes writes that the other never sees: move all clients to one side, and stop the other`;
+  return [bad({ node: undefined, message, hints: ['kv explain KV_CLUSTER_MISMATCH'] })];
 }
 
 const CLIENTS = 'Clients configured with nodes from both clusters will not find their keys';

@@ -150,7 +150,7 @@ function abstentionAlerts(context: ViewContext, nodes: readonly NodeView[]): Ale
     ({ liveness, membership }) => liveness === 'down' && membership !== 'removed',
   );
   const awaited = namesText(down.map(({ name }) => name)) || 'all members';
-  const message = `${voting.length} of ${voters.length} voters can vote after a rollback: metadata cannot change until it has been compared with ${awaited}`;
+  const message = `${voting.length} of ${voters.length} voters can vote after a rollback or a copy: metadata cannot change, and those nodes count towards no quorum, until it has been compared with ${awaited}`;
   const hints = down.length === 0 ? [] : ['kv cluster recover --dry-run'];
   return [{ severity: 'bad', code: 'KV_NO_VOTER_MAJORITY', node: undefined, message, hints }];
 }

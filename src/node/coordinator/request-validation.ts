@@ -115,6 +115,13 @@ export class RequestValidator {
 
   #writeRefusal(request: ClientRequest, settings: ClusterSettings): KvError | undefined {
     if (!isWrite(request)) return undefined;
+    // A disk image may name former owners, which would delete the write once they have caught up.
+    if (this.#parts.liveness.abstains?.(this.#parts.ownId) === true)
+      return new KvError(
+        'KV_NOT_READY',
+        'this node runs from a disk image or a copy, and its peers have not confirmed its metadata yet; use another node',
+        { hints: ['kv status'] },
+      );
     const skew = this.#versionRefusal(request.version?.ms, settings);
     if (skew !== undefined || request.kind !== 'put') return skew;
     return (

@@ -1,9 +1,9 @@
 import { KvError } from '../../core/errors.js';
 import type { Hello } from '../../core/messages.js';
-import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata, MetadataEntry } from '../../core/metadata/cluster-metadata.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import { areForked, historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
+import { areForked, historyOf } from '../../core/metadata/recoveries.js';
 import { contradicts, evaluateStart, type SeenStart, type StartClaim } from './peer-memory.js';
 
 export interface HelloCheck {
@@ -11,6 +11,7 @@ export interface HelloCheck {
   readonly remote: Hello;
   /** Undefined while this node belongs to no cluster. */
   readonly metadata: ClusterMetadata | undefined;
+  readonly entryAt?: ((epoch: number) => MetadataEntry | undefined) | undefined;
   /** The `PeerMemory` entry for the remote node. */
   readonly seen: SeenStart | undefined;
 }
@@ -21,9 +22,10 @@ export interface HelloCheck {
  * should do.
  */
 export function validateHello(check: HelloCheck): KvError | undefined {
-  return (
-    refuseWire(check) ?? refuseCluster(check) ?? refuseFormat(check) ?? refuseIncarnation(check)
-  );
+  const { remote, metadata, entryAt } = check;
+  const refusal = refuseWire(check) ?? refuseCluster(check) ?? refuseFormat(check);
+  // An old image that has decided entries of its own must be told that it is old, which stops it.
+  return refusal ?? refuseIncarnation(check) ?? refuseHistory(remote, { metadata, entryAt });
 }
 
 function refuseWire({ own, remote }: HelloCheck): KvError | undefined {
@@ -44,19 +46,21 @@ function refuseCluster({ own, remote, metadata }: HelloCheck): KvError | undefin
     );
   if (metadata === undefined) return undefined;
   const member = memberOf(metadata, remote.nodeId);
-  return refuseRetired(metadata, member) ?? refuseHistory(remote, metadata, remote.history);
+  return refuseRetired(metadata, member) ?? refuseHistory(remote, { metadata });
 }
 
 /** Returns an error if the peer's metadata log has forked from this node's. */
 export function refuseHistory(
-  remote: Pick<Hello, 'name'>,
-  metadata: ClusterMetadata,
-  history: LogHistory | undefined,
+  { name, history }: Pick<Hello, 'name' | 'history'>,
+  { metadata, entryAt }: Pick<HelloCheck, 'metadata' | 'entryAt'>,
 ): KvError | undefined {
-  if (history === undefined || !areForked(historyOf(metadata), history)) return undefined;
+  if (history === undefined || metadata === undefined) return undefined;
+  const own = entryAt?.(history.epoch);
+  const differs = own !== undefined && own.id !== (history.entryId ?? own.id);
+  if (!differs && !areForked(historyOf(metadata), history)) return undefined;
   return new KvError(
     'KV_CLUSTER_MISMATCH',
-    `${remote.name} and this node have different histories of ${metadata.clusterName}: one side recovered with new voters while the other kept running; ` +
+    `${name} and this node have different histories of ${metadata.clusterName}: one side was restored from snapshots, or recovered with new voters, without the other; ` +
       'keep one side, and start the other nodes with empty data directories',
     { reason: 'other-history' },
   );

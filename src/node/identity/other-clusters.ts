@@ -2,8 +2,9 @@ import type { Hello } from '../../core/messages.js';
 import type { Clock } from '../../env/clock.js';
 import type { PeerAddress } from '../../env/transport.js';
 
-/** A node of another cluster, found where a member was expected. */
+/** A node of another cluster, found where a member was expected, or one whose log has forked. */
 export interface OtherNode {
+  /** This node's own cluster id after a fork. */
   readonly clusterId: string;
   readonly name: string;
   /** The member address at which it responds. Undefined if it connected to this node. */
@@ -15,7 +16,7 @@ const FORGET_MS = 15_000;
 /** Maximum number of nodes tracked. */
 const MAX_TRACKED = 64;
 
-/** Tracks nodes of other clusters seen in the last few seconds. */
+/** Tracks the nodes of other clusters and of forks that were seen in the last few seconds. */
 export class OtherClusters {
   readonly #clock: Clock;
   readonly #met = new Map<string, { readonly node: OtherNode; readonly atMs: number }>();

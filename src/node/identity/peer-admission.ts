@@ -13,12 +13,14 @@ import {
   refuseHistory,
   repeatedBootError,
   rollbackAdvice,
+  type HelloCheck,
 } from './hello-validation.js';
 import type { PeerMemory, SeenStart, StartClaim } from './peer-memory.js';
 
 export interface PeerAdmissionOptions {
   readonly own: () => Hello;
   readonly metadata: () => ClusterMetadata | undefined;
+  readonly entryAt?: HelloCheck['entryAt'];
   readonly memory: PeerMemory;
   readonly events: EventSink;
   /**
@@ -28,9 +30,10 @@ export interface PeerAdmissionOptions {
   readonly onOwnConflict: (error: KvError) => void;
 }
 
-/** The cached verdict on a connection's data requests, and the metadata it was computed from. */
+/** The cached verdict on a connection's data requests, and what it was computed from. */
 interface DataVerdict {
   readonly metadata: ClusterMetadata | undefined;
+  readonly starts: number;
   readonly refusal: KvError | undefined;
 }
 
@@ -65,9 +68,9 @@ export class PeerAdmission {
    * of the peer.
    */
   admit(remote: Hello): KvError | undefined {
-    const { own, metadata, events } = this.#options;
+    const { own, metadata, entryAt, events } = this.#options;
     const seen = this.#memory.seen(remote.nodeId);
-    const refusal = validateHello({ own: own(), remote, metadata: metadata(), seen });
+    const refusal = validateHello({ own: own(), remote, metadata: metadata(), entryAt, seen });
     // Do not record the boots of nodes in other clusters.
     const isForeign = refusal?.code === 'KV_CLUSTER_MISMATCH';
     if (remote.nodeId !== own().nodeId && !isForeign) this.#memory.observe(claimOf(remote));
@@ -97,16 +100,20 @@ export class PeerAdmission {
     history?: LogHistory,
   ): KvError | undefined {
     const metadata = this.#options.metadata();
-    const forked = this.#forked.get(from) ?? (metadata && refuseHistory(from, metadata, history));
+    const { entryAt } = this.#options;
+    const forked =
+      this.#forked.get(from) ??
+      (history && refuseHistory({ name: from.name, history }, { metadata, entryAt }));
     if (forked !== undefined) {
       this.#refuseForked(from, forked);
       return forked;
     }
     if (requestKind !== 'data') return refuseRequest(from, metadata, requestKind);
     const known = this.#dataVerdicts.get(from);
-    if (known !== undefined && known.metadata === metadata) return known.refusal;
-    const refusal = refuseRequest(from, metadata, requestKind);
-    this.#dataVerdicts.set(from, { metadata, refusal });
+    const starts = this.#memory.starts();
+    if (known?.starts === starts && known.metadata === metadata) return known.refusal;
+    const refusal = refuseRequest(from, metadata, requestKind) ?? this.#refuseReplaced(from);
+    this.#dataVerdicts.set(from, { metadata, starts, refusal });
     return refusal;
   }
 
@@ -129,6 +136,15 @@ export class PeerAdmission {
     if (seen === undefined || seen.boot === claim.boot) this.#memory.observe(claim);
     else if (lineage !== undefined && nonce === claim.nonce)
       this.#memory.observe({ ...claim, lineage: { ...lineage, isTentative: false } });
+  }
+
+  /**
+   * A process that was paused or cut off keeps its connections after a copy has taken its place. It
+   * lacks the copy's writes, so it must not complete a quorum before gossip tells it to stop.
+   */
+  #refuseReplaced({ nodeId, name, boot }: Hello): KvError | undefined {
+    if ((this.#memory.seen(nodeId)?.boot ?? 0) <= boot) return undefined;
+    return new KvError('KV_NOT_READY', `a later process has started as ${name}`);
   }
 
   /** Refuses all further requests on a forked peer's connection, and reports it once. */

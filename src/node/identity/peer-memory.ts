@@ -103,6 +103,7 @@ export interface PeerMemoryOptions {
 export class PeerMemory {
   readonly #seen: LruCache<NodeId, SeenStart>;
   readonly #onChanged: NonNullable<PeerMemoryOptions['onChanged']>;
+  #starts = 0;
 
   constructor({ stored, onChanged }: PeerMemoryOptions = {}) {
     this.#onChanged = onChanged ?? ((): void => undefined);
@@ -126,10 +127,17 @@ export class PeerMemory {
     return this.#seen.get(nodeId);
   }
 
+  /** Counts the new boots that were recorded, so that a cached verdict can tell that it is old. */
+  starts(): number {
+    return this.#starts;
+  }
+
   #remember(nodeId: NodeId, before: SeenStart | undefined, seen: SeenStart): void {
     this.#seen.set(nodeId, seen);
-    if (before?.boot !== seen.boot) this.#onChanged(nodeId, 'start');
-    else if (before.sequence !== seen.sequence || before.epoch !== seen.epoch)
+    if (before?.boot !== seen.boot) {
+      this.#starts += 1;
+      this.#onChanged(nodeId, 'start');
+    } else if (before.sequence !== seen.sequence || before.epoch !== seen.epoch)
       this.#onChanged(nodeId, 'sequence');
   }
 }

@@ -29,6 +29,8 @@ interface Stored {
   readonly starts: readonly (PastStart & { readonly contact: number })[];
   readonly acceptedBoot: number;
   readonly abstains: boolean;
+  /** When the file system created the directory, as of its latest start. */
+  readonly birth?: string | undefined;
   readonly refusal?:
     | {
         readonly code: (typeof REFUSALS)[number];
@@ -86,6 +88,17 @@ export class StartLog {
     await this.#update({ refusal, abstains: true });
     const highest = Math.max(lastBoot, highestBootOf(refusal) ?? 0);
     return (Math.floor(highest / BOOT_LEAP) + 1) * BOOT_LEAP;
+  }
+
+  /** Whether the files were copied since their latest start, so that the original may have run on. */
+  isCopy(birth: string | undefined): boolean {
+    return birth !== undefined && birth !== (this.#stored.birth ?? birth);
+  }
+
+  /** Records the directory's birth, and whether it may lack votes. @throws KvError KV_STORE_FAILED */
+  async noteBirth(birth: string | undefined, mayLackVotes: boolean): Promise<void> {
+    if (birth !== this.#stored.birth)
+      await this.#update({ birth, abstains: this.abstains() || mayLackVotes });
   }
 
   /** Records this start. Call it before any contact with peers. @throws KvError KV_STORE_FAILED */
@@ -146,6 +159,7 @@ function parse(bytes: Uint8Array): Stored {
       starts: listOf(objectOf(start)),
       acceptedBoot: count,
       abstains: flag,
+      birth: optional(text),
       refusal: optional(
         objectOf({ code: oneOf(REFUSALS), message: text, highestBoot: optional(count) }),
       ),

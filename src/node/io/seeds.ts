@@ -93,7 +93,10 @@ export async function checkJoin(
 ): Promise<FoundCluster> {
   const responses = await querySeeds(join, env, CHECK_MS);
   const views = viewsIn(responses);
-  const own = views.find((view) => view.clusterId === clusterId);
+  // Nodes that are as far behind as this one cannot name the members that it lacks.
+  const [own] = views
+    .filter((one) => one.clusterId === clusterId)
+    .sort((a, b) => b.epoch - a.epoch);
   const foreignNodes = views.filter((view) => view.clusterId !== clusterId);
   const [foreign] = foreignNodes;
   if (foreign !== undefined && foreignNodes.length === join.length) return foundIn(foreign);
@@ -149,7 +152,11 @@ function foundIn(view: DescribeView): FoundCluster {
   const others = members.filter((node) => node.nodeId !== view.nodeId);
   return {
     clusterId: view.clusterId,
-    seeds: [...own, ...others].map((node) => ({ host: node.addressHost, port: node.peerPort })),
+    seeds: [...own, ...others].map(({ nodeId, addressHost: host, peerPort: port }) => ({
+      nodeId,
+      host,
+      port,
+    })),
   };
 }
 

@@ -33,6 +33,7 @@ import type { NodeConfig } from './config/node-config.js';
 import type { NodeSizes } from './config/node-sizes.js';
 import { memoryWarning, sizeNode, sizesText, type SizedNode } from './config/size-node.js';
 import { watchDescriptors } from './descriptor-watch.js';
+import { directoryBirth } from './directory-birth.js';
 import { drainNode } from './drain-node.js';
 import { beginOrJoin, foundersOf, waitsToBegin } from './first-start.js';
 import { closeListeners, openListeners, seedEnv, type Listeners } from './listeners.js';
@@ -115,6 +116,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       onWaiting: setStartingError,
       acceptLoss: context.acceptLoss,
       acceptRollback: context.acceptRollback,
+      directoryBirth: () => directoryBirth(config.dataDir),
       intent: await intentOf(config, {
         env,
         known,

@@ -111,6 +111,11 @@ export class MemberList {
     return others.length > 0 && others.every((id) => this.#options.table.get(id) === undefined);
   }
 
+  /** Whether this node lacks the gossip state of any member. */
+  missesMembers(): boolean {
+    return [...this.others()].some((id) => this.#options.table.get(id) === undefined);
+  }
+
   /** Sets the address to use for a node until the node gossips one. */
   setAddress(nodeId: NodeId, address: PeerAddress): void {
     if (!this.isOther(nodeId)) return;

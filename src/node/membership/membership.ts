@@ -227,6 +227,11 @@ export class Membership implements LivenessService, PeerDirectory {
     return !this.#tasks.isStopping() && this.#memberList.isAlone();
   }
 
+  /** Whether there is a member that neither this node nor its peers have heard from. */
+  missesMembers(): boolean {
+    return this.#memberList.missesMembers();
+  }
+
   /** Sets the address to use for a node until the node gossips one. */
   setAddress(nodeId: NodeId, address: PeerAddress): void {
     if (!this.#tasks.isStopping()) this.#memberList.setAddress(nodeId, address);

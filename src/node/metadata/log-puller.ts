@@ -72,9 +72,9 @@ export class LogPuller {
    * Pulls and applies newer entries from one peer.
    * @throws KvError from the link or `LogReplica.learn`
    */
-  async pullFrom(link: PeerLink, remainingMs: number): Promise<void> {
+  async pullFrom(link: PeerLink, remainingMs: number, maxMs = this.#pullMs()): Promise<void> {
     const { logReplica, buggify } = this.#options;
-    const timeoutMs = Math.min(remainingMs, this.#pullMs());
+    const timeoutMs = Math.min(remainingMs, maxMs);
     const history = logReplica.history();
     if (logReplica.epoch() === 0) this.#firstPulls += 1;
     const reply = await link.meta({ kind: 'pull', after: logReplica.epoch(), history }, timeoutMs);

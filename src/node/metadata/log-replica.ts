@@ -43,8 +43,10 @@ export interface LogReplicaOptions {
   readonly self: NodeId;
   readonly storage: Storage;
   readonly stored: VoterState;
-  /** The node was rolled back, and may have forgotten votes. */
+  /** The node runs from a disk image or a copy, and may have forgotten votes. */
   readonly abstains?: boolean | undefined;
+  /** Names a running node with a later epoch that this node's log does not list. */
+  readonly newerPeer?: (() => string | undefined) | undefined;
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly metrics: Metrics;
@@ -113,7 +115,7 @@ export class LogReplica {
   /** Returns the log history that this node sends to peers, or undefined before the first epoch. */
   history(): LogHistory | undefined {
     const state = this.state();
-    return state && historyOf(state);
+    return state && { entryId: this.entryAt(state.epoch)?.id, ...historyOf(state) };
   }
 
   view(): ClusterView | undefined {
@@ -159,9 +161,13 @@ export class LogReplica {
    * @throws KvError KV_STORE_FAILED, KV_NOT_READY, or any error from `vote`
    */
   async vote(request: VoteRequest): Promise<MetaReply> {
+    // "All members" would be only those that this log lists, and their decision would fork it.
+    const newer = request.recovery === true ? this.#options.newerPeer?.() : undefined;
+    if (newer !== undefined)
+      throw new KvError('KV_NOT_READY', `this node must first learn the later epochs of ${newer}`);
     if (this.abstains()) {
       if (request.recovery !== true)
-        throw new KvError('KV_NOT_READY', 'this node does not vote yet after its rollback');
+        throw new KvError('KV_NOT_READY', 'this node does not vote yet after its rollback or copy');
       // Every participant has promised, so none of them knew of a later epoch.
       if (request.kind === 'accept') this.#abstainsUntil = request.epoch;
     }

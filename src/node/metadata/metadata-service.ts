@@ -10,6 +10,7 @@ import type {
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { snapshotOf } from '../../core/metadata/metadata-codec.js';
 import { refuseRequest } from '../../core/metadata/peer-rights.js';
+import type { LogHistory } from '../../core/metadata/recoveries.js';
 import type { VoteRequest, VoterState } from '../../core/metadata/voter.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
 import type { Requester } from '../../core/security/requester.js';
@@ -28,7 +29,7 @@ import { ChangeDriver, type Decide } from './change-driver.js';
 import { CommitBroadcaster } from './commit-broadcaster.js';
 import { LogPuller } from './log-puller.js';
 import { recoverLog, type LogRecoveryParts, type RecoveryRequest } from './log-recovery.js';
-import { LogReplica } from './log-replica.js';
+import { LogReplica, type LogReplicaOptions } from './log-replica.js';
 import { LogUpkeep } from './log-upkeep.js';
 import { NameClaims } from './name-claims.js';
 import { VoterCaller } from './voter-caller.js';
@@ -42,6 +43,7 @@ export interface LogServiceOptions {
   readonly stored: VoterState;
   /** The node was rolled back, and does not vote until `regainVote` resolves. */
   readonly abstains?: boolean | undefined;
+  readonly newerPeer?: LogReplicaOptions['newerPeer'];
   readonly directory: PeerDirectory;
   readonly liveness: LivenessService;
   readonly events: EventSink;
@@ -130,6 +132,15 @@ export class LogService implements MetadataService {
     return this.#logReplica.view();
   }
 
+  history(): LogHistory | undefined {
+    return this.#logReplica.history();
+  }
+
+  /** Returns an epoch's entry, unless it is not applied yet or has been trimmed. */
+  entryAt(epoch: number): MetadataEntry | undefined {
+    return this.#logReplica.entryAt(epoch);
+  }
+
   subscribe(listener: (view: ClusterView) => void): () => void {
     return this.#logReplica.subscribe(listener);
   }
@@ -196,11 +207,11 @@ export class LogService implements MetadataService {
   }
 
   /**
-   * Immediately pulls and applies a peer's newer entries.
+   * Immediately pulls and applies a peer's newer entries. By default `maxMs` follows the cluster's size.
    * @throws KvError from the link, or KV_STORE_FAILED
    */
-  async pullFrom(link: PeerLink, remainingMs: number): Promise<void> {
-    await this.#puller.pullFrom(link, remainingMs);
+  async pullFrom(link: PeerLink, remainingMs: number, maxMs?: number): Promise<void> {
+    await this.#puller.pullFrom(link, remainingMs, maxMs);
   }
 
   /** Persists a cluster's first entry, which this node commits alone. */

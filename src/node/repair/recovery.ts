@@ -95,6 +95,7 @@ export class Recovery {
       awaited: [...partners].filter((nodeId) => this.#parts.liveness.stateOf(nodeId) === 'down'),
       ...this.#alone(groups),
       ...(this.#lossMs === undefined && { droppedFrame: true, alone: 0, aloneIn: [] }),
+      ...(this.#parts.store.droppedFrames.isCopy && { copied: true }),
     };
   }
 
@@ -110,9 +111,12 @@ export class Recovery {
       store.droppedFrames.markCompared(namespace, runs);
     const shared = groups.filter(isShared);
     if (!shared.every((group) => this.#isBack(group))) return;
+    const from = store.droppedFrames.isCopy
+      ? 'its start from a copy'
+      : 'the damaged end of its log';
     await store.droppedFrames.forget();
     if (this.#lossMs === undefined) {
-      const message = 'recovered from the damaged end of its log: all owners are in sync again';
+      const message = `recovered from ${from}: all owners are in sync again`;
       if (shared.length > 0) events.emit({ kind: 'store', severity: 'info', message });
       return;
     }

@@ -53,6 +53,8 @@ export interface RepairReplicaParts {
   readonly times: RepairTimes;
   /** Whether any of these slots lost data and has not been restored yet. */
   readonly hasLost: (namespace: number, runs: readonly SlotRun[]) => boolean;
+  /** Whether this node's metadata is unconfirmed, so that it may not know the slots' owners. */
+  readonly abstains?: (() => boolean) | undefined;
   /** Whether a repair of these slots should wait for hints. */
   readonly hasHints: (namespace: number, runs: readonly SlotRun[]) => boolean;
   /** Starts healing an unreadable record from a quorum of the other owners. */
@@ -139,7 +141,10 @@ export class RepairReplica {
   }
 
   #begin(namespace: number, runs: readonly SlotRun[]): RepairReply {
-    const { boot, store, hasLost, hasHints } = this.#parts;
+    const { boot, store, hasLost, hasHints, abstains } = this.#parts;
+    // A repair among the owners of an old epoch would count as a recovery of the slots.
+    if (abstains?.() === true)
+      throw new KvError('KV_NOT_READY', "this node's metadata has not been confirmed yet");
     return {
       kind: 'begun',
       boot,

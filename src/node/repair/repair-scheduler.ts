@@ -45,9 +45,13 @@ export class RepairScheduler {
     const wanted: RepairProgress[] = [];
     const outdated: RepairProgress[] = [];
     const due: RepairProgress[] = [];
+    // An owner that abstains refuses repairs, and a failed repair would wait long for its retry.
+    const abstains = (nodeId: NodeId): boolean => this.#parts.liveness.abstains?.(nodeId) === true;
+    const isReady = ({ againMs, group }: RepairProgress): boolean =>
+      againMs <= nowMs && !group.owners.some((id) => abstains(id) && this.#isAlive(id));
     for (let from = 0; from < known.length; from += GROUPS_AT_ONCE) {
       if (from > 0) yield;
-      const ready = known.slice(from, from + GROUPS_AT_ONCE).filter((one) => one.againMs <= nowMs);
+      const ready = known.slice(from, from + GROUPS_AT_ONCE).filter(isReady);
       const mine = ready.filter((progress) => this.#isMine(progress));
       wanted.push(...ready.filter((progress) => this.#isWanted(progress)));
       outdated.push(...mine.filter((progress) => this.#isUrgent(progress)));

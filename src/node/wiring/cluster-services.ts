@@ -1,7 +1,7 @@
 import type { KvError } from '../../core/errors.js';
 import { WIRE_VERSION, type Hello } from '../../core/messages.js';
-import { METADATA_FORMAT, type ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
-import { historyOf } from '../../core/metadata/recoveries.js';
+import { METADATA_FORMAT } from '../../core/metadata/cluster-metadata.js';
+import type { LogHistory } from '../../core/metadata/recoveries.js';
 import type { EventLog } from '../readiness/event-log.js';
 import { Departure } from '../identity/departure.js';
 import { OtherClusters } from '../identity/other-clusters.js';
@@ -10,6 +10,7 @@ import { PeerMemoryWriter } from '../identity/peer-memory-writer.js';
 import { FACT, FAILED } from '../membership/fact-names.js';
 import { Membership } from '../membership/membership.js';
 import { LogService } from '../metadata/metadata-service.js';
+import { UnknownPeers } from '../metadata/unknown-peers.js';
 import { SecurityAdmin } from '../security/security-admin.js';
 import { Introduction } from './introduction.js';
 import type { NodeResources } from './node-resources.js';
@@ -32,6 +33,7 @@ export interface ClusterServices {
   readonly peerMemory: PeerMemoryWriter;
   readonly admission: PeerAdmission;
   readonly introduction: Introduction;
+  readonly unknownPeers: UnknownPeers;
   readonly departure: Departure;
   readonly security: SecurityAdmin;
   /** Builds the hello that this node sends to its peers. */
@@ -45,7 +47,7 @@ export function wireCluster(resources: NodeResources): ClusterServices {
   // The hello includes the history of the metadata log.
   const hello = helloOf(
     resources,
-    () => metadata.current()?.metadata,
+    () => metadata.history(),
     () => introduction.isTentative(),
   );
   // Gossip triggers log pulls and identity checks, and both depend on gossip. The callbacks break
@@ -84,34 +86,37 @@ export function wireCluster(resources: NodeResources): ClusterServices {
   const metadata: LogService = new LogService({
     ...log,
     abstains: directory.starts.abstains(),
+    newerPeer: () => unknownPeers.newer(),
     readiness: { fail: failLog, refusesToVote: () => readiness.refusesToVote() },
   });
   const peerMemory = peerMemoryOf(resources, failLog);
   const admission: PeerAdmission = new PeerAdmission({
     own: hello,
     metadata: () => metadata.current()?.metadata,
+    entryAt: (epoch) => metadata.entryAt(epoch),
     memory: peerMemory.memory,
     events,
     onOwnConflict: resources.endRefused,
   });
-  const introduction: Introduction = new Introduction(resources, membership);
-  const departure = new Departure(directory);
+  const unknownPeers: UnknownPeers = new UnknownPeers({ ...env, tasks: resources.tasks }, metadata);
   const known = { ...shared, others: othersOf(resources) };
+  const introduction: Introduction = new Introduction(resources, { unknownPeers, ...known });
+  const departure = new Departure(directory);
   const stopping = resources.tasks.signal;
   const security = new SecurityAdmin({ ...env, ...shared, ownId: nodeId, metadata, stopping });
-  const identity = { peerMemory, admission, introduction, departure, hello };
+  const identity = { peerMemory, admission, introduction, unknownPeers, departure, hello };
   return { shared: known, membership, metadata, security, ...identity };
 }
 
 /** Creates the tracker for nodes of other clusters and registers its metric. */
-function othersOf({ env }: NodeResources): OtherClusters {
+function othersOf({ env, clusterId }: NodeResources): OtherClusters {
   const others = new OtherClusters(env.clock);
   env.metrics.gaugeFrom(
     {
       name: 'kv_node_other_clusters',
       help: 'Nodes of other clusters that respond at the address of a member or connect to this node.',
     },
-    () => others.all().length,
+    () => others.all().filter((one) => one.clusterId !== clusterId()).length,
   );
   return others;
 }
@@ -129,23 +134,21 @@ function peerMemoryOf(
 }
 
 function helloOf(
-  { directory, store, clusterId }: NodeResources,
-  metadata: () => ClusterMetadata | undefined,
+  { directory, store, clusterId, addresses }: NodeResources,
+  history: () => LogHistory | undefined,
   isTentative: () => boolean,
 ): () => Hello {
-  return () => {
-    const state = metadata();
-    return {
-      clusterId: clusterId(),
-      nodeId: directory.nodeId,
-      name: directory.name,
-      ...directory.boot,
-      sequence: store.openedSequence(),
-      wireMin: WIRE_VERSION.min,
-      wireMax: WIRE_VERSION.max,
-      format: METADATA_FORMAT,
-      history: state && historyOf(state),
-      lineage: directory.starts.lineage(isTentative()),
-    };
-  };
+  return () => ({
+    clusterId: clusterId(),
+    nodeId: directory.nodeId,
+    name: directory.name,
+    ...directory.boot,
+    sequence: store.openedSequence(),
+    wireMin: WIRE_VERSION.min,
+    wireMax: WIRE_VERSION.max,
+    format: METADATA_FORMAT,
+    history: history(),
+    address: { host: addresses.host, port: addresses.peerPort },
+    lineage: directory.starts.lineage(isTentative()),
+  });
 }

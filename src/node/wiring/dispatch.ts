@@ -18,6 +18,7 @@ import type { OtherClusters } from '../identity/other-clusters.js';
 import type { PeerAdmission } from '../identity/peer-admission.js';
 import type { Membership } from '../membership/membership.js';
 import type { LogService } from '../metadata/metadata-service.js';
+import type { UnknownPeers } from '../metadata/unknown-peers.js';
 import type { RepairReplica } from '../repair/repair-replica.js';
 import type { WriteForwarder } from '../replica/write-forwarder.js';
 import type { SecurityAdmin } from '../security/security-admin.js';
@@ -40,9 +41,10 @@ export interface DispatchParts {
   readonly admission: PeerAdmission;
   readonly departure: Pick<Departure, 'endOf'>;
   readonly clusterId: () => string;
-  /** Records contact with nodes of other clusters. */
+  /** Records contact with nodes of other clusters, and of forks of this one. */
   readonly others: OtherClusters;
   readonly introduction: Introduction;
+  readonly unknownPeers: UnknownPeers;
 }
 
 /** Routes each peer request to the service that handles it. */
@@ -54,8 +56,11 @@ export class Dispatch implements PeerHandler {
   }
 
   admit(remote: Hello): KvError | undefined {
-    if (this.#isOfOther(remote)) this.#parts.others.note(remote);
-    return this.#parts.admission.admit(remote);
+    const { admission, others, unknownPeers } = this.#parts;
+    const refusal = admission.admit(remote);
+    if (this.#isOfOther(remote) || refusal?.reason === 'other-history') others.note(remote);
+    unknownPeers.note(remote, refusal === undefined);
+    return refusal;
   }
 
   data(from: Hello, call: DataCall, done: (reply: DataReply) => void): void {
@@ -70,7 +75,8 @@ export class Dispatch implements PeerHandler {
   async control(from: Hello, request: ControlRequest, remainingMs: number): Promise<ControlReply> {
     const refusal = this.#parts.admission.admitRequest(from, 'control');
     if (refusal !== undefined) throw refusal;
-    const { introduction } = this.#parts;
+    const { introduction, unknownPeers } = this.#parts;
+    unknownPeers.note(from, true);
     if (introduction.isTentative() || from.lineage?.isTentative === true)
       await introduction.check(from, request);
     return await this.#parts.membership.handleControl(from, request, remainingMs);
@@ -115,13 +121,14 @@ export class Dispatch implements PeerHandler {
     if (nodeId !== undefined && this.#parts.admission.isForgotten(nodeId)) return;
     const where = formatAddress(address);
     const isOfOther = by !== undefined && this.#isOfOther(by);
-    // A link to a node of another cluster redials every second, so emit only one event.
-    const isNew = isOfOther ? others.note(by, address) : true;
+    const isFork = by !== undefined && error.reason === 'other-history';
+    // A link to a node of another cluster or of a fork redials every second, so emit only one event.
+    const isNew = isOfOther || isFork ? others.note(by, address) : true;
     // Every peer refuses a node that has left. Its departure is reported once, at shutdown.
     if (isNew && departure.endOf(error) === undefined)
       events.emit({
         kind: 'transport',
-        severity: isOfOther ? 'bad' : 'warn',
+        severity: isOfOther || isFork ? 'bad' : 'warn',
         message: `${where} refused this node: ${error.message}`,
       });
     introduction.onRefused(error, by);

@@ -2,13 +2,20 @@ import { KvError, refusesIdentity } from '../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ControlRequest, Hello } from '../../core/messages.js';
-import type { Member, NodeAddresses } from '../../core/metadata/cluster-metadata.js';
-import { entryAt, epochOf } from '../../core/metadata/metadata-log.js';
+import type { Member } from '../../core/metadata/cluster-metadata.js';
 import { acrossHosts } from '../../core/views/locations.js';
 import type { PeerAddress, PeerLink } from '../../env/transport.js';
 import { cloneError } from '../identity/hello-validation.js';
+import type { OtherClusters } from '../identity/other-clusters.js';
 import type { Membership } from '../membership/membership.js';
+import type { UnknownPeers } from '../metadata/unknown-peers.js';
 import type { NodeResources } from './node-resources.js';
+
+interface IntroductionParts {
+  readonly peers: Pick<Membership, 'addressesOf' | 'stateOf'>;
+  readonly unknownPeers: UnknownPeers;
+  readonly others: OtherClusters;
+}
 
 /**
  * Lets peers judge a start before it has any effect. Its first hellos are tentative: peers check
@@ -17,12 +24,12 @@ import type { NodeResources } from './node-resources.js';
  */
 export class Introduction {
   readonly #resources: NodeResources;
-  readonly #peers: Pick<Membership, 'addressesOf' | 'stateOf'>;
+  readonly #parts: IntroductionParts;
   #isTentative: boolean;
 
-  constructor(resources: NodeResources, peers: Pick<Membership, 'addressesOf' | 'stateOf'>) {
+  constructor(resources: NodeResources, parts: IntroductionParts) {
     this.#resources = resources;
-    this.#peers = peers;
+    this.#parts = parts;
     this.#isTentative = resources.directory.plan.kind === 'member';
   }
 
@@ -31,12 +38,13 @@ export class Introduction {
   }
 
   /**
-   * Greets a few members, and this node's previous address, where the original may still run.
+   * Greets a few members, and this node's previous address, where the original may still run. Learns
+   * the log from the seeds that it does not know. A link reports a refusal to the node by itself.
    * @throws KvError if one of them refuses this node, or has different metadata
    */
-  async run(own: NodeAddresses): Promise<void> {
+  async run(seeds: readonly PeerAddress[]): Promise<void> {
     if (!this.#isTentative) return;
-    const { directory, readiness } = this.#resources;
+    const { directory, readiness, addresses: own } = this.#resources;
     const { members = [], voters = [] } = directory.stored.log.state ?? {};
     const present = members.filter(({ state }) => state !== 'removed');
     const self = present.filter(({ nodeId }) => nodeId === directory.nodeId);
@@ -50,8 +58,13 @@ export class Introduction {
         ...(directory.addresses.get(nodeId)?.[0] ?? { host, port }),
       }))
       .filter(({ host, port }) => host !== own.host || port !== own.peerPort);
-    await Promise.all(greeted.map((address) => this.#over(address, (link) => this.#greet(link))));
-    const failure = readiness.failure();
+    const greet = (link: PeerLink): Promise<unknown> =>
+      link.control({ kind: 'probe' }, LIMITS.metadataPullMs);
+    await Promise.all([
+      ...greeted.map((address) => this.#over(address, greet)),
+      this.#parts.unknownPeers.pullFrom(seeds),
+    ]);
+    const failure = readiness.failure() ?? this.#refuseFork();
     if (failure !== undefined) throw failure;
     this.#isTentative = false;
   }
@@ -64,8 +77,8 @@ export class Introduction {
   async check(from: Hello, { kind }: ControlRequest): Promise<void> {
     if (kind !== 'probe') throw new KvError('KV_NOT_READY', 'the node is starting');
     const { nodeId } = from;
-    const known = this.#peers.addressesOf(nodeId);
-    if (known === undefined || this.#peers.stateOf(nodeId) === 'down') return;
+    const known = this.#parts.peers.addressesOf(nodeId);
+    if (known === undefined || this.#parts.peers.stateOf(nodeId) === 'down') return;
     const other = await this.#over(
       { nodeId, host: known.host, port: known.peerPort },
       async (link) => {
@@ -92,23 +105,16 @@ export class Introduction {
     else endRefused(error);
   }
 
-  /** The link reports a refusal to the node, like any other link. */
-  async #greet(link: PeerLink): Promise<void> {
-    const { directory, end } = this.#resources;
-    await link.control({ kind: 'probe' }, LIMITS.metadataPullMs);
-    if (!directory.starts.abstains()) return;
-    // Old images that ran without a witness may have decided an epoch for a second time.
-    const { log } = directory.stored;
-    const { name, history } = link.remote() ?? {};
-    const own = entryAt(log, Math.min(epochOf(log), history?.epoch ?? 0));
-    if (own === undefined) return;
-    const reply = await link.meta({ kind: 'pull', after: own.epoch - 1 }, LIMITS.metadataPullMs);
-    const other = reply.kind === 'log' ? reply.entries[0] : undefined;
-    if (other?.epoch !== own.epoch || other.id === own.id) return;
-    const message =
-      `${name ?? ''} and this node have different metadata at epoch ${own.epoch}, because restored nodes changed it on their own: ` +
-      'restore their images again, and give --accept-rollback at their first start';
-    end(new KvError('KV_CLUSTER_MISMATCH', message));
+  /** Old images that ran without a witness may have decided an epoch for a second time. */
+  #refuseFork(): KvError | undefined {
+    const { directory } = this.#resources;
+    const fork = this.#parts.others.all().find((one) => one.clusterId === directory.clusterId);
+    if (fork === undefined || !directory.starts.abstains()) return undefined;
+    return new KvError(
+      'KV_CLUSTER_MISMATCH',
+      `${fork.name} and this node have different metadata, because restored nodes changed it on their own: ` +
+        `stop those nodes, restore their images again and give --accept-rollback at their first start, or else stop the side of ${fork.name} for good`,
+    );
   }
 
   /** Uses a new link, because a link keeps its first hello. Returns undefined without a reply. */

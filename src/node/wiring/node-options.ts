@@ -29,6 +29,8 @@ export interface NodeOptions {
   readonly acceptLoss?: boolean | undefined;
   /** Continues from an old disk image, as a node that has lost data and votes. */
   readonly acceptRollback?: boolean | undefined;
+  /** Returns a value that differs in a copy of the open data directory, if the system has one. */
+  readonly directoryBirth?: (() => Promise<string | undefined>) | undefined;
   readonly storage?: StorageOptions | undefined;
   /** The period in which every range is repaired once. */
   readonly repairCycleMs?: number | undefined;

@@ -1,4 +1,5 @@
 import type { KvError } from '../../core/errors.js';
+import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
 import type { SecurityReport } from '../../core/security/security-views.js';
 import type { ClientReport, RedisReport } from '../../core/views/node-views.js';
 import type { BackupFiles } from '../../env/backup-files.js';
@@ -35,6 +36,7 @@ export interface NodeResources {
   /** Returns an empty string until the node has joined its cluster. */
   readonly clusterId: () => string;
   readonly clientReport: () => ClientReport;
+  readonly addresses: NodeAddresses;
   readonly startedRack: string;
   readonly hintBytes?: number | undefined;
   readonly redis?: (() => RedisReport | undefined) | undefined;

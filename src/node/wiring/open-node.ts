@@ -1,11 +1,16 @@
 import { compressedIds } from '../../core/metadata/namespaces.js';
 import { TaskGroup } from '../../env/task-group.js';
-import { DROPPED_FRAME_TEXT } from '../../wording/recovery-text.js';
+import { comparingCause } from '../../wording/recovery-text.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { rebuiltText } from '../../core/views/log-views.js';
 import { midSentence } from '../../stdx/wording.js';
-import { DiskReserve, DurableHlc, ExpiryClock } from '../../store/api/access.js';
+import {
+  DiskReserve,
+  DurableHlc,
+  ExpiryClock,
+  type DroppedFrames,
+} from '../../store/api/access.js';
 import { STORE_OPTIONS } from '../../store/api/format.js';
 import {
   ClockLead,
@@ -20,7 +25,7 @@ import type { Membership } from '../membership/membership.js';
 import type { NodeOptions } from './node-options.js';
 import type { NodeResources } from './node-resources.js';
 import type { NodeServices } from './node-services.js';
-import { openDirectory } from './open-directory.js';
+import { openDirectory, type OpenedDirectory } from './open-directory.js';
 
 /** The directory, store and clock, opened before the node services are created. */
 export interface OpenedNode extends Pick<
@@ -88,7 +93,8 @@ export async function openNode(
     disk.reclaimFrom(store.engine);
     const { rebuilt } = store.engine.logFigures();
     if (rebuilt !== undefined) reportRebuilt(events, rebuilt);
-    if (store.droppedFrames.atMs !== undefined) reportDroppedFrame(events);
+    await checkCopy(options, directory, store.droppedFrames);
+    if (store.droppedFrames.atMs !== undefined) reportDroppedFrame(events, store.droppedFrames);
     const membership = (): Membership | undefined => services()?.membership;
     const clocks = {
       clock: env.clock,
@@ -117,12 +123,28 @@ export async function openNode(
   }
 }
 
+/**
+ * A copy cannot tell what its original has acknowledged since, and the peers that saw it may be
+ * down. It therefore compares its data and metadata with theirs before it counts towards a quorum.
+ */
+async function checkCopy(
+  options: NodeOptions,
+  { starts, stored }: OpenedDirectory,
+  dropped: DroppedFrames,
+): Promise<void> {
+  const birth = await options.directoryBirth?.();
+  const members = stored.log.state?.members.filter(({ state }) => state !== 'removed') ?? [];
+  const isCopy = starts.isCopy(birth) && members.length > 1 && options.acceptRollback !== true;
+  if (isCopy) await dropped.noteCopy();
+  await starts.noteBirth(birth, isCopy);
+}
+
 function reportRebuilt(events: EventLog, why: string): void {
   events.emit({ kind: 'store', severity: 'warn', message: `this node ${rebuiltText(why)}` });
 }
 
-function reportDroppedFrame(events: EventLog): void {
-  const message = `this node ${DROPPED_FRAME_TEXT}: it compares the affected ranges with their other owners, which serve those keys until then`;
+function reportDroppedFrame(events: EventLog, { isCopy }: DroppedFrames): void {
+  const message = `this node ${comparingCause(isCopy)}: it compares the affected ranges with their other owners, which serve those keys until then`;
   events.emit({ kind: 'store', severity: 'warn', message });
 }
 

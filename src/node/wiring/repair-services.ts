@@ -73,6 +73,7 @@ export function wireRepair(resources: RepairResources): RepairServices {
     times,
     purge: purgeOf({ store, clock, limit }, tasks.signal),
     hasHints: (namespace, runs) => hintWait.hasHints(namespace, runs),
+    abstains: () => resources.liveness.abstains?.(resources.ownId) === true,
     hasLost: (namespace, runs) => recovery.hasLost(namespace, runs),
     requestRepair: (namespace, runs, sinceMs) => cycle.requestRepair(namespace, runs, sinceMs),
   });

@@ -181,14 +181,19 @@ export class DiskFaults {
   }
 
   /** Returns whether the node was up. */
-  restore(scheduled: ScheduledFault, { node }: FaultOf<'restore'>): boolean {
+  restore(scheduled: ScheduledFault, { kind, node }: FaultOf<'restore' | 'copy'>): boolean {
     const { cluster, supervisor } = this.#world;
     const image = this.#images.get(scheduled);
     this.#images.delete(scheduled);
     if (image === undefined || cluster.find(node)?.isUp() !== true) return false;
     this.#parts.kill(node);
-    cluster.addMachine(node, image.disk);
-    cluster.acceptingRollback.add(node);
+    if (kind === 'copy') {
+      cluster.copyDirectory(node, image.disk);
+      supervisor.acceptRollbackIfRefused(node);
+    } else {
+      cluster.addMachine(node, image.disk);
+      cluster.acceptingRollback.add(node);
+    }
     supervisor.ensure(node);
     return true;
   }
@@ -253,7 +258,7 @@ function isMember({ node }: NodeRun): boolean {
 
 /** Age of the disk image that the fault needs, or undefined if it needs none. */
 function imageAgeOf(fault: Fault): number | undefined {
-  if (fault.kind === 'rollback' || fault.kind === 'restore') return fault.ageMs;
+  if ('ageMs' in fault) return fault.ageMs;
   return fault.kind === 'clone' ? CLONE_AGE_MS : undefined;
 }
 

@@ -44,6 +44,7 @@ export function machinesOf(fault: Fault): readonly string[] {
     case 'rot':
     case 'rollback':
     case 'restore':
+    case 'copy':
     case 'clone':
       return [fault.node];
     case 'pause':

@@ -80,8 +80,12 @@ export type Fault =
       readonly ageMs: number;
       readonly forMs: number;
     }
-  /** Restarts the node with `--accept-rollback` from an image taken `ageMs` earlier, for good. */
+  /**
+   * Restarts the node for good from an image taken `ageMs` earlier. `restore` gives
+   * `--accept-rollback`. `copy` starts from a copy of the files, and gives it only after a refusal.
+   */
   | { readonly kind: 'restore'; readonly node: string; readonly ageMs: number }
+  | { readonly kind: 'copy'; readonly node: string; readonly ageMs: number }
   /**
    * Runs a second process from a copy of a running node's disk. After `forMs` the copy is
    * removed.

@@ -61,7 +61,8 @@ export function formatFault(fault: Fault): string {
     case 'rot-tail':
       return `${fault.kind} ${fault.node} for ${exact(fault.forMs)}`;
     case 'restore':
-      return `restore ${fault.node} by ${exact(fault.ageMs)}`;
+    case 'copy':
+      return `${fault.kind} ${fault.node} by ${exact(fault.ageMs)}`;
     case 'join':
     case 'status':
       return fault.kind;

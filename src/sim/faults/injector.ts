@@ -139,6 +139,7 @@ export class FaultInjector {
       case 'rollback':
         return this.#disks.rollBack(scheduled, fault);
       case 'restore':
+      case 'copy':
         return this.#disks.restore(scheduled, fault);
       case 'clone':
         return this.#disks.clone(scheduled, fault);

@@ -42,6 +42,7 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ],
   ['rollback', readRollback],
   ['restore', readRestore],
+  ['copy', (line, counts) => readRestore(line, counts).map((one) => ({ ...one, kind: 'copy' }))],
   ['clone', timedOnNodes('clone')],
   ['join', () => [{ kind: 'join' }]],
   ['status', () => [{ kind: 'status' }]],

@@ -16,6 +16,7 @@ export class Supervisor {
   readonly #holds = new Map<string, number>();
   /** Start intents of the nodes that joined later. */
   readonly #intents = new Map<string, NodeIntent>();
+  readonly #copies = new Set<string>();
   #starts = 0;
 
   constructor(cluster: SimCluster) {
@@ -61,9 +62,17 @@ export class Supervisor {
     this.#cluster.launch(name, this.#intents.get(name));
   }
 
+  /** Acts as the operator of a copy whose original is lost. */
+  acceptRollbackIfRefused(name: string): void {
+    this.#copies.add(name);
+  }
+
   /** Restarts a node that exited, unless its identity was rejected. */
   failed(run: NodeRun, error: Error): void {
-    if (error instanceof KvError && refusesIdentity(error.code)) return;
+    if (error instanceof KvError && refusesIdentity(error.code)) {
+      if (!this.#copies.delete(run.machine.name)) return;
+      this.#cluster.acceptingRollback.add(run.machine.name);
+    }
     this.#scheduler.after(RESTART_MS, () => {
       this.ensure(run.machine.name);
     });

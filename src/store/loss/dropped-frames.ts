@@ -22,6 +22,8 @@ interface Note {
   readonly slots: Slots;
   /** Whether the store has yet to use up the batch number of the latest dropped frame. */
   readonly owesBatch: boolean;
+  /** Set if the data directory is a copy, which lacks whatever its original wrote later. */
+  readonly isCopy?: boolean;
 }
 
 /** Stored outside the log, because it must be durable before the log is truncated. */
@@ -55,6 +57,17 @@ export class DroppedFrames {
   /** When a frame was dropped, in Unix ms. Undefined if none was, or after `forget`. */
   get atMs(): number | undefined {
     return this.#note?.atMs;
+  }
+
+  get isCopy(): boolean {
+    return this.#note?.isCopy === true;
+  }
+
+  /** Durably notes that the directory is a copy, so that all slots are compared. @throws KvError */
+  async noteCopy(): Promise<void> {
+    this.#note = { atMs: this.#env.clock.wallMs(), slots: 'all', owesBatch: false, isCopy: true };
+    this.#slots.clear();
+    await writeNote(this.#env, this.#note);
   }
 
   /** Whether any of these slots is still to be compared. */

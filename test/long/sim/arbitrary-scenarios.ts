@@ -95,6 +95,7 @@ function faultsOf(counts: {
     fc.record({ kind: fc.constantFrom('lose-store', 'rot-tail'), node, forMs }),
     node.map((name) => ({ kind: 'rot', node: name }) as const),
     fc.record({ kind: fc.constant('restore'), node, ageMs: durations }),
+    fc.record({ kind: fc.constant('copy'), node, ageMs: durations }),
     fc.record({ kind: fc.constant('rollback'), node, ageMs: durations, forMs }),
   );
 }

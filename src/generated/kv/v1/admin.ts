@@ -747,6 +747,8 @@ export interface Recovery {
     | undefined;
   /** Ids of the owners that are down, and without which some ranges cannot be recovered. */
   readonly awaited: readonly string[];
+  /** Set along with dropped_frame if the cause is a start from a copy of the data directory. */
+  readonly copied?: boolean | undefined;
 }
 
 /** The hints that one node stores for another. */
@@ -6854,7 +6856,16 @@ export const Damage: MessageFns<Damage> = {
 };
 
 function createBaseRecovery(): Recovery {
-  return { forMs: 0, ranges: 0, back: 0, alone: 0, aloneIn: [], droppedFrame: undefined, awaited: [] };
+  return {
+    forMs: 0,
+    ranges: 0,
+    back: 0,
+    alone: 0,
+    aloneIn: [],
+    droppedFrame: undefined,
+    awaited: [],
+    copied: undefined,
+  };
 }
 
 export const Recovery: MessageFns<Recovery> = {
@@ -6879,6 +6890,9 @@ export const Recovery: MessageFns<Recovery> = {
     }
     for (const v of message.awaited) {
       writer.uint32(58).string(v!);
+    }
+    if (message.copied !== undefined) {
+      writer.uint32(64).bool(message.copied);
     }
     return writer;
   },
@@ -6950,6 +6964,14 @@ export const Recovery: MessageFns<Recovery> = {
             }
 
             message.awaited.push(reader.string());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.copied = reader.bool();
             continue;
           }
         }

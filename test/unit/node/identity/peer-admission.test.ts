@@ -226,3 +226,21 @@ describe('a peer', () => {
     expect(refuseRequest(helloOf(2), undefined, 'pull')).toBeUndefined();
   });
 });
+
+describe('a process whose place a later one has taken', () => {
+  it('is refused data on the connections that it still has', () => {
+    const admission = new PeerAdmission({
+      own: () => helloOf(1),
+      metadata: () => metadata,
+      memory: new PeerMemory(),
+      events: { emit: () => undefined },
+      onOwnConflict: () => undefined,
+    });
+    const [original, copy] = [helloOf(2), helloOf(2, { boot: 6, nonce: 'c'.repeat(16) })];
+    admission.admit(original);
+    expect(admission.admitRequest(original, 'data')).toBeUndefined();
+    admission.admit(copy);
+    expect(admission.admitRequest(original, 'data')?.code).toBe('KV_NOT_READY');
+    expect(admission.admitRequest(copy, 'data')).toBeUndefined();
+  });
+});

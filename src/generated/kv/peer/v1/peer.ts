@@ -134,7 +134,17 @@ export interface Hello {
     | History
     | undefined;
   /** Absent before release 0.4.0. */
-  readonly lineage?: Lineage | undefined;
+  readonly lineage?:
+    | Lineage
+    | undefined;
+  /** For a receiver whose log does not list the sender yet. Absent before release 0.5.0. */
+  readonly address?: PeerAddress | undefined;
+}
+
+/** The address that a node advertises to its peers. */
+export interface PeerAddress {
+  readonly host: string;
+  readonly port: number;
 }
 
 /** The starts of the sender's data directory. */
@@ -159,6 +169,8 @@ export interface History {
   readonly epoch: number;
   /** Oldest first. */
   readonly recoveries: readonly Recovery[];
+  /** Id of the log entry of `epoch`. Absent after a snapshot, and before release 0.5.0. */
+  readonly entryId?: string | undefined;
 }
 
 /** An epoch decided without the previous voters, after a majority of them was lost. */
@@ -939,6 +951,7 @@ function createBaseHello(): Hello {
     format: 0,
     history: undefined,
     lineage: undefined,
+    address: undefined,
   };
 }
 
@@ -976,6 +989,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.lineage !== undefined) {
       Lineage.encode(message.lineage, writer.uint32(90).fork()).join();
+    }
+    if (message.address !== undefined) {
+      PeerAddress.encode(message.address, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -1079,6 +1095,71 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.lineage = Lineage.decode(reader, reader.uint32());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.address = PeerAddress.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePeerAddress(): PeerAddress {
+  return { host: "", port: 0 };
+}
+
+export const PeerAddress: MessageFns<PeerAddress> = {
+  encode(message: PeerAddress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.host !== "") {
+      writer.uint32(10).string(message.host);
+    }
+    if (message.port !== 0) {
+      writer.uint32(16).uint32(message.port);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PeerAddress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePeerAddress() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.host = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.port = reader.uint32();
             continue;
           }
         }
@@ -1242,7 +1323,7 @@ export const PastStart: MessageFns<PastStart> = {
 };
 
 function createBaseHistory(): History {
-  return { epoch: 0, recoveries: [] };
+  return { epoch: 0, recoveries: [], entryId: undefined };
 }
 
 export const History: MessageFns<History> = {
@@ -1252,6 +1333,9 @@ export const History: MessageFns<History> = {
     }
     for (const v of message.recoveries) {
       Recovery.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.entryId !== undefined) {
+      writer.uint32(26).string(message.entryId);
     }
     return writer;
   },
@@ -1283,6 +1367,14 @@ export const History: MessageFns<History> = {
             }
 
             message.recoveries.push(Recovery.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.entryId = reader.string();
             continue;
           }
         }
