@@ -38,8 +38,9 @@ const endpointFlag = Flags.custom({
 export const ACCESS_FLAGS = {
   's3-endpoint': endpointFlag({ summary: 'S3 server, if it is not AWS' }),
   's3-addressing': Flags.option({ options: ['path', 'virtual'] as const })({
+    helpValue: 'STYLE',
     env: 'KV_S3_ADDRESSING',
-    summary: 'name the bucket in the path, or in the host [default: path]',
+    summary: 'path, or virtual to name the bucket in the host [default: path]',
   }),
   'backup-key-file': pathFlag({ env: 'KV_BACKUP_KEY_FILE', summary: 'keys of encrypted backups' }),
 };
