@@ -5,22 +5,20 @@ import {
   redisTrafficTexts,
 } from '../../core/views/redis-views.js';
 import {
-  cacheHitShare,
   routersText,
   routerStateText,
   routerText,
-  type RouterReport,
   type RouterView,
 } from '../../core/views/router-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { formatDuration } from '../../stdx/duration.js';
+import { UNKNOWN } from '../../stdx/figures.js';
 import {
-  formatCount,
-  formatLatency,
-  formatRate,
-  formatShare,
-  UNKNOWN,
-} from '../../stdx/figures.js';
+  currentReport,
+  figuresOf,
+  REDIS_FIGURES,
+  ROUTER_FIGURES,
+} from '../../wording/figure-columns.js';
+import { figureColumn } from '../output/figure-column.js';
 import { flow } from '../output/lines.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
@@ -65,39 +63,13 @@ export function redisColumns<Row>(
   redisOf: (row: Row) => RedisReport | undefined,
 ): readonly Column<Row>[] {
   if (rows.every((row) => redisOf(row) === undefined)) return [];
-  const cell =
-    (text: (redis: RedisReport) => string) =>
-    (row: Row): string => {
-      const redis = redisOf(row);
-      return redis === undefined ? UNKNOWN : text(redis);
-    };
   return [
-    { title: 'REDIS', cell: cell(({ address }) => address), drop: 10 },
-    {
-      ...rightColumn(
-        'CONNS',
-        cell(({ connections }) => formatCount(connections)),
-      ),
-      drop: 11,
-    },
-    {
-      ...rightColumn(
-        'CMDS/s',
-        cell(({ commandsPerSecond }) => formatRate(commandsPerSecond)),
-      ),
-      drop: 12,
-    },
+    { title: 'REDIS', cell: (row) => redisOf(row)?.address ?? UNKNOWN, drop: 10 },
+    ...figuresOf(REDIS_FIGURES, redisOf).map(figureColumn),
   ];
 }
 
 function routerColumns(rows: readonly RouterView[]): readonly Column<RouterView>[] {
-  // The figures of a silent router are out of date.
-  const figure = (title: string, text: (report: RouterReport) => string): Column<RouterView> =>
-    rightColumn(title, ({ state, report }) => (state === 'silent' ? UNKNOWN : text(report)));
-  const hits = (report: RouterReport): string => {
-    const share = cacheHitShare(report);
-    return share === undefined ? UNKNOWN : formatShare(share);
-  };
   return [
     { title: 'ROUTER', cell: ({ report }) => routerText(report) },
     {
@@ -106,16 +78,13 @@ function routerColumns(rows: readonly RouterView[]): readonly Column<RouterView>
       role: ({ state }) => (state === 'up' ? 'ok' : 'warn'),
     },
     { title: 'VERSION', cell: ({ report }) => report.release, drop: 4 },
-    figure('CLIENTS', ({ clients }) => formatCount(clients)),
-    figure('READS/s', ({ reads }) => formatRate(reads.perSecond)),
-    figure('WRITES/s', ({ writes }) => formatRate(writes.perSecond)),
-    { ...figure('R p99', ({ reads }) => formatLatency(reads.p99Ms)), drop: 1 },
-    { ...figure('W p99', ({ writes }) => formatLatency(writes.p99Ms)), drop: 2 },
-    { ...figure('CACHED', hits), drop: 3 },
-    { ...figure('UP', ({ uptimeMs }) => formatDuration(uptimeMs)), drop: 5 },
-    ...redisColumns(rows, ({ state, report }) => (state === 'silent' ? undefined : report.redis)),
+    ...ROUTER_FIGURES.map(figureColumn),
+    ...redisColumns(rows, (row) => currentReport(row)?.redis),
     { title: 'NAME', cell: ({ report }) => report.name || UNKNOWN, wide: true },
-    { ...figure('WORKERS', ({ workers }) => String(workers)), wide: true },
+    {
+      ...rightColumn('WORKERS', (row) => String(currentReport(row)?.workers ?? UNKNOWN)),
+      wide: true,
+    },
     { title: 'REPORTS TO', cell: ({ node }) => node, wide: true },
   ];
 }

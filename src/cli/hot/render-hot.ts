@@ -1,4 +1,5 @@
 import { HOT_LIMITS } from '../../core/hot/hot-limits.js';
+import { HOT_FIGURES } from '../../wording/figure-columns.js';
 import {
   hasLargeValues,
   hotKeyText,
@@ -9,14 +10,14 @@ import {
 import type { HotKeyView, HotQuery, HotView } from '../../core/hot/hot-views.js';
 import { hotJson } from '../../host/hot-json.js';
 import { encodeKey, type KeyEncoding } from '../../host/key-encoding.js';
-import { formatRate, formatShare } from '../../stdx/figures.js';
 import { namesText } from '../../stdx/wording.js';
 import type { Facts } from '../output/envelope.js';
+import { figureColumn } from '../output/figure-column.js';
 import { adviceLines, document, timeText } from '../output/lines.js';
 import { noteLines } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { showKey } from '../output/show-key.js';
-import { renderTable, rightColumn, type Column } from '../output/table.js';
+import { renderTable, type Column } from '../output/table.js';
 
 /** The reply to a query, and the encoding of its keys in the output. */
 export interface ShownHot {
@@ -75,6 +76,7 @@ function columnsOf(
     encoding === 'utf8'
       ? showKey(key, { bounded: bounded && !wide })
       : encodeKey(key, encoding).text;
+  const { reads, writes, share, limited, load } = HOT_FIGURES;
   const peak: Column<HotKeyView> = { title: 'PEAK AT', cell: (row) => timeText(row.peakAtMs ?? 0) };
   return [
     {
@@ -83,15 +85,10 @@ function columnsOf(
       role: (row) => (isHot(row) ? 'warn' : undefined),
     },
     { title: 'NAMESPACE', cell: (row) => row.namespace },
-    rightColumn('READS/S', (row) => formatRate(row.readsPerSecond)),
-    rightColumn('WRITES/S', (row) => formatRate(row.writesPerSecond)),
-    { ...rightColumn('SHARE', (row) => formatShare(row.share)), drop: 2 },
+    ...[reads, writes, share].map(figureColumn),
     { title: 'REPLICAS', cell: (row) => namesText(row.replicas), drop: 3 },
-    { ...rightColumn('LIMITED/S', (row) => formatRate(row.limitedPerSecond)), drop: 1 },
-    {
-      ...rightColumn('LOAD/S', (row) => formatRate(row.loadPerSecond)),
-      wide: !view.keys.some(hasLargeValues),
-    },
+    figureColumn(limited),
+    { ...figureColumn(load), drop: 0, wide: !view.keys.some(hasLargeValues) },
     ...(query.sinceMs === undefined ? [] : [peak]),
   ];
 }

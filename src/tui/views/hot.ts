@@ -1,4 +1,5 @@
 import { HOT_LIMITS } from '../../core/hot/hot-limits.js';
+import { HOT_FIGURES } from '../../wording/figure-columns.js';
 import {
   hasLargeValues,
   hotKeyText,
@@ -7,15 +8,14 @@ import {
   uncountedGroups,
 } from '../../wording/hot-text.js';
 import type { HotKeyView } from '../../core/hot/hot-views.js';
-import { formatShare } from '../../stdx/figures.js';
 import { keyText } from '../../stdx/inert-text.js';
 import { countOf, namesText } from '../../stdx/wording.js';
-import { formatClock, formatRate } from '../format.js';
+import { formatClock } from '../format.js';
 import { bodyArea } from '../layout.js';
 import { clean, joinFitting, span, type Line } from '../line.js';
 import { matches } from '../rows.js';
 import { shownFacts, type HotFacts, type State } from '../state.js';
-import { figureColumn, longTextColumn } from '../widgets/columns.js';
+import { figureColumn, longTextColumn, sharedColumn } from '../widgets/columns.js';
 import { drawTable, type Column } from '../widgets/table.js';
 import { listOf, ordered, sortsOf, type View } from './view.js';
 
@@ -54,7 +54,6 @@ export function hotRowText(state: State, id: string): string {
   return sorted(state).find((row) => row.id === id)?.text ?? id;
 }
 
-/** Ignores the reply to a query for the other span of time. */
 /** Returns the reply that the view shows: the latest keys or their peaks, as selected. */
 export function shownHot(state: State): HotFacts | undefined {
   const { hot } = shownFacts(state);
@@ -98,8 +97,7 @@ function emptyLine(state: State): Line {
 }
 
 function columnsOf({ peaks }: State, rows: readonly Row[]): readonly Column<Row>[] {
-  const rate = (id: string, value: (row: Row) => number): Column<Row> =>
-    figureColumn({ id, title: `${id.toUpperCase()}/S`, value, show: formatRate });
+  const { reads, writes, share, limited, load } = HOT_FIGURES;
   const peak = figureColumn<Row>({
     id: 'peak',
     title: 'PEAK AT',
@@ -109,19 +107,15 @@ function columnsOf({ peaks }: State, rows: readonly Row[]): readonly Column<Row>
   return [
     longTextColumn(rows, { id: 'key', max: 60, text: ({ text }) => text }),
     longTextColumn(rows, { id: 'namespace', max: 24, text: ({ namespace }) => namespace }),
-    rate('reads', ({ readsPerSecond }) => readsPerSecond),
-    rate('writes', ({ writesPerSecond }) => writesPerSecond),
-    figureColumn({ id: 'share', drop: 2, value: ({ share }) => share, show: formatShare }),
+    ...[reads, writes, share].map(sharedColumn),
     longTextColumn(rows, {
       id: 'replicas',
       max: 40,
       drop: 3,
       text: ({ replicas }) => namesText(replicas),
     }),
-    { ...rate('limited', ({ limitedPerSecond }) => limitedPerSecond), drop: 1 },
-    ...(rows.some(hasLargeValues)
-      ? [{ ...rate('load', (row) => row.loadPerSecond), drop: 1 }]
-      : []),
+    sharedColumn(limited),
+    ...(rows.some(hasLargeValues) ? [sharedColumn(load)] : []),
     ...(peaks ? [{ ...peak, min: 8, max: 8 }] : []),
   ];
 }

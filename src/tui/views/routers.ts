@@ -4,27 +4,24 @@ import {
   redisTrafficTexts,
 } from '../../core/views/redis-views.js';
 import {
-  cacheHitShare,
   routersText,
   routerStateText,
   routerText,
-  type RouterReport,
   type RouterView,
 } from '../../core/views/router-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { UNKNOWN } from '../../stdx/figures.js';
 import {
-  formatCount,
-  formatElapsed,
-  formatLatency,
-  formatShare,
-  UNKNOWN,
-} from '../../stdx/figures.js';
-import { formatRate } from '../format.js';
+  currentReport,
+  figuresOf,
+  REDIS_FIGURES,
+  ROUTER_FIGURES,
+} from '../../wording/figure-columns.js';
 import { bodyArea } from '../layout.js';
 import { clean, joinFitting, span, type Line } from '../line.js';
 import { matches } from '../rows.js';
 import { shownFacts, type State } from '../state.js';
-import { figureColumn, longTextColumn } from '../widgets/columns.js';
+import { longTextColumn, sharedColumn } from '../widgets/columns.js';
 import { drawTable, type Column } from '../widgets/table.js';
 import { listOf, ordered, sortsOf, type View } from './view.js';
 
@@ -93,49 +90,22 @@ function sorted(state: State): readonly RouterView[] {
   return ordered(rows, columnsOf(rows), place);
 }
 
-/** An id, a title, the priority with which the column is dropped, its value and its format. */
-type Figure = readonly [
-  id: string,
-  title: string,
-  drop: number,
-  value: (report: RouterReport) => number | undefined,
-  show: (value: number) => string,
-];
-
-const FIGURES: readonly Figure[] = [
-  ['clients', 'CLIENTS', 0, ({ clients }) => clients, formatCount],
-  ['reads', 'READS', 0, ({ reads }) => reads.perSecond, formatRate],
-  ['writes', 'WRITES', 0, ({ writes }) => writes.perSecond, formatRate],
-  ['rp99', 'R p99', 1, ({ reads }) => reads.p99Ms, formatLatency],
-  ['wp99', 'W p99', 2, ({ writes }) => writes.p99Ms, formatLatency],
-  ['cached', 'CACHED', 3, cacheHitShare, formatShare],
-  ['up', 'UP', 8, ({ uptimeMs }) => uptimeMs, formatElapsed],
-];
-
-const REDIS_FIGURES: readonly Figure[] = [
-  ['conns', 'CONNS', 6, ({ redis }) => redis?.connections, formatCount],
-  ['cmds', 'CMDS', 5, ({ redis }) => redis?.commandsPerSecond, formatRate],
-];
-
-function figureOf([id, title, drop, pick, show]: Figure): Column<RouterView> {
-  // The figures of a silent router are out of date.
-  const value = ({ state, report }: RouterView): number | undefined =>
-    state === 'silent' ? undefined : pick(report);
-  return figureColumn({ id, title, drop, value, show });
-}
-
 function columnsOf(rows: readonly RouterView[]): readonly Column<RouterView>[] {
   const redis = longTextColumn(rows, {
     id: 'redis',
     max: 40,
     text: ({ report }) => report.redis?.address ?? UNKNOWN,
   });
+  // The dashboard keeps these longer than the CLI does, and the rate of commands longest.
+  const redisFigures = figuresOf(REDIS_FIGURES, (row: RouterView) => currentReport(row)?.redis).map(
+    (figure, at) => ({ ...sharedColumn(figure), drop: 6 - at }),
+  );
   const hasRedis = rows.some(({ report }) => report.redis !== undefined);
   return [
     longTextColumn(rows, { id: 'router', max: 40, text: ({ report }) => routerText(report) }),
     longTextColumn(rows, { id: 'state', max: 12, text: routerStateText }),
     longTextColumn(rows, { id: 'version', max: 12, drop: 4, text: ({ report }) => report.release }),
-    ...FIGURES.map(figureOf),
-    ...(hasRedis ? [{ ...redis, drop: 7 }, ...REDIS_FIGURES.map(figureOf)] : []),
+    ...ROUTER_FIGURES.map(sharedColumn),
+    ...(hasRedis ? [{ ...redis, drop: 7 }, ...redisFigures] : []),
   ];
 }

@@ -1,5 +1,13 @@
 import { textWidth } from '../../host/text-width.js';
-import { UNKNOWN } from '../../stdx/figures.js';
+import {
+  formatCount,
+  formatElapsed,
+  formatLatency,
+  formatShare,
+  UNKNOWN,
+} from '../../stdx/figures.js';
+import type { Figure } from '../../wording/figure-columns.js';
+import { formatRate } from '../format.js';
 import { clean, span, type Line } from '../line.js';
 import type { Column } from './table.js';
 
@@ -76,4 +84,17 @@ export function figureColumn<Row>(figures: Figures<Row>): Column<Row> {
     return [figure === undefined ? span(UNKNOWN, 'dim') : span(show(figure))];
   };
   return { id, title, align: 'right', min: width, max: width, drop, cell, sort: value };
+}
+
+const FORMATS = {
+  count: formatCount,
+  rate: formatRate,
+  latency: formatLatency,
+  share: formatShare,
+  duration: formatElapsed,
+};
+
+/** Returns the column for a figure that the CLI shows too. */
+export function sharedColumn<Row>([id, title, unit, drop, value]: Figure<Row>): Column<Row> {
+  return figureColumn({ id, title: title.replace(/\/s$/, ''), drop, value, show: FORMATS[unit] });
 }
