@@ -106,7 +106,7 @@ class ChangingNode {
     } as unknown as LogReplicaOptions);
     this.#log.subscribe((view) => (this.#cluster.view = view));
     const fetch = () => Promise.resolve(this.#reports);
-    this.#topology = new TopologyAdmin({ ...parts, name: () => 'n1', fetch, recover: fetch });
+    this.#topology = new TopologyAdmin({ ...parts, fetch, recover: fetch });
     this.#repair = new RepairCycle({
       ...{ ...parts, times: { oldest: () => 0 }, hlc: { ownMs: () => 0 } },
       recovery: { isOver: () => true, report: () => undefined },

@@ -128,7 +128,7 @@ export class StatusCluster {
       events: this.events,
       others: { all: () => [] },
       upkeep: { dataFormat: () => 2 },
-      storage: () => Promise.resolve([]),
+      storeProperties: () => Promise.resolve([]),
       inspect: () => Promise.resolve(new Map()),
       // The admin calls use no other part.
     } as unknown as StatusCluster['parts'];
@@ -136,7 +136,6 @@ export class StatusCluster {
     const reports = new ClusterReports(parts);
     const topology = new TopologyAdmin({
       ...parts,
-      name: () => 'n1',
       fetch: async () => reportsIn(await reports.fetch([...this.#positions.keys()])),
       recover: () => Promise.resolve(),
     });

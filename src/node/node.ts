@@ -4,29 +4,27 @@ import { LIMITS } from '../core/limits.js';
 import type { ClusterMetadata, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
-import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
+import type { ClusterSettings } from '../core/settings.js';
 import { pause } from '../env/pause.js';
 import type { TaskGroup } from '../env/task-group.js';
 import { within } from '../env/within.js';
 import { namesText } from '../stdx/wording.js';
 import type { HashTree } from '../store/api/access.js';
-import { Sweeper } from '../store/api/open.js';
 import type { AdminService } from './admin/admin-service.js';
+import type { RestoreService } from './backup/restore-service.js';
 import type { EventLog } from './readiness/event-log.js';
 import { awaitedData, missingPeers } from './readiness/readiness-checks.js';
 import type { NodeReadiness } from './readiness/node-readiness.js';
 import type { BackupService } from './backup/backup-service.js';
-import { PART_METHOD } from './backup/part-messages.js';
-import { DroppedCleaner } from './cleanup/dropped-cleaner.js';
 import type { HintService } from './hints/hint-service.js';
 import { formatAddresses } from './membership/address-fact.js';
 import { ABSTAINS, FACT } from './membership/fact-names.js';
 import { dialledWithinMs } from './metadata/abstention.js';
 import type { AdminForwarder } from './reports/admin-forwarder.js';
 import { revoked } from './security/peer-rules.js';
-import { PeerSecurity } from './security/peer-security.js';
-import { ShutOut } from './security/shut-out.js';
-import type { MetadataService } from './services.js';
+import type { MetadataService, NodeContext } from './services.js';
+import { requireBackups } from './wiring/backup-services.js';
+import type { ClusterServices } from './wiring/cluster-services.js';
 import { enterCluster } from './wiring/enter-cluster.js';
 import type { NodeOptions } from './wiring/node-options.js';
 import { wireServices, type NodeServices } from './wiring/node-services.js';
@@ -50,28 +48,17 @@ export class KvNode {
   readonly events: EventLog;
   /** The node's background work. */
   readonly tasks: TaskGroup;
-  readonly #options: NodeOptions;
   readonly #opened: OpenedNode;
   readonly #services: NodeServices;
-  readonly #peerSecurity: PeerSecurity;
-  readonly #shutOut: ShutOut;
-  readonly #sweeper: Sweeper;
-  readonly #dropped: DroppedCleaner;
+  readonly #cluster: ClusterServices;
+  readonly #context: NodeContext;
   #clusterId: string;
-  #left: Promise<void> | undefined;
-  #stopped: Promise<void> | undefined;
-  #ended = false;
+  #announcedStop: Promise<void> | undefined;
+  #closing: Promise<void> | undefined;
+  #hasEnded = false;
   #abstaining: Promise<void> | undefined;
 
-  private constructor(given: NodeOptions, opened: OpenedNode) {
-    this.#peerSecurity = new PeerSecurity({
-      env: given.env,
-      events: opened.events,
-      metadata: () => this.#services.metadata.current()?.metadata,
-      isMember: opened.directory.plan.kind === 'member',
-    });
-    const options = { ...given, env: { ...given.env, transport: this.#peerSecurity.transport } };
-    this.#options = options;
+  private constructor(opened: OpenedNode) {
     this.#opened = opened;
     this.#clusterId = opened.directory.clusterId;
     this.nodeId = opened.directory.nodeId;
@@ -79,69 +66,27 @@ export class KvNode {
     this.events = opened.events;
     this.tasks = opened.tasks;
     this.readiness = opened.readiness;
-    this.#services = wireServices({
-      ...opened,
-      env: options.env,
+    this.#services = wireServices(opened, {
       clusterId: () => this.#clusterId,
-      clientReport: () => options.clientReport?.() ?? { clientStreams: 0 },
-      addresses: options.addresses,
-      startedRack: options.location.rack,
-      hintBytes: options.hintBytes,
-      redis: options.redis,
-      securityReport: () => this.#peerSecurity.report(),
-      handleAdmin: async (call, remainingMs) =>
-        call.method === PART_METHOD
-          ? await this.backups.handlePart(call.request)
-          : await (options.handleAdmin ?? refuseAdminCall)(call, remainingMs),
-      backupFiles: options.backupFiles,
-      measurePinned: options.measurePinned,
-      repairCycleMs: options.repairCycleMs,
-      scrubCycleMs: options.scrubCycleMs,
-      gossipIntervalMs: options.gossipIntervalMs,
-      end: (error) => {
-        this.#end(error);
-      },
-      endRefused: (error) => {
-        this.#end(error, () => opened.directory.starts.noteRefusal(error));
-      },
+      end: (error) => this.#end(error),
+      endRefused: (error) => this.#end(error, () => opened.directory.starts.noteRefusal(error)),
     });
-    this.#shutOut = new ShutOut({
-      tls: given.env.tls,
-      liveness: this.#services.membership,
-      fault: () => this.#peerSecurity.blockingFault(),
-    });
-    this.#dropped = new DroppedCleaner({
-      env: options.env,
-      tasks: opened.tasks,
-      store: opened.store,
-      view: () => this.#services.metadata.current(),
-    });
-    this.#sweeper = new Sweeper({
-      env: options.env,
-      tasks: opened.tasks,
-      store: opened.store,
-      hlc: opened.hlc,
-      expiry: opened.expiry,
-      isCompared: () => opened.hlc.isCompared(),
-      settings: () => this.#services.metadata.current()?.metadata.settings ?? DEFAULT_SETTINGS,
-    });
+    this.#cluster = this.#services.cluster;
+    this.#context = this.#cluster.node;
   }
 
   /**
    * Opens the data directory and enters the cluster. Resolves when its peers use the node.
    * @throws KvError if opening the directory, opening the store or joining fails
    */
-  static async start(given: NodeOptions): Promise<KvNode> {
+  static async start(options: NodeOptions): Promise<KvNode> {
     let node: KvNode | undefined;
-    // The clock and the store are created before the services that they query.
-    const services = (): NodeServices | undefined => node && node.#services;
-    const options = { ...given, env: { ...given.env, clients: () => services()?.clients } };
-    const opened = await openNode(options, services);
+    const opened = await openNode(options);
     try {
-      node = new KvNode(options, opened);
+      node = new KvNode(opened);
       await node.#introduce();
-      await node.#enter();
-      await node.#announce();
+      await node.#enterCluster();
+      await node.#announceStart();
       return node;
     } catch (error) {
       if (node === undefined) await opened.close();
@@ -160,15 +105,13 @@ export class KvNode {
   }
 
   /** Changes the security stage and revokes node certificates. */
-  get security(): NodeServices['security'] {
-    return this.#services.security;
+  get security(): ClusterServices['security'] {
+    return this.#cluster.security;
   }
 
   /** @throws KvError KV_USAGE on a node without access to backup directories */
   get backups(): BackupService {
-    const { backups } = this.#services;
-    if (backups === undefined) throw new KvError('KV_USAGE', 'this node makes no backups');
-    return backups;
+    return requireBackups(this.#services.backups);
   }
 
   /** Forwards admin calls to their target node. */
@@ -178,25 +121,25 @@ export class KvNode {
 
   /** What peer discovery and the Redis listener need of gossip. */
   get peers(): Pick<
-    NodeServices['membership'],
+    ClusterServices['membership'],
     'isAlone' | 'missesMembers' | 'setAddress' | 'setFact' | 'announce' | 'liveFacts'
   > {
-    return this.#services.membership;
+    return this.#cluster.membership;
   }
 
   /** Learns the metadata from a member that joined later than this node's epoch. */
-  get unknownPeers(): NodeServices['unknownPeers'] {
-    return this.#services.unknownPeers;
+  get unknownPeers(): ClusterServices['unknownPeers'] {
+    return this.#cluster.unknownPeers;
   }
 
   /** Writes the records of a backup. */
-  get restore(): NodeServices['restore'] {
-    return this.#services.restore;
+  get restore(): RestoreService {
+    return this.#services.data.restore;
   }
 
   /** The hints that this node stores for its peers. */
   get hints(): HintService {
-    return this.#services.hints;
+    return this.#services.data.hints;
   }
 
   /** The hash tree over this node's records, by slot. */
@@ -211,27 +154,27 @@ export class KvNode {
 
   /** Says why the node cannot yet stand in for another replica, if it cannot. */
   awaitedData(): string | undefined {
-    const { metadata, membership, repair } = this.#services;
+    const { metadata, membership } = this.#cluster;
     const view = metadata.current();
-    const { recovery } = repair.cycle.report();
+    const { recovery } = this.#services.repair.cycle.report();
     return view && awaitedData(view.metadata, { name: this.name, recovery }, membership);
   }
 
   /** Says why the node seems cut off from its data centre, if it does. */
   missingPeers(): string | undefined {
-    const { metadata, membership } = this.#services;
+    const { metadata, membership } = this.#cluster;
     const view = metadata.current();
     return view && missingPeers(view.metadata, this.name, membership);
   }
 
   /** Reads and changes the cluster metadata. */
   get metadata(): MetadataService {
-    return this.#services.metadata;
+    return this.#cluster.metadata;
   }
 
   /** Learns the metadata that a majority of the voters has applied. @throws KvError */
   syncWithVoters(remainingMs: number): Promise<void> {
-    return this.#services.metadata.syncWithVoters(remainingMs);
+    return this.#cluster.metadata.syncWithVoters(remainingMs);
   }
 
   /**
@@ -244,7 +187,7 @@ export class KvNode {
 
   /** The median of all nodes' clocks, as this node estimates it. Undefined without a reading. */
   commonWallMs(): number | undefined {
-    return this.#services.membership.commonWallMs();
+    return this.#cluster.membership.commonWallMs();
   }
 
   /** The cluster that this node belongs to. */
@@ -258,7 +201,7 @@ export class KvNode {
     remainingMs: number,
     done: (result: ClientResult | KvError) => void,
   ): void {
-    this.#services.coordinator.execute(request, remainingMs, done);
+    this.#services.data.coordinator.execute(request, remainingMs, done);
   }
 
   /** Returns one page of a scan. @throws KvError */
@@ -269,17 +212,17 @@ export class KvNode {
   /** Rejects new work and notifies peers, while in-flight work continues. Idempotent. */
   async leave(): Promise<void> {
     this.readiness.drain();
-    this.#services.hints.stop();
+    this.#services.data.hints.stop();
     this.#publishSequence();
-    this.#left ??= this.#services.membership.announceStopping(ANNOUNCE_MS);
-    await this.#left;
+    this.#announcedStop ??= this.#cluster.membership.announceStopping(ANNOUNCE_MS);
+    await this.#announcedStop;
   }
 
   /** Calls `leave`, waits up to 10 s for in-flight work, and stops. */
   async drain(): Promise<void> {
     await this.leave();
-    const { budget } = this.#services;
-    const { clock } = this.#options.env;
+    const { budget } = this.#services.data;
+    const { clock } = this.#context;
     const deadlineMs = clock.monotonicMs() + LIMITS.drainMs;
     while (budget.usedBytes > 0 && clock.monotonicMs() < deadlineMs) {
       await pause(clock, DRAIN_STEP_MS);
@@ -292,12 +235,13 @@ export class KvNode {
    * Idempotent.
    */
   async stop(): Promise<void> {
-    this.#stopped ??= this.#close();
-    await this.#stopped;
+    this.#closing ??= this.#close();
+    await this.#closing;
   }
 
+  /** Records this boot before any peer hears of it, and lets the peers refuse a copy or an image. */
   async #introduce(): Promise<void> {
-    const { dispatch, hello, introduction, membership } = this.#services;
+    const { hello, introduction, membership } = this.#cluster;
     const { starts, peers } = this.#opened.directory;
     const { boot, nonce, sequence, history } = hello();
     await starts.noteStart(
@@ -305,15 +249,16 @@ export class KvNode {
       peers.seen.values(),
     );
     if (starts.abstains()) membership.setFact(FACT.votes, ABSTAINS);
-    this.#options.env.transport.start(dispatch, hello);
-    const { intent } = this.#options;
+    this.#context.transport.start(this.#services.dispatch, hello);
+    const { intent } = this.#opened.options;
     await introduction.run(intent.kind === 'join' ? intent.seeds : []);
   }
 
-  async #enter(): Promise<void> {
-    const { env, addresses, intent, vnodes, initialNodes } = this.#options;
-    const { membership, metadata } = this.#services;
-    const descriptor = this.#descriptor();
+  async #enterCluster(): Promise<void> {
+    const env = this.#context;
+    const { addresses, intent, vnodes, initialNodes, onWaiting } = this.#opened.options;
+    const { membership, metadata } = this.#cluster;
+    const descriptor = this.#describeSelf();
     const directory = this.#opened.directory;
     this.#clusterId = await enterCluster({
       env,
@@ -323,21 +268,22 @@ export class KvNode {
       descriptor,
       vnodes,
       initialNodes,
-      onWaiting: this.#options.onWaiting,
+      onWaiting,
     });
     const view = metadata.current();
     if (view === undefined)
       throw new KvError('KV_NOT_READY', 'the node does not belong to a cluster');
     membership.setMembers(view.metadata);
-    this.#note(view.metadata);
+    this.#followMetadata(view.metadata);
     metadata.subscribe((next) => {
       membership.setMembers(next.metadata);
-      this.#note(next.metadata);
+      this.#followMetadata(next.metadata);
     });
     membership.setFact(FACT.address, formatAddresses(addresses));
     membership.setFact(FACT.release, env.facts.release);
     membership.start();
-    // Only a restart corrects the number downwards, so that one new node cannot end the wait early.
+    // A new cluster accepts no writes until it has `initialNodes` members. Only a restarted member
+    // may lower that number, so that one misconfigured new node cannot end the wait early.
     const isLower = (initialNodes ?? 0) < (view.metadata.initialNodes ?? 0);
     metadata.start(
       descriptor,
@@ -349,19 +295,7 @@ export class KvNode {
       () => this.#refreshFacts(),
     );
     await this.#startClock(view.metadata.settings);
-    this.#services.clients.start();
-    this.#sweeper.start();
-    this.#dropped.start();
-    this.#services.hints.start();
-    this.#services.serial.start();
-    this.#services.repair.start();
-    this.#services.topology.start();
-    this.#services.storage.clearing.start();
-    this.#services.storage.scrubber.start();
-    const { store } = this.#opened;
-    if (this.#options.countsKeys === true)
-      this.tasks.spawn('key count', () => store.counts.count(store, env, this.tasks.signal));
-    this.#services.backups?.start();
+    this.#startWork();
     this.#checkPeersAccept();
     this.readiness.ready();
     metadata.resume();
@@ -372,29 +306,50 @@ export class KvNode {
       );
   }
 
-  /** The operator may stop the next node as soon as this one is ready. */
-  async #announce(): Promise<void> {
+  /** Starts the background work, which takes timestamps and therefore needs the hybrid clock. */
+  #startWork(): void {
+    const { clients, data, repair, topology, storage, backups } = this.#services;
+    const { store, options, tasks } = this.#opened;
+    clients.start();
+    storage.sweeper.start();
+    storage.dropped.start();
+    data.hints.start();
+    data.serial.start();
+    repair.start();
+    topology.start();
+    storage.clearing.start();
+    storage.scrubber.start();
+    if (options.countsKeys === true)
+      tasks.spawn('key count', () => store.counts.count(store, this.#context, tasks.signal));
+    backups?.start();
+  }
+
+  /**
+   * Waits until the peers use this node. The operator may stop the next node as soon as this one
+   * is ready, and peers that still avoided this one would then lack a quorum.
+   */
+  async #announceStart(): Promise<void> {
     this.readiness.setAnnouncing(true);
-    const { membership } = this.#services;
+    const { membership } = this.#cluster;
     const failed = await membership.announceStart(this.tasks.signal);
     // An image or a copy takes no clients while members that it does not know may still turn up.
     const confirmMs = dialledWithinMs(membership) + CONFIRM_MS;
-    if (this.#abstaining) await within(this.#options.env.clock, confirmMs, this.#abstaining);
+    if (this.#abstaining) await within(this.#context.clock, confirmMs, this.#abstaining);
     this.readiness.setAnnouncing(false);
     const failure = this.readiness.failure();
-    if (this.#ended && failure !== undefined) throw failure;
+    if (this.#hasEnded && failure !== undefined) throw failure;
     if (failed.length > 0)
-      this.#options.env.log.warn(
+      this.#context.log.warn(
         `serving without a working link to and from ${namesText(failed)}: check the status before you stop another node`,
       );
   }
 
   async #regainVote(): Promise<void> {
     const { signal } = this.tasks;
-    await this.#services.metadata.regainVote(signal);
+    await this.#cluster.metadata.regainVote(signal);
     if (signal.aborted) return;
     await this.#opened.directory.starts.endAbstention();
-    this.#services.membership.setFact(FACT.votes, 'counted');
+    this.#cluster.membership.setFact(FACT.votes, 'counted');
     const message = 'takes part in metadata decisions again: its metadata is confirmed';
     this.events.emit({ kind: 'metadata', severity: 'info', message });
   }
@@ -404,59 +359,60 @@ export class KvNode {
    * otherwise spread to timestamps, ceilings and every other node's hybrid clock.
    */
   async #startClock({ clockSkewMaxMs }: ClusterSettings): Promise<void> {
-    const comparison = this.#services.membership.clockComparison(clockSkewMaxMs);
+    const comparison = this.#cluster.membership.clockComparison(clockSkewMaxMs);
     this.readiness.waitFor('a clock comparison with its peers');
     const unsubscribe = this.readiness.subscribe(() => {
       comparison.stop();
     });
     const compared = await comparison.run();
     // A failed node skips the pull so that it exits immediately.
-    if (this.readiness.failure() === undefined) await this.#services.metadata.syncWithPeers();
+    if (this.readiness.failure() === undefined) await this.#cluster.metadata.syncWithPeers();
     unsubscribe();
     const failure = this.readiness.failure();
     if (failure !== undefined) throw failure;
     this.#checkPeersAccept();
-    if (this.#shutOut.isRevoked()) throw revoked(this.name);
-    if (!compared) this.#options.env.log.warn('too few peers responded to verify the local clock');
+    if (this.#cluster.shutOut.isRevoked()) throw revoked(this.name);
+    if (!compared) this.#context.log.warn('too few peers responded to verify the local clock');
     await this.#opened.hlc.start();
   }
 
-  #descriptor(): NodeDescriptor {
-    const { location, addresses, env } = this.#options;
+  #describeSelf(): NodeDescriptor {
+    const { location, addresses } = this.#opened.options;
     const { nodeId, name } = this;
-    return { nodeId, name, ...location, addresses, release: env.facts.release };
+    return { nodeId, name, ...location, addresses, release: this.#context.facts.release };
   }
 
   #refreshFacts(): void {
     this.#publishSequence();
     this.#checkPeersAccept();
-    this.#services.membership.setFull(this.#opened.disk.fullness() !== undefined);
+    this.#cluster.membership.setFull(this.#opened.reserve.fullness() !== undefined);
   }
 
   /** Every member merges and stores each changed fact, so a large cluster refreshes less often. */
   #refreshMs(): number {
-    const members = this.#services.metadata.current()?.metadata.members.length ?? 1;
+    const members = this.#cluster.metadata.current()?.metadata.members.length ?? 1;
     return REFRESH_MS * Math.ceil(members / GOSSIP_LIMITS.membersPerSequenceSecond);
   }
 
+  /** Takes the node out of service while its peers refuse its certificate. */
   #checkPeersAccept(): void {
-    const members = this.#services.metadata.current()?.metadata.members ?? [];
+    const members = this.#cluster.metadata.current()?.metadata.members ?? [];
     const peers = members.map(({ nodeId }) => nodeId).filter((nodeId) => nodeId !== this.nodeId);
-    this.readiness.setShutOut(this.#shutOut.reason(peers));
+    this.readiness.setShutOut(this.#cluster.shutOut.reason(peers));
   }
 
   /** Gossips the durable sequence so that peers can detect a rolled-back disk. */
   #publishSequence(): void {
-    this.#services.membership.setFact(FACT.sequence, String(this.#opened.store.sequence()));
+    this.#cluster.membership.setFact(FACT.sequence, String(this.#opened.store.sequence()));
   }
 
   /** Handles a fatal error: the node stops serving immediately, and exits after `note`. */
   #end(error: KvError, note?: () => Promise<void>): void {
-    if (this.#ended) return;
-    this.#ended = true;
-    const why = this.#services.departure.endOf(error) ?? error;
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    const why = this.#cluster.departure.endOf(error) ?? error;
     this.readiness.fail(why);
-    const { env } = this.#options;
+    const env = this.#context;
     if (note === undefined) env.fatal(why);
     else
       this.tasks.spawn('refusal note', () =>
@@ -468,12 +424,12 @@ export class KvNode {
       );
   }
 
-  #note(metadata: ClusterMetadata): void {
-    this.#peerSecurity.applied();
+  #followMetadata(metadata: ClusterMetadata): void {
+    this.#cluster.peerSecurity.applied();
     this.readiness.setMaintained(metadata.maintenance?.includes(this.nodeId) === true);
-    this.#services.departure.note(metadata);
+    this.#cluster.departure.note(metadata);
     const isLastStep = metadata.plan?.step === 'read-new';
-    this.readiness.setNotice('leaving', isLastStep && this.#services.departure.isLeaving);
+    this.readiness.setNotice('leaving', isLastStep && this.#cluster.departure.isLeaving);
   }
 
   /** Shuts down in four phases. Each uses what a later one closes, which fixes their order. */
@@ -492,18 +448,19 @@ export class KvNode {
 
   /** Before the wait: closing the links fails the calls in flight, so no task waits for a peer. */
   async #disconnect(): Promise<void> {
-    const { membership, metadata, serial, coordinator } = this.#services;
+    const { membership, metadata } = this.#cluster;
+    const { serial, coordinator } = this.#services.data;
     membership.stop();
     metadata.stop();
     serial.close();
     coordinator.close();
-    await this.#options.env.transport.close();
+    await this.#context.transport.close();
   }
 
   /** While the store is open, because tasks save their positions and what they know of peers. */
   async #awaitWork(): Promise<void> {
-    await this.#services.peerMemory.close();
-    await this.#services.membership.idle();
+    await this.#cluster.peerMemory.close();
+    await this.#cluster.membership.idle();
     await this.tasks.idle();
   }
 
@@ -515,8 +472,4 @@ export class KvNode {
     else this.#opened.hlc.stop();
     await this.#opened.close();
   }
-}
-
-function refuseAdminCall(): Promise<never> {
-  return Promise.reject(new KvError('KV_NOT_READY', 'this node does not accept forwarded calls'));
 }

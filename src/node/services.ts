@@ -3,15 +3,34 @@ import type { AdminCall, DataReply, DataRequest } from '../core/messages.js';
 import type { MetadataChange, NodeAddresses, NodeId } from '../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../core/metadata/cluster-view.js';
 import type { Requester } from '../core/security/requester.js';
+import type { EventSink } from '../core/views/event-views.js';
 import type { GossipActivity } from '../core/views/gossip-views.js';
 import type { LinkFailureView } from '../core/views/link-failures.js';
 import type { LivenessState, PeerLivenessView } from '../core/views/node-views.js';
+import type { NodeEnv } from '../env/env.js';
+import type { TaskGroup } from '../env/task-group.js';
 import type { PeerLink } from '../env/transport.js';
 
 /**
  * The interfaces between node services. Each is implemented in one folder and wired in
  * `wiring/`. Through them, a service can also call one in a higher layer.
  */
+
+/**
+ * What most services of a node need. The wiring passes it whole, and every other dependency by
+ * name. No service uses one of these names for anything else.
+ */
+export interface NodeContext extends NodeEnv {
+  readonly ownId: NodeId;
+  /** The name of this node. */
+  readonly name: string;
+  readonly metadata: MetadataService;
+  readonly liveness: LivenessService;
+  readonly peers: PeerDirectory;
+  readonly readiness: Readiness;
+  readonly events: EventSink;
+  readonly tasks: TaskGroup;
+}
 
 /** The authoritative cluster state, up to the epoch that this node has applied (node/metadata). */
 export interface MetadataService {

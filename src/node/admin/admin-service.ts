@@ -84,14 +84,14 @@ export interface AdminServiceParts {
   /** Admin operations on the local store. */
   readonly upkeep: StorageAdmin;
   /** Manual repair jobs on this node. */
-  readonly repairs: RepairJobs;
+  readonly repairJobs: RepairJobs;
   /** Admin operations that change the ring. */
   readonly topology: TopologyAdmin;
   readonly hot: HotKeys;
   /** The routers that report to this node. */
   readonly routers: RouterTable;
   /** Statistics of the local store. */
-  readonly storage: () => Promise<NodeDetailView['storage']>;
+  readonly storeProperties: () => Promise<NodeDetailView['storage']>;
 }
 
 /** Serves the admin API for the whole cluster, from this node's point of view. */
@@ -227,7 +227,7 @@ export class AdminService {
       seenBy: members
         .filter((one) => one !== member)
         .map((one) => livenessSeenBy(context, one, nodeId)),
-      storage: node.viewing ? await this.#parts.storage() : [],
+      storage: node.viewing ? await this.#parts.storeProperties() : [],
     };
   }
 
@@ -265,18 +265,18 @@ export class AdminService {
    * @throws KvError KV_USAGE, KV_OVERLOADED, KV_STORE_FAILED
    */
   async repair(call: RepairCall): Promise<RepairResult> {
-    const { name: node, repairs } = this.#parts;
+    const { name: node, repairJobs } = this.#parts;
     switch (call.action) {
       case 'plan':
-        return { node, plan: await repairs.plan(call.scope), jobs: [] };
+        return { node, plan: await repairJobs.plan(call.scope), jobs: [] };
       case 'start': {
-        const { plan, job } = await repairs.start(call.scope);
+        const { plan, job } = await repairJobs.start(call.scope);
         return { node, plan, jobs: [job] };
       }
       case 'jobs':
-        return { node, plan: undefined, jobs: await repairs.list(call.job) };
+        return { node, plan: undefined, jobs: await repairJobs.list(call.job) };
       case 'cancel':
-        return { node, plan: undefined, jobs: await repairs.cancel(call.job) };
+        return { node, plan: undefined, jobs: await repairJobs.cancel(call.job) };
     }
   }
 

@@ -38,7 +38,7 @@ export interface PartEnv extends PacerEnv {
   readonly ownId: NodeId;
   readonly name: string;
   readonly log: Logger;
-  readonly audit: NodeEnv['audit'];
+  readonly audit?: NodeEnv['audit'];
   readonly files: BackupFiles;
   readonly records: PartRecordFile;
   readonly metadata: Pick<MetadataService, 'current'>;

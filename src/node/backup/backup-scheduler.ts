@@ -30,7 +30,7 @@ export interface SchedulerEnv {
   readonly ownId: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
-  readonly audit: NodeEnv['audit'];
+  readonly audit?: NodeEnv['audit'];
   readonly files: Pick<BackupFiles, 'newId'>;
   readonly metadata: Pick<MetadataService, 'current' | 'change' | 'subscribe'>;
   readonly liveness: Pick<LivenessService, 'stateOf'>;

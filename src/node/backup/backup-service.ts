@@ -7,14 +7,13 @@ import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { Requester } from '../../core/security/requester.js';
-import type { Disk } from '../../env/storage.js';
 import { TaskGroup } from '../../env/task-group.js';
 import { withinOrFail } from '../../env/within.js';
 import { assert } from '../../stdx/assert.js';
 import { joinedView } from '../joined-view.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
 import type { AdminForwarder } from '../reports/admin-forwarder.js';
-import type { PeerDirectory } from '../services.js';
+import type { NodeContext } from '../services.js';
 import { BackupJob, type JobEnv, type JobSpec } from './backup-job.js';
 import type { BackupPart } from './backup-part.js';
 import { BackupScheduler, type SchedulerEnv } from './backup-scheduler.js';
@@ -39,16 +38,12 @@ const POLL_MS = 5000;
 const STOP_MS = 5000;
 const JOBS_KEPT = 8;
 
-export type BackupEnv = Omit<
-  PartServerEnv,
-  'call' | 'records' | 'isDriving' | 'takeOver' | 'tasks'
-> &
-  Omit<JobEnv, 'call'> &
-  Omit<SchedulerEnv, 'begin' | 'isBusy' | 'jobOf' | 'isContinued' | 'tasks'> & {
-    readonly dataDisk: Pick<Disk, 'readFile' | 'replaceFile'>;
-    readonly peers: PeerDirectory;
-    readonly forwarder: Pick<AdminForwarder, 'forward'>;
-  };
+export interface BackupEnv
+  extends NodeContext, Pick<PartServerEnv, 'files' | 'seal' | 'unfit' | 'persistedHold'> {
+  readonly settle: JobEnv['settle'];
+  readonly refusal: SchedulerEnv['refusal'];
+  readonly forwarder: Pick<AdminForwarder, 'forward'>;
+}
 
 /** Serves backup calls from clients and backup steps from peers. */
 export class BackupService {
@@ -67,7 +62,7 @@ export class BackupService {
     this.#parts = new PartServer({
       ...this.#env,
       tasks,
-      records: new PartRecordFile(env.dataDisk),
+      records: new PartRecordFile(env.disk),
       isDriving: () => this.#jobOf(undefined)?.isRunning === true,
       takeOver: (part, driverTerm) => this.#takeOver(part, driverTerm),
     });

@@ -43,7 +43,7 @@ export interface ChangeDriverOptions {
   readonly puller: LogPuller;
   readonly caller: VoterCaller;
   readonly broadcaster: CommitBroadcaster;
-  readonly directory: PeerDirectory;
+  readonly peers: PeerDirectory;
   readonly liveness: LivenessService;
 }
 
@@ -127,8 +127,8 @@ export class ChangeDriver {
    * change.
    */
   lastFailure(): KvError {
-    const { directory } = this.#options;
-    if (this.#lastFailure !== undefined) return noMajority(this.#lastFailure, directory);
+    const { peers } = this.#options;
+    if (this.#lastFailure !== undefined) return noMajority(this.#lastFailure, peers);
     return new KvError('KV_NO_VOTER_MAJORITY', 'timed out waiting for a majority of voters', {
       hints: ['kv status'],
     });
@@ -179,7 +179,7 @@ export class ChangeDriver {
     { metadata }: ClusterView,
     { change }: MetadataEntry,
   ): Promise<void> {
-    const { self: ownId, directory: peers, liveness, log } = this.#options;
+    const { self: ownId, peers, liveness, log } = this.#options;
     const notice = await admitFormat({ ownId, peers, liveness }, metadata, {
       format: formatOf(change),
       by,

@@ -16,7 +16,7 @@ export interface CommitBroadcasterOptions {
   readonly self: NodeId;
   readonly buggify: Buggify;
   readonly log: Logger;
-  readonly directory: PeerDirectory;
+  readonly peers: PeerDirectory;
   readonly liveness: LivenessService;
 }
 
@@ -70,10 +70,10 @@ export class CommitBroadcaster {
   }
 
   async #sendTo(nodeId: NodeId, entry: MetadataEntry, history: LogHistory): Promise<boolean> {
-    const { directory, log, buggify } = this.#options;
+    const { peers, log, buggify } = this.#options;
     if (buggify('metadata.forgetful-broadcaster')) return false;
     try {
-      const reply = await directory
+      const reply = await peers
         .linkTo(nodeId)
         ?.meta({ kind: 'learn', entry, history }, LIMITS.metadataLearnMs);
       return reply?.kind === 'ok';

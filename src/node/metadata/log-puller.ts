@@ -29,7 +29,7 @@ export interface LogPullerOptions {
   readonly random: Random;
   readonly log: Logger;
   readonly metrics: Metrics;
-  readonly directory: PeerDirectory;
+  readonly peers: PeerDirectory;
   readonly liveness: LivenessService;
   /** Called when an admitted peer sends entries in a format that this node does not support. */
   readonly onFatal: (error: KvError) => void;
@@ -155,8 +155,8 @@ export class LogPuller {
 
   /** Returns whether the peer replied. */
   async #tryPull(source: NodeId, timeoutMs: number): Promise<boolean> {
-    const { directory, log } = this.#options;
-    const link = directory.linkTo(source);
+    const { peers, log } = this.#options;
+    const link = peers.linkTo(source);
     if (link === undefined) return false;
     try {
       await this.pullFrom(link, timeoutMs);

@@ -34,7 +34,7 @@ export interface LogRecoveryParts extends ClusterClocks {
   readonly puller: LogPuller;
   readonly caller: VoterCaller;
   readonly broadcaster: CommitBroadcaster;
-  readonly directory: PeerDirectory;
+  readonly peers: PeerDirectory;
 }
 
 /** The nodes that must agree to a recovery, and the new voters. */
@@ -118,7 +118,7 @@ export async function decideUnanimously(
         return unreachable(phase);
     }
     const delayMs = Math.min(backoff.nextMs(), leftMs());
-    if (delayMs <= 0) throw notAll(end, parts.directory);
+    if (delayMs <= 0) throw notAll(end, parts.peers);
     await pause(clock, delayMs);
   }
 }
@@ -141,9 +141,9 @@ async function ballot(
   return await runBallot(proposal, (voter, request) => caller.call(voter, request, timeoutMs));
 }
 
-function notAll({ proposal, sentAccepts }: RoundEnd, directory: PeerDirectory): KvError {
+function notAll({ proposal, sentAccepts }: RoundEnd, peers: PeerDirectory): KvError {
   const silent = explainVoters(proposal).filter(({ responds }) => !responds);
-  const list = silent.map(({ nodeId, state }) => `${directory.nameOf(nodeId)} ${state}`);
+  const list = silent.map(({ nodeId, state }) => `${peers.nameOf(nodeId)} ${state}`);
   return new KvError(
     'KV_NO_VOTER_MAJORITY',
     `all live nodes must agree to the new voters: ${namesText(list, { separator: ', ' }) || 'a competing proposal won'}`,

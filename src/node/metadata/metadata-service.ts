@@ -44,7 +44,7 @@ export interface LogServiceOptions {
   /** The node was rolled back, and does not vote until `regainVote` resolves. */
   readonly abstains?: boolean | undefined;
   readonly newerPeer?: LogReplicaOptions['newerPeer'];
-  readonly directory: PeerDirectory;
+  readonly peers: PeerDirectory;
   readonly liveness: LivenessService;
   readonly events: EventSink;
   readonly readiness: Pick<Readiness, 'fail' | 'refusesToVote'>;
@@ -77,16 +77,16 @@ export class LogService implements MetadataService {
   #ended = false;
 
   constructor(options: LogServiceOptions) {
-    const { env, self, directory, liveness, readiness } = options;
+    const { env, self, peers, liveness, readiness } = options;
     const log = env.log.child('metadata');
     const onFailed = (error: KvError): void => readiness.fail(error);
     const onFatal = (error: KvError): void => this.#end(error);
     this.#options = options;
-    this.claims = new NameClaims(env.clock, directory);
+    this.claims = new NameClaims(env.clock, peers);
     this.#logReplica = new LogReplica({ ...options, ...env, onFailed, onFatal });
     const logReplica = this.#logReplica;
     const tasks = (this.#tasks = new TaskGroup(env.clock));
-    const parts = { ...env, log, tasks, self, directory, liveness, readiness, logReplica, onFatal };
+    const parts = { ...env, log, tasks, self, peers, liveness, readiness, logReplica, onFatal };
     this.#puller = new LogPuller(parts);
     const caller = new VoterCaller(parts);
     const broadcaster = new CommitBroadcaster(parts);

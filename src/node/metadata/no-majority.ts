@@ -9,9 +9,9 @@ import { explainVoters } from './proposer.js';
  * Builds the error for a change that did not reach a majority, listing each voter's state. The
  * outcome is unknown if accepts were sent, because a later proposer may commit the entry.
  */
-export function noMajority({ proposal, sentAccepts }: RoundEnd, directory: PeerDirectory): KvError {
+export function noMajority({ proposal, sentAccepts }: RoundEnd, peers: PeerDirectory): KvError {
   const voters = explainVoters(proposal)
-    .map((voter) => ({ ...voter, name: directory.nameOf(voter.nodeId) }))
+    .map((voter) => ({ ...voter, name: peers.nameOf(voter.nodeId) }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   const responding = voters.filter((voter) => voter.responds).length;
   const list = voters
@@ -19,7 +19,7 @@ export function noMajority({ proposal, sentAccepts }: RoundEnd, directory: PeerD
     .join(', ');
   // A voter that refuses the link is running, so replacing it would fork the metadata.
   const isRefused = voters.some(({ nodeId }) => {
-    const failure = directory.linkTo(nodeId)?.failure();
+    const failure = peers.linkTo(nodeId)?.failure();
     return isRefusal(failure && linkFailureOf(failure.error));
   });
   return new KvError(

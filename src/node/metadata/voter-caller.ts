@@ -12,7 +12,7 @@ import type { VoterReply } from './proposer.js';
 export interface VoterCallerOptions {
   readonly self: NodeId;
   readonly logReplica: LogReplica;
-  readonly directory: PeerDirectory;
+  readonly peers: PeerDirectory;
   readonly liveness: LivenessService;
   readonly readiness: Pick<Readiness, 'refusesToVote'>;
 }
@@ -28,10 +28,10 @@ export class VoterCaller {
   }
 
   async call(voter: NodeId, request: VoteRequest, timeoutMs: number): Promise<VoterReply> {
-    const { self, logReplica, directory } = this.#options;
+    const { self, logReplica, peers } = this.#options;
     try {
       if (voter === self) return toVoterReply(await this.#voteHere(request));
-      const link = directory.linkTo(voter);
+      const link = peers.linkTo(voter);
       if (link === undefined) return { kind: 'silent', reason: 'address unknown' };
       const message = { ...request, history: logReplica.history() };
       const reply = await link.meta(message, timeoutMs);

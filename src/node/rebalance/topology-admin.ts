@@ -85,7 +85,7 @@ export interface TopologyAdminParts {
   /** Replaces the voters. The whole electorate must agree. */
   readonly recover: (request: RecoveryRequest, remainingMs: number) => Promise<unknown>;
   /** The name of this node. */
-  readonly name: () => string;
+  readonly name: string;
 }
 
 /** A request that is carried out through ordinary log entries. */
@@ -315,7 +315,7 @@ export class TopologyAdmin {
     const isRunning = state.plan?.id === this.#current().metadata.plan?.id;
     const progress = isRunning ? this.progress(reports) : undefined;
     return {
-      viewedFrom: this.#parts.name(),
+      viewedFrom: this.#parts.name,
       cluster: state.clusterName,
       epoch: state.epoch,
       ...plannedViews(state, { stateOf, progress, reportOf: (nodeId) => reports.get(nodeId) }),
@@ -487,7 +487,7 @@ function halfDone(
 function refuseShutOut(nodeIds: readonly NodeId[], { peers, name }: TopologyAdminParts): void {
   for (const nodeId of nodeIds) {
     const error = peers.linkTo(nodeId)?.failure()?.error;
-    const failure = error && linkFailureOf(error, name());
+    const failure = error && linkFailureOf(error, name);
     if (failure === undefined || failure.cause === 'other-history') continue;
     if (faultOf(failure) !== 'own' && faultOf(failure) !== 'either') continue;
     const to = peers.nameOf(nodeId);

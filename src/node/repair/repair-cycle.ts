@@ -27,7 +27,7 @@ export interface RepairCycleParts extends RepairSchedulerParts {
   readonly events: EventSink;
   /** During recovery, only repairs made after the data loss count. */
   readonly recovery: Recovery;
-  readonly metrics: RepairMetrics;
+  readonly counters: RepairMetrics;
   readonly tasks: TaskGroup;
 }
 
@@ -179,11 +179,11 @@ export class RepairCycle {
   }
 
   #count(end: Exclude<GroupRepairEnd, 'alone'>): void {
-    const { metrics } = this.#parts;
-    metrics.ranges.inc();
-    metrics.sent.inc(end.sent);
-    metrics.sentBytes.inc(end.sentBytes);
-    metrics.dropped.inc(end.dropped);
+    const { counters } = this.#parts;
+    counters.ranges.inc();
+    counters.sent.inc(end.sent);
+    counters.sentBytes.inc(end.sentBytes);
+    counters.dropped.inc(end.dropped);
   }
 
   #succeeded(progress: RepairProgress): void {
@@ -193,9 +193,9 @@ export class RepairCycle {
   }
 
   #failed(progress: RepairProgress | undefined, error: KvError): void {
-    const { clock, metrics, log, tasks } = this.#parts;
+    const { clock, counters, log, tasks } = this.#parts;
     if (tasks.isStopping()) return;
-    metrics.failures.inc();
+    counters.failures.inc();
     log.debug('a repair failed and will be retried', { error });
     if (progress === undefined) return;
     progress.againMs = clock.monotonicMs() + REPAIR_LIMITS.againMs;

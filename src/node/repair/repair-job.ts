@@ -35,7 +35,7 @@ export interface RepairJobParts extends JobSaverParts {
   readonly store: Pick<RepairStore, 'counts'>;
   readonly events: EventSink;
   readonly repairs: GroupRepairs;
-  readonly metrics: RepairMetrics;
+  readonly counters: RepairMetrics;
   readonly tasks: TaskGroup;
 }
 
@@ -232,7 +232,7 @@ export class RepairJob {
         if (this.#isStopped()) return undefined;
         this.#progress.stuck(`${at}: ${error.message}`);
         this.#saver.soon();
-        this.#parts.metrics.failures.inc();
+        this.#parts.counters.failures.inc();
         // The owners are unlikely to return before the next attempt.
         if (error.code === 'KV_UNAVAILABLE') break;
       }
@@ -286,22 +286,22 @@ export class RepairJob {
   }
 
   #count(end: GroupRepairEnd, isLast: boolean): GroupOutcome {
-    const { metrics, metadata, peers } = this.#parts;
+    const { counters, metadata, peers } = this.#parts;
     if (end === 'alone') {
       // An empty cluster has nothing to repair.
       if (metadata.current()?.metadata.opened !== true) return 'empty';
       throw new KvError('KV_UNAVAILABLE', 'only one of the owners is alive');
     }
-    metrics.sent.inc(end.sent);
-    metrics.sentBytes.inc(end.sentBytes);
-    metrics.dropped.inc(end.dropped);
+    counters.sent.inc(end.sent);
+    counters.sentBytes.inc(end.sentBytes);
+    counters.dropped.inc(end.dropped);
     for (const [nodeId, refusal] of end.refusals) {
       // Retry for a node that may only be starting. A full or failed disk would outlast the
       // retries.
       if (!isLast && refusal.code === 'KV_NOT_READY') throw refusal;
       this.#progress.lacks(peers.nameOf(nodeId));
     }
-    metrics.ranges.inc();
+    counters.ranges.inc();
     return end;
   }
 

@@ -21,7 +21,7 @@ export interface ScanReplicaParts extends Pick<PageReadParts, 'heal'> {
   readonly store: Store;
   readonly metadata: MetadataService;
   readonly serial: { unsettled(): Promise<Iterable<Lane>> };
-  readonly recovery: () => Pick<Recovery, 'hasLost'>;
+  readonly recovery: Pick<Recovery, 'hasLost'>;
   readonly clients: () => ClientLoad;
 }
 
@@ -86,7 +86,7 @@ export class ScanReplica {
   }
 
   #awaitsRecovery(id: number, run: SlotRun): boolean {
-    if (!this.#parts.recovery().hasLost(id, [run])) return false;
+    if (!this.#parts.recovery.hasLost(id, [run])) return false;
     const view = this.#parts.metadata.current();
     const namespace = view?.metadata.namespaces.find((one) => one.id === id);
     // Nobody can restore the range of a sole owner.

@@ -62,7 +62,7 @@ export interface AcceptorParts {
   readonly clock: Clock;
   readonly hlc: HlcService;
   readonly store: Pick<Store, 'scan' | 'sequence'>;
-  readonly disk: Pick<DiskReserve, 'refuse'>;
+  readonly reserve: Pick<DiskReserve, 'refuse'>;
   readonly events: EventSink;
   readonly state: StateStore;
   readonly lanes: Lanes;
@@ -383,7 +383,7 @@ export class Acceptor {
   }
 
   #requireSpace(use: SpaceUse, bytes: number): void {
-    const refusal = this.#parts.disk.refuse(use, bytes);
+    const refusal = this.#parts.reserve.refuse(use, bytes);
     if (refusal !== undefined) throw refusal;
   }
 

@@ -20,7 +20,7 @@ export interface SerialReplicaParts {
   readonly hlc: HlcService;
   readonly metadata: MetadataService;
   readonly readiness: { failure(): KvError | undefined };
-  readonly recovery: () => { hasLostKey(namespace: number, token: number): boolean };
+  readonly recovery: { hasLostKey(namespace: number, token: number): boolean };
   readonly isOwned: (address: PartitionAddress) => boolean;
   readonly lanes: Lanes;
   readonly acceptor: Acceptor;
@@ -162,7 +162,7 @@ export class SerialReplica {
     if (clock.monotonicMs() > deadlineMs)
       return new KvError('KV_READ_TIMEOUT', 'the request timed out waiting for its partition');
     if (isUnanimous === true && kind !== 'fetch') return undefined;
-    if (!recovery().hasLostKey(namespace, token)) return undefined;
+    if (!recovery.hasLostKey(namespace, token)) return undefined;
     return new KvError(
       'KV_NOT_READY',
       'this node lost data in this range and has not recovered it yet',

@@ -1,4 +1,5 @@
 import type { KvError } from '../../core/errors.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
@@ -14,7 +15,7 @@ import type { LivenessService, MetadataService } from '../services.js';
 import type { NodeReadiness } from '../readiness/node-readiness.js';
 
 export interface ReportParts {
-  readonly nodeId: string;
+  readonly ownId: NodeId;
   readonly name: string;
   readonly boot: number;
   readonly clock: Clock;
@@ -38,7 +39,7 @@ export interface ReportParts {
     readonly marks: { readonly count: number };
   };
   /** Progress of automatic repairs. */
-  readonly repairs: () => RepairReport;
+  readonly repairReport: () => RepairReport;
   readonly damage: () => DamageReport;
   readonly scrub: () => Pick<NodeReport, 'scrubAgeMs' | 'scrubOverdueMs'>;
   /** This node's progress on the running plan. */
@@ -55,7 +56,7 @@ export interface ReportParts {
   readonly hot: { report(): NodeReport['hotKey'] };
   readonly pinned: () => NodeReport['pinned'];
   /** The last measured free space, and the error if the disk is too full for writes. */
-  readonly disk: {
+  readonly reserve: {
     readonly reserveBytes: number;
     freeBytes(): number | undefined;
     fullness(): KvError | undefined;
@@ -72,7 +73,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
     const hasSiblings = view?.metadata.namespaces.some(({ mode }) => mode === 'siblings') === true;
     const plan = parts.plan();
     return {
-      nodeId: parts.nodeId,
+      nodeId: parts.ownId,
       name: parts.name,
       epoch: view?.metadata.epoch ?? 0,
       ringHash: view?.ring.hash ?? '',
@@ -82,7 +83,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       notReadyReason: notReady?.message ?? '',
       diskStalled: readiness.isStalled() || undefined,
       drained: readiness.isDrained(),
-      writesRefused: parts.disk.fullness()?.message ?? '',
+      writesRefused: parts.reserve.fullness()?.message ?? '',
       loadBytes: store.recordBytes(),
       diskBytes: store.diskBytes(),
       usage: localUsage(view, store.counts),
@@ -96,8 +97,8 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       eventLoopDelayP99Ms: facts.eventLoopDelayP99Ms(),
       clockOffsetMs: liveness.clockOffsetMs(),
       versionLeadMs: parts.hlc.leadMs() || undefined,
-      diskFreeBytes: parts.disk.freeBytes(),
-      diskReserveBytes: parts.disk.reserveBytes,
+      diskFreeBytes: parts.reserve.freeBytes(),
+      diskReserveBytes: parts.reserve.reserveBytes,
       pinned: parts.pinned(),
       ...parts.clientReport(),
       queuedBytes: parts.queuedBytes(),
@@ -119,7 +120,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       startedRack: parts.startedRack,
       redis: parts.redis?.(),
       hotKey: parts.hot.report(),
-      ...parts.repairs(),
+      ...parts.repairReport(),
       ...(hasSiblings ? { keysWithSiblings: store.keysWithSiblings() } : {}),
     };
   };

@@ -11,12 +11,12 @@ export interface StorageViewParts {
   readonly node: string;
   readonly store: Store;
   readonly hashTree: HashTree;
-  readonly disk: DiskReserve;
+  readonly reserve: DiskReserve;
   readonly pinned: Pick<PinnedSpaceWatch, 'all'>;
   readonly scrubber: Scrubber;
   readonly jobs: StorageJobs;
   /** Progress of this node's recovery from data loss. */
-  readonly recovery: () => RecoveryReport | undefined;
+  readonly recoveryReport: () => RecoveryReport | undefined;
 }
 
 /**
@@ -27,16 +27,16 @@ const MIN_WRITTEN_BYTES = 64 * 1024 * 1024;
 
 /** Returns the state and statistics of the local store. @throws KvError KV_STORE_FAILED */
 export async function storageView(parts: StorageViewParts): Promise<StorageView> {
-  const { node, disk, jobs, recovery } = parts;
+  const { node, reserve, jobs, recoveryReport } = parts;
   return {
     node,
     shards: [await shardView(parts)],
-    diskFreeBytes: disk.freeBytes(),
-    diskReserveBytes: disk.reserveBytes,
+    diskFreeBytes: reserve.freeBytes(),
+    diskReserveBytes: reserve.reserveBytes,
     pinned: parts.pinned.all(),
-    writesRefused: disk.fullness()?.message ?? '',
+    writesRefused: reserve.fullness()?.message ?? '',
     jobs: jobs.list(),
-    recovery: recovery(),
+    recovery: recoveryReport(),
   };
 }
 

@@ -5,52 +5,54 @@ import { pause } from '../../env/pause.js';
 import { BackupService, type BackupEnv } from '../backup/backup-service.js';
 import { registerScheduleMetrics } from '../backup/schedule-status.js';
 import type { Recovery } from '../repair/recovery.js';
-import type { LivenessService } from '../services.js';
-import type { NodeResources } from './node-resources.js';
+import type { NodeContext } from '../services.js';
+import type { OpenedNode } from './open-node.js';
 import type { SerialServices } from './serial-services.js';
 
-interface BackupParts extends Pick<BackupEnv, 'metadata' | 'peers' | 'forwarder' | 'clients'> {
-  readonly liveness: Pick<LivenessService, 'stateOf' | 'clockOffsetMs'>;
-  readonly recovery: () => Pick<Recovery, 'isOver'>;
+interface BackupParts extends Pick<BackupEnv, 'forwarder' | 'clients'> {
+  readonly recovery: Pick<Recovery, 'isOver'>;
   readonly serial: Pick<SerialServices, 'handover'>;
 }
 
 /** Builds the backup service. Returns undefined on a node without access to backup directories. */
 export function wireBackup(
-  resources: NodeResources,
-  parts: BackupParts,
+  node: NodeContext,
+  { store, options }: OpenedNode,
+  { forwarder, clients, recovery, serial }: BackupParts,
 ): BackupService | undefined {
-  const { env, directory, store, backupFiles: files } = resources;
+  const files = options.backupFiles;
   if (files === undefined) return undefined;
   const upkeep = store.engine.logUpkeep();
-  registerScheduleMetrics(env, () => parts.metadata.current()?.metadata.backup);
+  registerScheduleMetrics(node, () => node.metadata.current()?.metadata.backup);
   return new BackupService({
-    ...parts,
-    ...resources,
+    ...node,
+    log: node.log.child('backup'),
     files,
-    ownId: directory.nodeId,
-    name: directory.name,
-    clock: env.clock,
-    log: env.log.child('backup'),
-    audit: env.audit,
-    refusal: () => resources.readiness.notReady() ?? skewOf(directory.name, parts),
-    dataDisk: env.disk,
+    forwarder,
+    clients,
+    refusal: () => node.readiness.notReady() ?? clockSkewError(node),
     seal: () => upkeep.seal(),
     persistedHold: () => upkeep.persistedHold(),
     unfit: () => {
-      if (resources.readiness.notReady() !== undefined) return 'is not ready';
-      if (!parts.recovery().isOver()) return 'is recovering from data loss';
+      if (node.readiness.notReady() !== undefined) return 'is not ready';
+      if (!recovery.isOver()) return 'is recovering from data loss';
       if (upkeep.isRebuildable()) return undefined;
       const waitsFor = store.engine.logFigures().migration?.waitsFor;
       if (waitsFor === undefined) return 'is rewriting a damaged log';
       return `is still moving its data into the record log${waitsFor && ` (waiting for ${waitsFor})`}`;
     },
-    settle: lazySettle(resources, parts),
+    settle: settleForBackup(node, serial),
   });
 }
 
+/** @throws KvError KV_USAGE on a node without access to backup directories */
+export function requireBackups(backups: BackupService | undefined): BackupService {
+  if (backups === undefined) throw new KvError('KV_USAGE', 'this node makes no backups');
+  return backups;
+}
+
 /** A wrong clock would misdate a backup, and start extra runs that expire good backups. */
-function skewOf(name: string, { liveness, metadata }: BackupParts): KvError | undefined {
+function clockSkewError({ name, liveness, metadata }: NodeContext): KvError | undefined {
   const maxMs = metadata.current()?.metadata.settings.clockSkewMaxMs ?? Infinity;
   if (Math.abs(liveness.clockOffsetMs() ?? 0) < maxMs) return undefined;
   return new KvError(
@@ -59,10 +61,10 @@ function skewOf(name: string, { liveness, metadata }: BackupParts): KvError | un
   );
 }
 
-/** Settles as a repair does before a purge: without fencing ballots or copying state. */
-function lazySettle(
-  { tasks }: NodeResources,
-  { serial, metadata }: BackupParts,
+/** Finishes open serial proposals as a purge does: without fencing ballots or copying state. */
+function settleForBackup(
+  { metadata, tasks }: NodeContext,
+  serial: BackupParts['serial'],
 ): BackupEnv['settle'] {
   return (namespace: Namespace, partners: readonly NodeId[]) =>
     serial

@@ -1,8 +1,7 @@
 import type { KvError } from '../../core/errors.js';
 import { WIRE_VERSION, type Hello } from '../../core/messages.js';
 import { METADATA_FORMAT } from '../../core/metadata/cluster-metadata.js';
-import type { LogHistory } from '../../core/metadata/recoveries.js';
-import type { EventLog } from '../readiness/event-log.js';
+import type { NodeEnv } from '../../env/env.js';
 import { Departure } from '../identity/departure.js';
 import { OtherClusters } from '../identity/other-clusters.js';
 import { PeerAdmission } from '../identity/peer-admission.js';
@@ -11,23 +10,16 @@ import { FACT, FAILED } from '../membership/fact-names.js';
 import { Membership } from '../membership/membership.js';
 import { LogService } from '../metadata/metadata-service.js';
 import { UnknownPeers } from '../metadata/unknown-peers.js';
+import { PeerSecurity } from '../security/peer-security.js';
 import { SecurityAdmin } from '../security/security-admin.js';
-import { Introduction } from './introduction.js';
-import type { NodeResources } from './node-resources.js';
+import { ShutOut } from '../security/shut-out.js';
+import type { NodeContext } from '../services.js';
+import { Introduction, type NodeOwner } from './introduction.js';
+import type { OpenedNode } from './open-node.js';
 
 /** The services that track the cluster and its members. */
 export interface ClusterServices {
-  /**
-   * Dependencies shared with other services. `Membership` appears under each interface that it
-   * implements.
-   */
-  readonly shared: {
-    readonly liveness: Membership;
-    readonly peers: Membership;
-    readonly directory: Membership;
-    readonly events: EventLog;
-    readonly others: OtherClusters;
-  };
+  readonly node: NodeContext;
   readonly membership: Membership;
   readonly metadata: LogService;
   readonly peerMemory: PeerMemoryWriter;
@@ -35,37 +27,108 @@ export interface ClusterServices {
   readonly introduction: Introduction;
   readonly unknownPeers: UnknownPeers;
   readonly departure: Departure;
+  readonly others: OtherClusters;
   readonly security: SecurityAdmin;
+  readonly peerSecurity: PeerSecurity;
+  readonly shutOut: ShutOut;
   /** Builds the hello that this node sends to its peers. */
   readonly hello: () => Hello;
 }
 
-/** Creates gossip, the metadata log and peer admission, without starting them. */
-export function wireCluster(resources: NodeResources): ClusterServices {
-  const { env, directory, events, readiness, end } = resources;
-  const { nodeId, name, boot, meta: storage, stored } = directory;
-  // The hello includes the history of the metadata log.
-  const hello = helloOf(
-    resources,
-    () => metadata.history(),
-    () => introduction.isTentative(),
-  );
-  // Gossip triggers log pulls and identity checks, and both depend on gossip. The callbacks break
-  // that cycle.
-  const membership: Membership = new Membership({
+/** Creates gossip, the metadata log and peer admission, and with them the node's context. */
+export function wireCluster(opened: OpenedNode, owner: NodeOwner): ClusterServices {
+  const { options, directory, events, readiness, tasks, late } = opened;
+  const { nodeId: ownId, name, meta: storage } = directory;
+  const isMember = directory.plan.kind === 'member';
+  const peerSecurity = new PeerSecurity({
+    env: options.env,
+    events,
+    metadata: late.metadata,
+    isMember,
+  });
+  const env = { ...options.env, transport: peerSecurity.transport };
+  const { membership, failLog } = wireMembership(env, opened);
+  const metadata = new LogService({
+    env,
+    self: ownId,
+    storage,
+    stored: directory.stored,
+    peers: membership,
+    liveness: membership,
+    events,
+    abstains: directory.starts.abstains(),
+    newerPeer: () => late.services.unknownPeers.newer(),
+    readiness: { fail: failLog, refusesToVote: () => readiness.refusesToVote() },
+    onFatal: owner.end,
+  });
+  const node = {
+    ...env,
+    ownId,
+    name,
+    metadata,
+    liveness: membership,
+    peers: membership,
+    readiness,
+    events,
+    tasks,
+  };
+  const peerMemory = new PeerMemoryWriter({
+    storage,
+    stored: directory.peers,
+    clock: env.clock,
+    onFailed: failLog,
+  });
+  const hello = helloOf(opened, owner, metadata);
+  const admission = new PeerAdmission({
+    own: hello,
+    metadata: late.metadata,
+    entryAt: (epoch) => metadata.entryAt(epoch),
+    memory: peerMemory.memory,
+    events,
+    onOwnConflict: owner.endRefused,
+  });
+  const unknownPeers = new UnknownPeers(node, metadata);
+  const others = othersOf(env, owner);
+  const { addresses } = options;
+  const fault = () => peerSecurity.blockingFault();
+  return {
+    node,
+    membership,
+    metadata,
+    peerMemory,
+    admission,
+    unknownPeers,
+    others,
+    peerSecurity,
+    hello,
+    introduction: new Introduction({ ...node, owner, directory, addresses, unknownPeers, others }),
+    departure: new Departure(directory),
+    security: new SecurityAdmin({ ...node, stopping: tasks.signal }),
+    shutOut: new ShutOut({ tls: env.tls, liveness: membership, fault }),
+  };
+}
+
+/** Creates gossip, and has it tell the peers when this node's store or metadata log fails. */
+function wireMembership(
+  env: NodeEnv,
+  { options, directory, events, readiness, lead, late }: OpenedNode,
+): { readonly membership: Membership; readonly failLog: (error: KvError) => void } {
+  const { nodeId, name, boot } = directory;
+  // The log has its own fact, because a node whose store alone failed still applies entries.
+  const failLog = (error: KvError): void => {
+    membership.setFact(FACT.log, FAILED);
+    readiness.fail(error);
+  };
+  const membership = new Membership({
     env,
     self: { nodeId, name, ...boot },
     events,
-    lead: resources.lead,
-    intervalMs: resources.gossipIntervalMs,
-    addresses: { storage, stored: directory.addresses, onFailed: (error) => failLog(error) },
-    onEpochSeen: (epoch, holder) => {
-      metadata.observeEpoch(epoch, holder);
-    },
-    onPeerSeen: (seen) => {
-      admission.onBootClaim(seen);
-    },
-    identityRefusalOf: (id) => admission.identityRefusalOf(id),
+    lead,
+    intervalMs: options.gossipIntervalMs,
+    addresses: { storage: directory.meta, stored: directory.addresses, onFailed: failLog },
+    onEpochSeen: (epoch, holder) => late.services.metadata.observeEpoch(epoch, holder),
+    onPeerSeen: (seen) => late.services.admission.onBootClaim(seen),
+    identityRefusalOf: (id) => late.services.admission.identityRefusalOf(id),
   });
   readiness.subscribe(() => {
     const hasFailed = readiness.failure() !== undefined || readiness.isStalled();
@@ -75,41 +138,11 @@ export function wireCluster(resources: NodeResources): ClusterServices {
     if (readiness.failure() === undefined && hasFailed !== membership.hasFailedLog(nodeId))
       membership.setFact(FACT.log, hasFailed ? FAILED : 'ok');
   });
-  // The store is a separate database. If only the store fails, the node still applies committed
-  // entries.
-  const failLog = (error: KvError): void => {
-    membership.setFact(FACT.log, FAILED);
-    readiness.fail(error);
-  };
-  const shared = { liveness: membership, peers: membership, directory: membership, events };
-  const log = { env, self: nodeId, storage, stored, onFatal: end, ...shared };
-  const metadata: LogService = new LogService({
-    ...log,
-    abstains: directory.starts.abstains(),
-    newerPeer: () => unknownPeers.newer(),
-    readiness: { fail: failLog, refusesToVote: () => readiness.refusesToVote() },
-  });
-  const peerMemory = peerMemoryOf(resources, failLog);
-  const admission: PeerAdmission = new PeerAdmission({
-    own: hello,
-    metadata: () => metadata.current()?.metadata,
-    entryAt: (epoch) => metadata.entryAt(epoch),
-    memory: peerMemory.memory,
-    events,
-    onOwnConflict: resources.endRefused,
-  });
-  const unknownPeers: UnknownPeers = new UnknownPeers({ ...env, tasks: resources.tasks }, metadata);
-  const known = { ...shared, others: othersOf(resources) };
-  const introduction: Introduction = new Introduction(resources, { unknownPeers, ...known });
-  const departure = new Departure(directory);
-  const stopping = resources.tasks.signal;
-  const security = new SecurityAdmin({ ...env, ...shared, ownId: nodeId, metadata, stopping });
-  const identity = { peerMemory, admission, introduction, unknownPeers, departure, hello };
-  return { shared: known, membership, metadata, security, ...identity };
+  return { membership, failLog };
 }
 
 /** Creates the tracker for nodes of other clusters and registers its metric. */
-function othersOf({ env, clusterId }: NodeResources): OtherClusters {
+function othersOf(env: NodeEnv, { clusterId }: NodeOwner): OtherClusters {
   const others = new OtherClusters(env.clock);
   env.metrics.gaugeFrom(
     {
@@ -121,22 +154,10 @@ function othersOf({ env, clusterId }: NodeResources): OtherClusters {
   return others;
 }
 
-function peerMemoryOf(
-  { env, directory }: NodeResources,
-  onFailed: (error: KvError) => void,
-): PeerMemoryWriter {
-  return new PeerMemoryWriter({
-    storage: directory.meta,
-    stored: directory.peers,
-    clock: env.clock,
-    onFailed,
-  });
-}
-
 function helloOf(
-  { directory, store, clusterId, addresses }: NodeResources,
-  history: () => LogHistory | undefined,
-  isTentative: () => boolean,
+  { options: { addresses }, directory, store, late }: OpenedNode,
+  { clusterId }: NodeOwner,
+  metadata: LogService,
 ): () => Hello {
   return () => ({
     clusterId: clusterId(),
@@ -147,8 +168,8 @@ function helloOf(
     wireMin: WIRE_VERSION.min,
     wireMax: WIRE_VERSION.max,
     format: METADATA_FORMAT,
-    history: history(),
+    history: metadata.history(),
     address: { host: addresses.host, port: addresses.peerPort },
-    lineage: directory.starts.lineage(isTentative()),
+    lineage: directory.starts.lineage(late.services.introduction.isTentative()),
   });
 }

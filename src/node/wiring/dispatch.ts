@@ -9,42 +9,23 @@ import type {
   MetaRequest,
 } from '../../core/messages.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
-import type { EventSink } from '../../core/views/event-views.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
-import type { HotKeys } from '../hot/hot-keys.js';
-import type { Departure } from '../identity/departure.js';
-import type { OtherClusters } from '../identity/other-clusters.js';
-import type { PeerAdmission } from '../identity/peer-admission.js';
-import type { Membership } from '../membership/membership.js';
-import type { LogService } from '../metadata/metadata-service.js';
-import type { UnknownPeers } from '../metadata/unknown-peers.js';
 import type { RepairReplica } from '../repair/repair-replica.js';
-import type { WriteForwarder } from '../replica/write-forwarder.js';
-import type { SecurityAdmin } from '../security/security-admin.js';
-import type { HandleAdminCall, Readiness, ReplicaService } from '../services.js';
-import type { Introduction } from './introduction.js';
+import type { HandleAdminCall, ReplicaService, NodeContext } from '../services.js';
+import type { ClusterServices } from './cluster-services.js';
+import type { DataServices } from './data-services.js';
+import type { NodeOwner } from './introduction.js';
 
-export interface DispatchParts {
-  readonly membership: Membership;
-  readonly metadata: LogService;
+export interface DispatchParts extends NodeContext {
+  readonly owner: NodeOwner;
+  readonly cluster: ClusterServices;
+  readonly data: DataServices;
+  /** The replica of `data`, behind the node's byte budget. */
   readonly replica: ReplicaService;
-  readonly writeForwarder: WriteForwarder;
   readonly repair: RepairReplica;
-  readonly readiness: Readiness;
-  readonly events: EventSink;
   readonly report: (brief: BriefRequest | undefined) => MetaReply;
-  readonly hot: Pick<HotKeys, 'history'>;
-  readonly security: Pick<SecurityAdmin, 'check'>;
   readonly handleAdmin: HandleAdminCall;
-  /** Validates each peer's hello and requests. */
-  readonly admission: PeerAdmission;
-  readonly departure: Pick<Departure, 'endOf'>;
-  readonly clusterId: () => string;
-  /** Records contact with nodes of other clusters, and of forks of this one. */
-  readonly others: OtherClusters;
-  readonly introduction: Introduction;
-  readonly unknownPeers: UnknownPeers;
 }
 
 /** Routes each peer request to the service that handles it. */
@@ -56,7 +37,7 @@ export class Dispatch implements PeerHandler {
   }
 
   admit(remote: Hello): KvError | undefined {
-    const { admission, others, unknownPeers } = this.#parts;
+    const { admission, others, unknownPeers } = this.#parts.cluster;
     const refusal = admission.admit(remote);
     if (this.#isOfOther(remote) || refusal?.reason === 'other-history') others.note(remote);
     unknownPeers.note(remote, refusal === undefined);
@@ -64,61 +45,65 @@ export class Dispatch implements PeerHandler {
   }
 
   data(from: Hello, call: DataCall, done: (reply: DataReply) => void): void {
-    const { admission, readiness, replica, writeForwarder } = this.#parts;
-    const refusal = readiness.notReady() ?? admission.admitRequest(from, 'data');
+    const { cluster, data, readiness, replica } = this.#parts;
+    const refusal = readiness.notReady() ?? cluster.admission.admitRequest(from, 'data');
     if (refusal !== undefined)
       done({ kind: 'failed', code: refusal.code, message: refusal.message });
     else if (call.forwardTo === undefined) replica.handle(call.request, call.remainingMs, done);
-    else writeForwarder.forward(call.forwardTo, call, done);
+    else data.writeForwarder.forward(call.forwardTo, call, done);
   }
 
   async control(from: Hello, request: ControlRequest, remainingMs: number): Promise<ControlReply> {
-    const refusal = this.#parts.admission.admitRequest(from, 'control');
+    const refusal = this.#parts.cluster.admission.admitRequest(from, 'control');
     if (refusal !== undefined) throw refusal;
-    const { introduction, unknownPeers } = this.#parts;
+    const { introduction, unknownPeers } = this.#parts.cluster;
     unknownPeers.note(from, true);
     if (introduction.isTentative() || from.lineage?.isTentative === true)
       await introduction.check(from, request);
-    return await this.#parts.membership.handleControl(from, request, remainingMs);
+    return await this.#parts.cluster.membership.handleControl(from, request, remainingMs);
   }
 
   async meta(from: Hello, request: MetaRequest, remainingMs: number): Promise<MetaReply> {
     const history = 'history' in request ? request.history : undefined;
-    const refusal = this.#parts.admission.admitRequest(from, request.kind, history);
+    const refusal = this.#parts.cluster.admission.admitRequest(from, request.kind, history);
     if (refusal !== undefined) throw refusal;
     if (request.kind === 'report') return this.#parts.report(request.brief);
     if (request.kind === 'hot-counts')
-      return { kind: 'hot-counts', periods: this.#parts.hot.history.select(request.query) };
+      return { kind: 'hot-counts', periods: this.#parts.data.hot.history.select(request.query) };
     if (request.kind === 'tls-check')
-      return { kind: 'tls-checked', ...(await this.#parts.security.check(request.nodeIds)) };
+      return {
+        kind: 'tls-checked',
+        ...(await this.#parts.cluster.security.check(request.nodeIds)),
+      };
     if (request.kind === 'admin')
       return {
         kind: 'admin',
         response: await this.#parts.handleAdmin(request.call, remainingMs),
       };
-    return await this.#parts.metadata.handleMeta(from, request, remainingMs);
+    return await this.#parts.cluster.metadata.handleMeta(from, request, remainingMs);
   }
 
   async repair(from: Hello, request: RepairRequest, remainingMs: number): Promise<RepairReply> {
-    const { admission, readiness, repair, writeForwarder } = this.#parts;
-    const refusal = readiness.notReady() ?? admission.admitRequest(from, 'repair');
+    const { cluster, data, readiness, repair } = this.#parts;
+    const refusal = readiness.notReady() ?? cluster.admission.admitRequest(from, 'repair');
     if (refusal !== undefined) throw refusal;
     const { body } = request;
     if (body.kind !== 'apply' || body.forwardTo === undefined)
       return await repair.handle(request, remainingMs);
     const [forwarded, reply] = await Promise.all([
-      writeForwarder.forwardCopies({ ...request, body }, remainingMs),
+      data.writeForwarder.forwardCopies({ ...request, body }, remainingMs),
       repair.handle(request, remainingMs),
     ]);
     return reply.kind === 'applied' ? { ...reply, forwarded } : reply;
   }
 
   refused(address: PeerAddress, error: KvError, by?: Hello): void {
-    const { others, departure, events, introduction } = this.#parts;
+    const { events } = this.#parts;
+    const { others, departure, introduction } = this.#parts.cluster;
     // An abandoned data centre may have removed this node from its own copy of the metadata.
     // A refusal of a revoked certificate comes without a hello.
     const nodeId = by?.nodeId ?? address.nodeId;
-    if (nodeId !== undefined && this.#parts.admission.isForgotten(nodeId)) return;
+    if (nodeId !== undefined && this.#parts.cluster.admission.isForgotten(nodeId)) return;
     const where = formatAddress(address);
     const isOfOther = by !== undefined && this.#isOfOther(by);
     const isFork = by !== undefined && error.reason === 'other-history';
@@ -135,7 +120,7 @@ export class Dispatch implements PeerHandler {
   }
 
   #isOfOther({ clusterId }: Hello): boolean {
-    const own = this.#parts.clusterId();
+    const own = this.#parts.owner.clusterId();
     return own !== '' && clusterId !== '' && clusterId !== own;
   }
 }

@@ -19,7 +19,7 @@ const REMIND_MS = 60_000;
 const JOIN_RETRY_MS = 2_000;
 const DEFAULT_CLUSTER_NAME = 'kv';
 
-export interface Entering {
+export interface EnterParts {
   readonly env: NodeEnv;
   readonly directory: OpenedDirectory;
   readonly metadata: LogService;
@@ -34,11 +34,11 @@ export interface Entering {
  * Creates or joins a cluster, unless this node is already a member, and returns the cluster id.
  * @throws KvError from `initCluster` or `joinCluster`
  */
-export async function enterCluster(entering: Entering): Promise<string> {
-  const { env, directory, metadata, intent } = entering;
+export async function enterCluster(parts: EnterParts): Promise<string> {
+  const { env, directory, metadata, intent } = parts;
   const { plan } = directory;
-  if (plan.kind === 'init') return await begin(entering);
-  if (plan.kind === 'join') return await join(entering);
+  if (plan.kind === 'init') return await createCluster(parts);
+  if (plan.kind === 'join') return await joinWhenAdmitted(parts);
   const { name, clusterId } = plan.identity;
   const cluster = `cluster ${metadata.current()?.metadata.clusterName ?? ''} (${clusterId})`;
   if (plan.ignored === 'join')
@@ -49,7 +49,7 @@ export async function enterCluster(entering: Entering): Promise<string> {
   return clusterId;
 }
 
-async function begin({
+async function createCluster({
   env,
   directory,
   metadata,
@@ -57,7 +57,7 @@ async function begin({
   descriptor,
   vnodes,
   initialNodes,
-}: Entering): Promise<string> {
+}: EnterParts): Promise<string> {
   if (intent.kind !== 'init') throw new KvError('KV_INTERNAL', 'only --init creates a cluster');
   const { clusterName = DEFAULT_CLUSTER_NAME, settings } = intent;
   const stage = (env.tls?.generation() ?? 0) > 0 ? 'required' : undefined;
@@ -77,9 +77,9 @@ async function begin({
  * Joins the cluster. It waits without a limit while older releases run a plan, because they stage
  * no join meanwhile, while a silent member has its name, and while the voters have no majority.
  */
-async function join(entering: Entering): Promise<string> {
-  const { clock, log } = entering.env;
-  const { intent, descriptor } = entering;
+async function joinWhenAdmitted(parts: EnterParts): Promise<string> {
+  const { clock, log } = parts.env;
+  const { intent, descriptor } = parts;
   if (intent.kind !== 'join')
     throw new KvError('KV_INTERNAL', 'a node that has not joined needs --join');
   const { host, peerPort } = descriptor.addresses;
@@ -99,13 +99,13 @@ async function join(entering: Entering): Promise<string> {
       log.warn(`waiting to join: ${message}`);
     };
     try {
-      return await joinNow(entering, cluster, onRetry);
+      return await joinThroughSeeds(parts, cluster, onRetry);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       if (error.code === 'KV_PLAN_REFUSED') {
         if (error.message !== logged) log.warn(`waiting to join: ${error.message}`);
         logged = error.message;
-        entering.onWaiting?.(new KvError('KV_NOT_READY', `waiting to join: ${logged}`));
+        parts.onWaiting?.(new KvError('KV_NOT_READY', `waiting to join: ${logged}`));
       } else if (!error.row.retryable || !round.lacksVoters) throw error;
       await pause(clock, JOIN_RETRY_MS);
     }
@@ -113,8 +113,8 @@ async function join(entering: Entering): Promise<string> {
 }
 
 /** Tries the seeds in order, and moves one that fails to the end. Any member can admit this node. */
-async function joinNow(
-  { env, intent, metadata, descriptor, vnodes }: Entering,
+async function joinThroughSeeds(
+  { env, intent, metadata, descriptor, vnodes }: EnterParts,
   { clusterId, seeds }: { readonly clusterId: string; readonly seeds: PeerAddress[] },
   onRetry: (error: KvError) => void,
 ): Promise<string> {

@@ -2,17 +2,31 @@ import { KvError, refusesIdentity } from '../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ControlRequest, Hello } from '../../core/messages.js';
-import type { Member } from '../../core/metadata/cluster-metadata.js';
+import type { Member, NodeAddresses } from '../../core/metadata/cluster-metadata.js';
 import { acrossHosts } from '../../core/views/locations.js';
 import type { PeerAddress, PeerLink } from '../../env/transport.js';
 import { cloneError } from '../identity/hello-validation.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
-import type { Membership } from '../membership/membership.js';
 import type { UnknownPeers } from '../metadata/unknown-peers.js';
-import type { NodeResources } from './node-resources.js';
+import type { NodeReadiness } from '../readiness/node-readiness.js';
+import type { NodeContext } from '../services.js';
+import type { OpenedDirectory } from './open-directory.js';
 
-interface IntroductionParts {
-  readonly peers: Pick<Membership, 'addressesOf' | 'stateOf'>;
+/** What the services need from the `KvNode` that owns them. */
+export interface NodeOwner {
+  /** Returns an empty string until the node has joined its cluster. */
+  readonly clusterId: () => string;
+  /** Stops the node with a fatal error. */
+  readonly end: (error: KvError) => void;
+  /** Like `end`, for a peer's refusal of this node's identity, which later starts must obey. */
+  readonly endRefused: (error: KvError) => void;
+}
+
+interface IntroductionParts extends NodeContext {
+  readonly readiness: NodeReadiness;
+  readonly owner: NodeOwner;
+  readonly directory: OpenedDirectory;
+  readonly addresses: NodeAddresses;
   readonly unknownPeers: UnknownPeers;
   readonly others: OtherClusters;
 }
@@ -23,14 +37,12 @@ interface IntroductionParts {
  * cannot turn the others against the original.
  */
 export class Introduction {
-  readonly #resources: NodeResources;
   readonly #parts: IntroductionParts;
   #isTentative: boolean;
 
-  constructor(resources: NodeResources, parts: IntroductionParts) {
-    this.#resources = resources;
+  constructor(parts: IntroductionParts) {
     this.#parts = parts;
-    this.#isTentative = resources.directory.plan.kind === 'member';
+    this.#isTentative = parts.directory.plan.kind === 'member';
   }
 
   isTentative(): boolean {
@@ -44,7 +56,7 @@ export class Introduction {
    */
   async run(seeds: readonly PeerAddress[]): Promise<void> {
     if (!this.#isTentative) return;
-    const { directory, readiness, addresses: own } = this.#resources;
+    const { directory, readiness, addresses: own } = this.#parts;
     const { members = [], voters = [] } = directory.stored.log.state ?? {};
     const present = members.filter(({ state }) => state !== 'removed');
     const self = present.filter(({ nodeId }) => nodeId === directory.nodeId);
@@ -77,8 +89,8 @@ export class Introduction {
   async check(from: Hello, { kind }: ControlRequest): Promise<void> {
     if (kind !== 'probe') throw new KvError('KV_NOT_READY', 'the node is starting');
     const { nodeId } = from;
-    const known = this.#parts.peers.addressesOf(nodeId);
-    if (known === undefined || this.#parts.peers.stateOf(nodeId) === 'down') return;
+    const known = this.#parts.liveness.addressesOf(nodeId);
+    if (known === undefined || this.#parts.liveness.stateOf(nodeId) === 'down') return;
     const other = await this.#over(
       { nodeId, host: known.host, port: known.peerPort },
       async (link) => {
@@ -89,13 +101,14 @@ export class Introduction {
     if (other?.nodeId !== nodeId || other.nonce === from.nonce) return;
     const refusal = cloneError(from);
     const message = `refused: ${refusal.message}`;
-    this.#resources.events.emit({ kind: 'transport', severity: 'bad', message });
+    this.#parts.events.emit({ kind: 'transport', severity: 'bad', message });
     throw refusal;
   }
 
   /** Ends this process if a peer has refused its identity. */
   onRefused(error: KvError, by: Hello | undefined): void {
-    const { directory, end, endRefused } = this.#resources;
+    const { directory } = this.#parts;
+    const { end, endRefused } = this.#parts.owner;
     if (!refusesIdentity(error.code)) return;
     if (this.#isTentative || error.code !== 'KV_CLONE') endRefused(error);
     // A process with the same identity may turn away only one that is still starting.
@@ -107,7 +120,7 @@ export class Introduction {
 
   /** Old images that ran without a witness may have decided an epoch for a second time. */
   #refuseFork(): KvError | undefined {
-    const { directory } = this.#resources;
+    const { directory } = this.#parts;
     const fork = this.#parts.others.all().find((one) => one.clusterId === directory.clusterId);
     if (fork === undefined || !directory.starts.abstains()) return undefined;
     return new KvError(
@@ -122,7 +135,7 @@ export class Introduction {
     address: PeerAddress,
     use: (link: PeerLink) => Promise<T>,
   ): Promise<T | undefined> {
-    const { transport, log } = this.#resources.env;
+    const { transport, log } = this.#parts;
     const link = transport.link(address);
     try {
       return await use(link);

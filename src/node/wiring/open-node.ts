@@ -1,7 +1,7 @@
 import { compressedIds } from '../../core/metadata/namespaces.js';
+import type { NodeEnv } from '../../env/env.js';
 import { TaskGroup } from '../../env/task-group.js';
 import { comparingCause } from '../../wording/recovery-text.js';
-import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { rebuiltText } from '../../core/views/log-views.js';
 import { midSentence } from '../../stdx/wording.js';
@@ -10,6 +10,8 @@ import {
   DurableHlc,
   ExpiryClock,
   type DroppedFrames,
+  type HashTree,
+  type Store,
 } from '../../store/api/access.js';
 import { STORE_OPTIONS } from '../../store/api/format.js';
 import {
@@ -21,26 +23,24 @@ import {
 } from '../../store/api/open.js';
 import { EventLog } from '../readiness/event-log.js';
 import { NodeReadiness } from '../readiness/node-readiness.js';
-import type { Membership } from '../membership/membership.js';
+import { LateBindings } from './late-bindings.js';
 import type { NodeOptions } from './node-options.js';
-import type { NodeResources } from './node-resources.js';
-import type { NodeServices } from './node-services.js';
 import { openDirectory, type OpenedDirectory } from './open-directory.js';
 
 /** The directory, store and clock, opened before the node services are created. */
-export interface OpenedNode extends Pick<
-  NodeResources,
-  | 'directory'
-  | 'store'
-  | 'disk'
-  | 'hashTree'
-  | 'hlc'
-  | 'expiry'
-  | 'lead'
-  | 'events'
-  | 'readiness'
-  | 'tasks'
-> {
+export interface OpenedNode {
+  readonly options: NodeOptions;
+  readonly late: LateBindings;
+  readonly directory: OpenedDirectory;
+  readonly store: Store;
+  readonly hashTree: HashTree;
+  readonly reserve: DiskReserve;
+  readonly hlc: DurableHlc;
+  readonly expiry: ExpiryClock;
+  readonly lead: ClockLead;
+  readonly events: EventLog;
+  readonly readiness: NodeReadiness;
+  readonly tasks: TaskGroup;
   /**
    * Closes the store and unlocks the directory. A caller that started the clock must stop it first.
    */
@@ -48,34 +48,32 @@ export interface OpenedNode extends Pick<
 }
 
 /**
- * Opens the data directory and its store, leaving nothing open on failure. The clock gets its
- * settings and peer offsets from `services` once they exist.
+ * Opens the data directory and its store, leaving nothing open on failure.
  * @throws KvError if the directory or the store cannot be opened
  */
-export async function openNode(
-  options: NodeOptions,
-  services: () => NodeServices | undefined,
-): Promise<OpenedNode> {
-  const { env } = options;
-  const late = env.clock.after(STORE_LIMITS.diskStallMs, () =>
+export async function openNode(given: NodeOptions): Promise<OpenedNode> {
+  const late = new LateBindings();
+  const env = { ...given.env, clients: () => late.servicesIfWired?.clients };
+  const options = { ...given, env };
+  const hung = env.clock.after(STORE_LIMITS.diskStallMs, () =>
     env.log.error(`cannot start yet: ${stallText(env.disk)}`),
   );
-  const directory = await openDirectory(env, options).finally(() => late.cancel());
+  const directory = await openDirectory(env, options).finally(() => hung.cancel());
   const events = new EventLog(env.clock, env.log.child('events'), () => directory.name);
   const readiness = new NodeReadiness(events);
   const reserveBytes = options.diskReserveBytes ?? STORE_LIMITS.diskReserveBytes;
   const tasks = new TaskGroup(env.clock);
-  const disk = new DiskReserve({ env, events, tasks, reserveBytes });
+  const reserve = new DiskReserve({ env, events, tasks, reserveBytes });
   // A stall must still be reported while the node waits for its tasks to end.
   const stallTasks = new TaskGroup(env.clock);
   new StallWatch(env, readiness, stallTasks).start();
   try {
-    await disk.start();
+    await reserve.start();
     const compressedNamespaces = (): ReadonlySet<number> | undefined => {
-      const view = services()?.metadata.current();
-      return view && compressedIds(view.metadata.namespaces);
+      const namespaces = late.metadata()?.namespaces;
+      return namespaces && compressedIds(namespaces);
     };
-    const refuses = disk.refuse.bind(disk);
+    const refuses = reserve.refuse.bind(reserve);
     const { store, hashTree } = await openStore({
       env,
       readiness,
@@ -90,24 +88,12 @@ export async function openNode(
           ? (what): void => reportLoss(events, what)
           : undefined,
     });
-    disk.reclaimFrom(store.engine);
+    reserve.reclaimFrom(store.engine);
     const { rebuilt } = store.engine.logFigures();
     if (rebuilt !== undefined) reportRebuilt(events, rebuilt);
     await checkCopy(options, directory, store.droppedFrames);
     if (store.droppedFrames.atMs !== undefined) reportDroppedFrame(events, store.droppedFrames);
-    const membership = (): Membership | undefined => services()?.membership;
-    const clocks = {
-      clock: env.clock,
-      buggify: env.buggify,
-      store,
-      settings: () => services()?.metadata.current()?.metadata.settings ?? DEFAULT_SETTINGS,
-      clockOffsetMs: () => membership()?.clockOffsetMs(),
-      commonWallMs: () => membership()?.commonWallMs(),
-      hasPeers: () => membership()?.hasWitnesses() ?? true,
-    };
-    const hlc = new DurableHlc({ onTick: () => lead.tick(), ...clocks });
-    const expiry = new ExpiryClock({ hlc, ...clocks });
-    const lead: ClockLead = new ClockLead({ env, events, hlc, expiry, store });
+    const { hlc, expiry, lead } = clocksOf(env, store, { events, late });
     const close = async (): Promise<void> => {
       stallTasks.abort();
       tasks.abort();
@@ -115,7 +101,21 @@ export async function openNode(
       await store.close();
       await directory.close();
     };
-    return { directory, store, disk, hashTree, hlc, expiry, lead, events, readiness, tasks, close };
+    return {
+      directory,
+      options,
+      late,
+      store,
+      reserve,
+      hashTree,
+      hlc,
+      expiry,
+      lead,
+      events,
+      readiness,
+      tasks,
+      close,
+    };
   } catch (error) {
     stallTasks.abort();
     tasks.abort();
@@ -137,6 +137,30 @@ async function checkCopy(
   const isCopy = starts.isCopy(birth) && members.length > 1 && options.acceptRollback !== true;
   if (isCopy) await dropped.noteCopy();
   await starts.noteBirth(birth, isCopy);
+}
+
+function clocksOf(
+  env: NodeEnv,
+  store: Store,
+  { events, late }: Pick<OpenedNode, 'events' | 'late'>,
+): Pick<OpenedNode, 'hlc' | 'expiry' | 'lead'> {
+  const { clock, buggify } = env;
+  const { settings } = late;
+  const clockOffsetMs = (): number | undefined => late.servicesIfWired?.membership.clockOffsetMs();
+  const commonWallMs = (): number | undefined => late.servicesIfWired?.membership.commonWallMs();
+  const hlc = new DurableHlc({
+    clock,
+    buggify,
+    store,
+    settings,
+    clockOffsetMs,
+    commonWallMs,
+    hasPeers: () => late.servicesIfWired?.membership.hasWitnesses() ?? true,
+    onTick: () => lead.tick(),
+  });
+  const expiry = new ExpiryClock({ clock, hlc, store, settings, clockOffsetMs, commonWallMs });
+  const lead: ClockLead = new ClockLead({ env, events, hlc, expiry, store });
+  return { hlc, expiry, lead };
 }
 
 function reportRebuilt(events: EventLog, why: string): void {

@@ -1,58 +1,35 @@
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
-import type { HlcService } from '../../core/version/hlc.js';
-import type { EventSink } from '../../core/views/event-views.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { TaskGroup } from '../../env/task-group.js';
-import { DirtySlotRepair, type MarkedSlots } from '../repair/dirty-slot-repair.js';
-import { GroupRepairs, type GroupRepairParts } from '../repair/group-repair.js';
-import { HintWait, type HintTraffic } from '../repair/hint-wait.js';
+import { DirtySlotRepair } from '../repair/dirty-slot-repair.js';
+import { GroupRepairs } from '../repair/group-repair.js';
+import { HintWait } from '../repair/hint-wait.js';
 import { purgeOf } from '../repair/purge-run.js';
-import { Recovery } from '../repair/recovery.js';
+import type { Recovery } from '../repair/recovery.js';
 import { RepairCycle } from '../repair/repair-cycle.js';
 import { RepairJobStore } from '../repair/repair-job-store.js';
 import { RepairJobs } from '../repair/repair-jobs.js';
 import { repairMetrics } from '../repair/repair-metrics.js';
 import { RepairReplica, type RepairReplicaParts } from '../repair/repair-replica.js';
-import type { RepairStore } from '../repair/repair-store.js';
-import { RepairTimes } from '../repair/repair-times.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { RepairTimes } from '../repair/repair-times.js';
+import type { NodeContext } from '../services.js';
+import type { DataServices } from './data-services.js';
+import type { OpenedNode } from './open-node.js';
 
-/** The node services that repair depends on. */
-export interface RepairResources {
-  readonly env: NodeEnv;
-  readonly ownId: NodeId;
-  readonly boot: number;
-  readonly store: RepairStore;
-  readonly hashTree: RepairReplicaParts['hashTree'];
-  readonly hlc: HlcService;
-  readonly metadata: MetadataService;
-  readonly liveness: LivenessService;
-  readonly peers: PeerDirectory;
-  readonly events: EventSink;
-  /** Slots that are dirty because their hints were dropped. */
-  readonly marks: () => MarkedSlots;
-  readonly hintTraffic: HintTraffic;
-  readonly tasks: TaskGroup;
-  /** Starts healing an unreadable record from a quorum of the other owners. */
-  readonly heal: RepairReplicaParts['heal'];
-  /** Whether this node is serving clients, and whether they are delayed. */
+interface RepairParts {
+  readonly data: DataServices;
+  readonly times: RepairTimes;
+  readonly recovery: Recovery;
+  readonly scans: RepairReplicaParts['scans'];
   readonly clients: RepairReplicaParts['clients'];
-  readonly scans?: RepairReplicaParts['scans'];
-  readonly handover?: GroupRepairParts['handover'];
-  readonly repairCycleMs?: number | undefined;
 }
 
 /** The replica and driver sides of repair. */
 export interface RepairServices {
   readonly replica: RepairReplica;
   readonly cycle: RepairCycle;
-  /** Tracks recovery from data loss. */
-  readonly recovery: Recovery;
   /** When each range was last in sync on all owners. */
   readonly times: RepairTimes;
   /** Synchronises the owners of a group of ranges. */
-  readonly groups: GroupRepairs;
+  readonly repairs: GroupRepairs;
   /** Repairs requested by operators. */
   readonly jobs: RepairJobs;
   /** Starts background repair and resumes unfinished jobs. */
@@ -60,60 +37,58 @@ export interface RepairServices {
 }
 
 /** Builds a node's repair services without starting them. */
-export function wireRepair(resources: RepairResources): RepairServices {
-  const { env, store, tasks, repairCycleMs: cycleMs = REPAIR_LIMITS.cycleMs } = resources;
-  const { clock, random } = env;
-  const log = env.log.child('repair');
-  const times = new RepairTimes({ store, clock, log });
-  const limit = resources.hashTree.readLimit;
-  const hintWait = new HintWait({ ...resources, clock });
+export function wireRepair(
+  base: NodeContext,
+  opened: OpenedNode,
+  parts: RepairParts,
+): RepairServices {
+  const node = { ...base, log: base.log.child('repair') };
+  const { clock, log } = node;
+  const { store, hashTree, hlc, late } = opened;
+  const { times, recovery, scans, clients } = parts;
+  const { hints, serial, heal } = parts.data;
+  const limit = hashTree.readLimit;
+  const hintWait = new HintWait({
+    ...node,
+    hintTraffic: {
+      isDraining: (target) => hints.isDraining(target),
+      receivedMs: () => parts.data.replica.hintReceivedMs(),
+    },
+  });
   const replica = new RepairReplica({
-    ...resources,
-    clock,
+    ...node,
+    store,
+    hashTree,
+    hlc,
     times,
-    purge: purgeOf({ store, clock, limit }, tasks.signal),
+    heal,
+    clients,
+    scans,
+    boot: opened.directory.boot.boot,
+    purge: purgeOf({ store, clock, limit }, node.tasks.signal),
     hasHints: (namespace, runs) => hintWait.hasHints(namespace, runs),
-    abstains: () => resources.liveness.abstains?.(resources.ownId) === true,
+    abstains: () => node.liveness.abstains?.(node.ownId) === true,
     hasLost: (namespace, runs) => recovery.hasLost(namespace, runs),
-    requestRepair: (namespace, runs, sinceMs) => cycle.requestRepair(namespace, runs, sinceMs),
+    requestRepair: (namespace, runs, sinceMs) =>
+      late.services.repair.cycle.requestRepair(namespace, runs, sinceMs),
   });
-  const repairs = new GroupRepairs({
-    ...resources,
-    clock,
-    random,
-    replica,
-    watermarks: store.watermarks,
-  });
-  const metrics = repairMetrics(env.metrics, {
-    report: () => cycle.report(),
+  const { watermarks } = store;
+  const { handover } = serial;
+  const repairs = new GroupRepairs({ ...node, clients, hlc, replica, watermarks, handover });
+  const counters = repairMetrics(node.metrics, {
+    report: () => late.services.repair.cycle.report(),
     slowest: () => repairs.pace.slowestOfAll(),
     limit,
   });
-  const recovery: Recovery = new Recovery({ ...resources, clock, times });
-  const cycle: RepairCycle = new RepairCycle({
-    ...resources,
-    clock,
-    log,
-    repairs,
-    times,
-    recovery,
-    cycleMs,
-    metrics,
-  });
+  const cycleMs = opened.options.repairCycleMs ?? REPAIR_LIMITS.cycleMs;
+  const cycle = new RepairCycle({ ...node, hlc, repairs, times, recovery, cycleMs, counters });
   const kept = new RepairJobStore({ store, clock, log });
-  const jobs = new RepairJobs({ ...resources, clock, log, random, repairs, metrics, kept });
-  const marked = new DirtySlotRepair({ ...resources, clock, log, repairs });
-  return {
-    replica,
-    cycle,
-    recovery,
-    times,
-    groups: repairs,
-    jobs,
-    start: () => {
-      cycle.start();
-      marked.start();
-      jobs.resume();
-    },
+  const jobs = new RepairJobs({ ...node, store, repairs, counters, kept });
+  const dirtySlots = new DirtySlotRepair({ ...node, repairs, marks: () => hints.marks });
+  const start = (): void => {
+    cycle.start();
+    dirtySlots.start();
+    jobs.resume();
   };
+  return { replica, cycle, times, repairs, jobs, start };
 }

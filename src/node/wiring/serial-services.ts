@@ -1,18 +1,16 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
-import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
 import type { DataKey } from '../../core/version/data-key.js';
-
+import type { Coordinator } from '../coordinator/coordinator.js';
 import type { PeerMemory } from '../identity/peer-memory.js';
-import type { OperationContext } from '../routing/operation-context.js';
 import { Acceptor } from '../serial/acceptor.js';
 import { BallotGate } from '../serial/ballot-gate.js';
 import { CommitQueue } from '../serial/commit-queue.js';
 import { ContendedPartitions } from '../serial/contended-partitions.js';
 import { Handover } from '../serial/handover.js';
 import { Lanes, type Lane } from '../serial/lanes.js';
-import { RangeState } from '../serial/range-state.js';
+import { RangeState, type RangeStateParts } from '../serial/range-state.js';
 import { ReceiptFilter } from '../serial/receipt-filter.js';
 import { SerialCoordinator } from '../serial/serial-coordinator.js';
 import { serialMetrics } from '../serial/serial-metrics.js';
@@ -21,13 +19,13 @@ import { readRange } from '../serial/snapshot.js';
 import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
 import { StateStore } from '../serial/state-store.js';
 import { Upkeep } from '../serial/upkeep.js';
-import type { HintSink, PeerDirectory } from '../services.js';
-import type { NodeResources } from './node-resources.js';
+import type { HintSink, NodeContext } from '../services.js';
+import type { OpenedNode } from './open-node.js';
 
 /** The node services that serial namespaces depend on. */
-export interface SerialParts extends Pick<SerialReplicaParts, 'recovery' | 'execute'> {
-  readonly context: OperationContext;
-  readonly peers: PeerDirectory;
+interface SerialParts {
+  readonly coordinator: Coordinator;
+  readonly recovery: SerialReplicaParts['recovery'];
   readonly peerMemory: PeerMemory;
   readonly hints: HintSink;
   readonly heal: (copy: DataKey) => void;
@@ -49,46 +47,59 @@ export interface SerialServices {
 const MODES_FORMAT = 5;
 
 /** Builds the services of serial namespaces. They do nothing in a cluster that uses only `lww`. */
-export function wireSerial(resources: NodeResources, parts: SerialParts): SerialServices {
-  const { env, store } = resources;
-  const { context } = parts;
-  const { metadata } = context;
-  const settings = (): ClusterSettings => metadata.current()?.metadata.settings ?? DEFAULT_SETTINGS;
-  const lanes = new Lanes();
-  const shared = {
-    ...env,
-    ...resources,
-    ...parts,
-    isOwned: (address: PartitionAddress) => isOwned(context, address),
-    metadata,
-    settings,
-    lanes,
-    stopping: resources.tasks.signal,
-    log: env.log.child('serial'),
-    commits: new CommitQueue(env.clock),
-    filter: new ReceiptFilter(),
-    state: new StateStore(store, parts.heal),
-    gate: new BallotGate({ ...resources, settings }),
-  };
-  const acceptor = new Acceptor({
-    ...shared,
-    readRange: (address, range) => readRange(shared, address, range),
-  });
+export function wireSerial(
+  base: NodeContext,
+  opened: OpenedNode,
+  parts: SerialParts,
+): SerialServices {
+  const node = { ...base, log: base.log.child('serial') };
+  const { metadata, clock } = node;
+  const { hlc, readiness } = opened;
+  const { settings } = opened.late;
+  const { hints, heal, recovery } = parts;
+  const { context } = parts.coordinator;
+  const commits = new CommitQueue(clock);
+  const paxos = wirePaxosState(node, opened, heal);
+  const { state, lanes, gate, filter, acceptor, isOwned } = paxos;
+  const ranges = new RangeState(paxos);
+  const execute = parts.coordinator.executeForwarded.bind(parts.coordinator);
   const replica = new SerialReplica({
-    ...shared,
+    ...node,
+    readiness,
+    hlc,
+    recovery,
+    isOwned,
+    lanes,
     acceptor,
-    ranges: new RangeState({ ...shared, acceptor }),
+    ranges,
+    execute,
   });
   const coordinator = new SerialCoordinator({
-    ...shared,
-    counters: serialMetrics(env.metrics, lanes),
-    contended: new ContendedPartitions(env.clock),
-    noteSequence: sequenceRecorder(parts),
+    ...node,
+    context,
+    hlc,
+    hints,
+    commits,
+    stopping: node.tasks.signal,
+    counters: serialMetrics(node.metrics, lanes),
+    contended: new ContendedPartitions(clock),
+    noteSequence: sequenceRecorder(node, parts.peerMemory),
   });
-  const upkeep = new Upkeep({ ...shared, acceptor, coordinator });
+  const upkeep = new Upkeep({
+    ...node,
+    hlc,
+    settings,
+    state,
+    lanes,
+    gate,
+    filter,
+    isOwned,
+    acceptor,
+    coordinator,
+  });
   const follow = (view: ClusterView | undefined): void => {
     if (view === undefined || view.metadata.minFormat < MODES_FORMAT) return;
-    lanes.keepOnly(shared.isOwned);
+    lanes.keepOnly(isOwned);
     upkeep.start();
   };
   return {
@@ -105,20 +116,45 @@ export function wireSerial(resources: NodeResources, parts: SerialParts): Serial
     },
     close: () => {
       coordinator.close();
-      shared.commits.flush();
+      commits.flush();
     },
   };
 }
 
+/** Builds the acceptor, and the stored state of the partitions that it guards. */
+function wirePaxosState(
+  node: NodeContext,
+  { store, hlc, reserve, late }: OpenedNode,
+  heal: SerialParts['heal'],
+): RangeStateParts {
+  const lanes = new Lanes();
+  const filter = new ReceiptFilter();
+  const state = new StateStore(store, heal);
+  const gate = new BallotGate({ hlc, store, settings: late.settings });
+  const isOwned = (address: PartitionAddress): boolean => ownsPartition(node, address);
+  const acceptor = new Acceptor({
+    ...node,
+    hlc,
+    store,
+    reserve,
+    state,
+    lanes,
+    gate,
+    filter,
+    isOwned,
+    readRange: (address, range) => readRange({ store, heal }, address, range),
+  });
+  return { state, lanes, gate, filter, acceptor, isOwned };
+}
+
 /** Gossip reports a sequence only every second, which would hide a rollback of the last votes. */
-function sequenceRecorder({
-  context,
-  peers,
-  peerMemory,
-}: SerialParts): (nodeId: NodeId, sequence: number) => void {
+function sequenceRecorder(
+  { ownId, peers }: NodeContext,
+  peerMemory: PeerMemory,
+): (nodeId: NodeId, sequence: number) => void {
   const last = new Map<NodeId, number>();
   return (nodeId, sequence) => {
-    if (nodeId === context.router.ownId || last.get(nodeId) === sequence) return;
+    if (nodeId === ownId || last.get(nodeId) === sequence) return;
     last.set(nodeId, sequence);
     const hello = peers.linkTo(nodeId)?.remote();
     if (hello?.nodeId === nodeId)
@@ -126,11 +162,11 @@ function sequenceRecorder({
   };
 }
 
-function isOwned({ metadata, router }: OperationContext, address: PartitionAddress): boolean {
+function ownsPartition({ metadata, ownId }: NodeContext, address: PartitionAddress): boolean {
   const view = metadata.current();
   const namespace = view?.metadata.namespaces.find(({ id }) => id === address.namespace);
   return (
     namespace?.mode === 'serial' &&
-    view?.ownersOf(namespace, address.token).write.includes(router.ownId) === true
+    view?.ownersOf(namespace, address.token).write.includes(ownId) === true
   );
 }

@@ -1,48 +1,26 @@
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
-import type { EventSink } from '../../core/views/event-views.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { TaskGroup } from '../../env/task-group.js';
-import type { DiskReserve, HashTree, Store } from '../../store/api/access.js';
-import {
-  PinnedSpaceWatch,
-  Scrubber,
-  StorageJobs,
-  type PinnedSpaceParts,
-  type ScrubberParts,
-} from '../../store/api/open.js';
+import { PinnedSpaceWatch, Scrubber, StorageJobs, Sweeper } from '../../store/api/open.js';
 import { StorageAdmin } from '../changes/storage-admin.js';
+import { DroppedCleaner } from '../cleanup/dropped-cleaner.js';
 import { UnownedRangeCleaner } from '../cleanup/unowned-range-cleaner.js';
 import { localUsage, usageMetrics } from '../reports/usage-view.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { NodeContext } from '../services.js';
+import type { DataServices } from './data-services.js';
+import type { OpenedNode } from './open-node.js';
 import type { RepairServices } from './repair-services.js';
 
-export interface StorageServiceParts {
-  readonly env: NodeEnv;
-  readonly tasks: TaskGroup;
-  readonly ownId: NodeId;
-  readonly name: string;
-  readonly store: Store;
-  readonly hashTree: HashTree;
-  readonly disk: DiskReserve;
-  readonly measurePinned?: PinnedSpaceParts['measure'];
-  readonly hints: { readonly bytes: number };
-  readonly metadata: MetadataService;
-  readonly liveness: LivenessService;
-  readonly peers: PeerDirectory;
-  readonly events: EventSink;
-  readonly heal: ScrubberParts['heal'];
-  readonly repair: Pick<RepairServices, 'times' | 'cycle'>;
-  /** The period in which every record is scrubbed once. */
-  readonly scrubCycleMs?: number | undefined;
+interface StorageParts {
+  readonly data: DataServices;
+  readonly repair: RepairServices;
 }
 
 /** Automatic and operator-triggered maintenance of a node's store. */
 export interface StorageServices {
   readonly scrubber: Scrubber;
-  readonly jobs: StorageJobs;
+  readonly sweeper: Sweeper;
+  readonly dropped: DroppedCleaner;
   /** Deletes local data in unowned ranges. */
   readonly clearing: UnownedRangeCleaner;
   readonly pinned: PinnedSpaceWatch;
@@ -52,67 +30,81 @@ export interface StorageServices {
 }
 
 /** Creates the storage maintenance services without starting them. */
-export function wireStorage(parts: StorageServiceParts): StorageServices {
-  const { env, name: node, store, metadata, repair } = parts;
+export function wireStorage(
+  node: NodeContext,
+  opened: OpenedNode,
+  { data, repair }: StorageParts,
+): StorageServices {
+  const { ownId, name, metadata, events, tasks } = node;
+  const { store, hashTree, reserve, hlc, expiry, options } = opened;
+  const { engine, counts } = store;
   const namespaces = (): readonly number[] =>
     metadata.current()?.metadata.namespaces.map(({ id }) => id) ?? [];
-  usageMetrics(env.metrics, () => localUsage(metadata.current(), store.counts));
+  usageMetrics(node.metrics, () => localUsage(metadata.current(), counts));
   const scrubber = new Scrubber({
-    ...parts,
-    env: { ...env, log: env.log.child('scrub') },
+    env: { ...node, log: node.log.child('scrub') },
+    tasks,
+    store,
+    events,
+    heal: data.heal,
     namespaces,
-    cycleMs: parts.scrubCycleMs ?? STORE_LIMITS.scrubCycleMs,
-    disk: env.disk,
+    cycleMs: options.scrubCycleMs ?? STORE_LIMITS.scrubCycleMs,
+    disk: node.disk,
     onTableDamage: (detail) => store.reportIndexDamage(detail),
-    log: store.engine.logUpkeep(),
-    sizeBytes: () => Math.max(store.diskBytes(), store.engine.logFigures().bytes),
-    keysOf: (namespace) => store.counts.of(namespace)?.keys,
+    log: engine.logUpkeep(),
+    sizeBytes: () => Math.max(store.diskBytes(), engine.logFigures().bytes),
+    keysOf: (namespace) => counts.of(namespace)?.keys,
   });
-  store.engine.logUpkeep().onCorruptRecord((dataKey) => {
+  engine.logUpkeep().onCorruptRecord((dataKey) => {
     scrubber.suspect(decodeDataKey(dataKey));
   });
   const jobs = new StorageJobs({
-    ...parts,
-    node,
-    engine: store.engine,
-    counts: store.counts,
+    env: node,
+    tasks,
+    node: name,
+    engine,
+    counts,
+    hashTree,
+    events,
     namespaces,
   });
   const clearing = new UnownedRangeCleaner({
-    ...parts,
-    env: { ...env, log: env.log.child('clear') },
+    env: { ...node, log: node.log.child('clear') },
+    tasks,
+    ownId,
+    store,
+    metadata,
     forgetTimes: (namespace, runs) => repair.times.forget(namespace, runs),
   });
-  const pinned = watchPinned(parts);
+  const dropped = new DroppedCleaner({ env: node, tasks, store, view: () => metadata.current() });
+  const { settings } = opened.late;
+  const isCompared = (): boolean => hlc.isCompared();
+  const sweeper = new Sweeper({ env: node, tasks, store, hlc, expiry, isCompared, settings });
+  const pinned = new PinnedSpaceWatch({
+    env: node,
+    nodeId: ownId,
+    name,
+    engine,
+    measure: options.measurePinned,
+    hintBytes: () => data.hints.bytes,
+  });
+  reserve.track(pinned);
   const admin = new StorageAdmin({
-    ...parts,
-    node,
-    clock: env.clock,
+    ...node,
+    node: name,
+    store,
+    hashTree,
+    reserve,
     scrubber,
     jobs,
     pinned,
     repairedAtMs: ({ namespace, runs }) => repair.times.oldest(namespace, runs),
-    recovery: () => repair.cycle.report().recovery,
+    recoveryReport: () => repair.cycle.report().recovery,
   });
   const damage = (): DamageReport => ({
     ...store.corruptRecords.report(),
     // Take the maximum, not the sum, because the scrub also counts a damaged table as unreadable.
     unreadable: Math.max(scrubber.view().unreadable, Number(store.isIndexDamaged)),
   });
-  return { scrubber, jobs, clearing, pinned, admin, damage };
-}
-
-function watchPinned(parts: StorageServiceParts): PinnedSpaceWatch {
-  const { env, ownId: nodeId, name, store, disk, hints, measurePinned: measure } = parts;
-  const hintBytes = (): number => hints.bytes;
-  const pinned = new PinnedSpaceWatch({
-    env,
-    nodeId,
-    name,
-    engine: store.engine,
-    measure,
-    hintBytes,
-  });
-  disk.track(pinned);
-  return pinned;
+  return { scrubber, sweeper, dropped, clearing, pinned, admin, damage };
 }

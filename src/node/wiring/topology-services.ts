@@ -1,36 +1,27 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
-import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { TaskGroup } from '../../env/task-group.js';
+import type { Membership } from '../membership/membership.js';
 import { clearOnce, type ClearedSlotsParts } from '../rebalance/cleared-slots.js';
 import { Healer } from '../rebalance/healer.js';
-import { PlanDriver, type PlanDriverParts } from '../rebalance/plan-driver.js';
+import { PlanDriver } from '../rebalance/plan-driver.js';
 import { PlanFollower } from '../rebalance/plan-follower.js';
 import { PlanTracker, type PlanTrackerParts } from '../rebalance/plan-tracker.js';
 import { TopologyAdmin, type TopologyAdminParts } from '../rebalance/topology-admin.js';
 import { topologyMetrics } from '../rebalance/topology-metrics.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
 import { ClusterReports, reportsIn } from '../reports/cluster-reports.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { NodeContext } from '../services.js';
+import type { OpenedNode } from './open-node.js';
 
 /** The dependencies of the rebalance services. */
-export interface TopologyResources {
-  readonly env: NodeEnv;
-  readonly ownId: NodeId;
-  readonly metadata: MetadataService;
-  readonly liveness: LivenessService &
-    PlanDriverParts['liveness'] & { epochOf(nodeId: NodeId): number };
-  readonly peers: PeerDirectory;
-  readonly events: EventSink;
+interface TopologyParts {
+  readonly liveness: Membership;
   readonly repairs: GroupRepairs;
-  readonly store: ClearedSlotsParts['store'];
   readonly clear: ClearedSlotsParts['clear'];
   readonly recover: TopologyAdminParts['recover'];
   /** Builds this node's report. */
   readonly report: () => NodeReport;
-  readonly tasks: TaskGroup;
 }
 
 /** The services that execute plans. */
@@ -50,45 +41,42 @@ export interface TopologyServices {
 }
 
 /** Creates the plan follower and driver without starting them. */
-export function wireTopology(resources: TopologyResources): TopologyServices {
-  const { env, liveness, report } = resources;
-  const { clock } = env;
-  const log = env.log.child('topology');
+export function wireTopology(
+  base: NodeContext,
+  { store }: OpenedNode,
+  parts: TopologyParts,
+): TopologyServices {
+  const node = { ...base, log: base.log.child('topology') };
+  const { clock, metadata } = node;
+  const { liveness, repairs, clear, recover, report } = parts;
   const epochOf = (nodeId: NodeId): number => liveness.epochOf(nodeId);
-  const reports = new ClusterReports({ ...resources, clock });
+  const reports = new ClusterReports({ ...node, report });
   // Always query every member, because concurrent callers share the result.
   const fetchAll = async (): Promise<ReadonlyMap<NodeId, NodeReport>> => {
-    const members = resources.metadata.current()?.metadata.members ?? [];
+    const members = metadata.current()?.metadata.members ?? [];
     const there = members.filter(({ state }) => state !== 'removed');
     return reportsIn(await reports.fetch(there.map(({ nodeId }) => nodeId)));
   };
   const fetch: PlanTrackerParts['fetch'] = async (nodeIds) =>
     reportsIn(await reports.fetch(nodeIds));
-  const tracker = new PlanTracker({ ...resources, clock, log, fetch });
-  const healer = new Healer({ ...resources, clock, log, reports });
+  const tracker = new PlanTracker({ ...node, store, fetch });
+  const healer = new Healer({ ...node, reports });
   const follower = new PlanFollower({
+    ...node,
+    liveness,
+    repairs,
     tracker,
-    ...resources,
-    clock,
-    clients: env.clients,
-    log,
     epochOf,
-    clear: (slots, signal) => clearOnce({ ...resources, clock }, slots, signal),
+    clear: (slots, signal) => clearOnce({ store, clock, clear }, slots, signal),
   });
   const hasDriven = follower.hasDriven.bind(follower);
-  const driver = new PlanDriver({ ...resources, clock, log, epochOf, fetch, hasDriven });
-  const admin = new TopologyAdmin({
-    ...resources,
-    clock,
-    fetch: fetchAll,
-    tracker,
-    name: () => report().name,
-  });
-  topologyMetrics(env.metrics, {
-    plan: () => resources.metadata.current()?.metadata.plan,
+  const driver = new PlanDriver({ ...node, liveness, epochOf, fetch, hasDriven });
+  const admin = new TopologyAdmin({ ...node, fetch: fetchAll, tracker, recover });
+  topologyMetrics(node.metrics, {
+    plan: () => metadata.current()?.metadata.plan,
     report: () => follower.report(),
     stalledMs: () => driver.stalledMs,
-    healAfterMs: () => resources.metadata.current()?.metadata.healing?.afterMs ?? 0,
+    healAfterMs: () => metadata.current()?.metadata.healing?.afterMs ?? 0,
   });
   return {
     admin,

@@ -121,7 +121,7 @@ export async function startLogNode(start: NodeStart): Promise<LogNode> {
     self: nodeId,
     storage,
     stored,
-    directory: membership,
+    peers: membership,
     liveness: membership,
     events,
     readiness: { refusesToVote: () => undefined, fail: (error) => void lists.failed.push(error) },

@@ -109,7 +109,7 @@ export class RepairingNode {
     const repairs = new GroupRepairs({ ...shared, replica });
     this.cycle = new RepairCycle({
       ...{ ...shared, repairs },
-      metrics: repairMetrics(metrics, {
+      counters: repairMetrics(metrics, {
         report: () => this.cycle.report(),
         slowest: () => undefined,
         limit: hashTree.readLimit,

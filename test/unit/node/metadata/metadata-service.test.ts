@@ -28,7 +28,7 @@ it('a starting node neither votes for its own proposals nor proposes changes aut
     self: idOf(1),
     storage: await new MemoryDisk().openStorage('meta', OPTIONS),
     stored: { log: EMPTY_LOG, acceptor: FRESH_ACCEPTOR },
-    directory: { linkTo: () => undefined, nameOf: () => 'n1' },
+    peers: { linkTo: () => undefined, nameOf: () => 'n1' },
     liveness: {
       stateOf: () => 'up',
       hasFailed: () => false,

@@ -120,7 +120,7 @@ class Cluster extends ViewsUnderTest {
       ({ nodeId, name }) => ({ nodeId, name, uptimeMs: 0, loadBytes: 0 }) as NodeReport,
     );
     return new TopologyAdmin({
-      ...{ ownId: idOf(1), clock: new SystemClock(), name: () => 'n1' },
+      ...{ ownId: idOf(1), clock: new SystemClock(), name: 'n1' },
       metadata: {
         current: () => this.current(),
         subscribe: (listener) => this.subscribe(listener),

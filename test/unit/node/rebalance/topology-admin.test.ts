@@ -46,7 +46,7 @@ beforeEach(() => {
     },
   };
   admin = new TopologyAdmin({
-    ...{ ownId: idOf(1), clock: new SystemClock(), metadata, name: () => 'n1' },
+    ...{ ownId: idOf(1), clock: new SystemClock(), metadata, name: 'n1' },
     liveness: { stateOf: (nodeId) => (nodeId === down ? 'down' : 'up') },
     peers: { linkTo: () => undefined, nameOf: (nodeId) => nodeId },
     fetch: async () => new Map(),

@@ -1,0 +1,85 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { AdminService, type AdminServiceParts } from '../admin/admin-service.js';
+import { PART_METHOD } from '../backup/part-messages.js';
+import type { HandleAdminCall } from '../services.js';
+import { reporter } from '../views/node-report.js';
+import { requireBackups } from './backup-services.js';
+import type { ClusterServices } from './cluster-services.js';
+import type { DataServices } from './data-services.js';
+import type { OpenedNode } from './open-node.js';
+import type { RepairServices } from './repair-services.js';
+import type { StorageServices } from './storage-services.js';
+
+/** The services whose state operators see. */
+interface ShownServices {
+  readonly cluster: ClusterServices;
+  readonly data: DataServices;
+  readonly repair: RepairServices;
+  readonly storage: StorageServices;
+}
+
+/** Returns the function that builds this node's report. */
+export function wireReport(
+  { options, directory, store, hlc, reserve, readiness, late }: OpenedNode,
+  { cluster, data, repair, storage }: ShownServices,
+): AdminServiceParts['report'] {
+  return reporter({
+    ...cluster.node,
+    metadata: cluster.metadata,
+    readiness,
+    store,
+    hlc,
+    reserve,
+    boot: directory.boot.boot,
+    startedRack: options.location.rack,
+    hot: data.hot,
+    hints: data.hints,
+    redis: options.redis,
+    clientReport: () => options.clientReport?.() ?? { clientStreams: 0 },
+    securityReport: () => cluster.peerSecurity.report(),
+    repairReport: () => repair.cycle.report(),
+    damage: () => storage.damage(),
+    scrub: () => storage.scrubber.report(),
+    pinned: () => storage.pinned.all(),
+    plan: () => late.services.topology.report(),
+    stats: () => data.coordinator.stats(),
+    queuedBytes: () => data.budget.usedBytes,
+  });
+}
+
+/** Creates the service behind the admin API. */
+export function wireAdmin(
+  { store, events, readiness }: OpenedNode,
+  { cluster, data, repair, storage }: ShownServices,
+  { topology, report, routers }: Pick<AdminServiceParts, 'topology' | 'report' | 'routers'>,
+): AdminService {
+  return new AdminService({
+    ...cluster.node,
+    events,
+    readiness,
+    report,
+    routers,
+    others: cluster.others,
+    hints: data.hints,
+    hot: data.hot,
+    topology,
+    upkeep: storage.admin,
+    repairJobs: repair.jobs,
+    inspect: (key, namespace) =>
+      data.coordinator.inspect(key, { namespace, remainingMs: LIMITS.requestMs }),
+    storeProperties: async () =>
+      Object.entries(await store.properties()).map(([name, value]) => ({ name, value })),
+  });
+}
+
+/** Handles a forwarded call: the step of a backup here, and any other through the client port. */
+export function adminCallHandler({ options, late }: OpenedNode): HandleAdminCall {
+  return async (call, remainingMs) => {
+    if (call.method === PART_METHOD)
+      return await requireBackups(late.services.backups).handlePart(call.request);
+    if (options.handleAdmin === undefined)
+      throw new KvError('KV_NOT_READY', 'this node does not accept forwarded calls');
+    return await options.handleAdmin(call, remainingMs);
+  };
+}
