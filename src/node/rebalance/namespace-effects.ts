@@ -135,21 +135,29 @@ export function decisionChecks(
   // Older clients reject a check name that they do not know.
   const open = (message: string): PlanCheck =>
     opened ? { name: 'copies', passed: false, message, needsDecision: true } : warning(message);
+  const undecided = effects.filter((one) => one.undecidedDcs.length > 0 && !isCopied(one));
   const isUndecided = (one: NamespaceEffect): boolean =>
-    one.undecidedDcs.length > 0 && !isCopied(one);
+    one.newDcs.length > 0 && undecided.includes(one);
+  const targetOf = ({ undecidedDcs }: NamespaceEffect): string => undecidedDcs.join(' and ');
   const isAccepted = (one: NamespaceEffect): boolean =>
     isCopied(one) || decisions?.acceptsLink === true;
   const linkOf = ({ after, linkDcs: [dc] }: NamespaceEffect): string | undefined =>
     dc && linkReason(after, dc);
   const unaccepted = effects.filter((one) => !isAccepted(one));
   return [
-    ...grouped(
-      effects.filter(isUndecided),
-      (one) =>
-        `${one.newDcs.length === 0 ? 'not ' : ''}be copied to ${one.undecidedDcs.join(' and ')}`,
-    ).map(([what, names]) =>
-      open(`${names} would ${what}: decide with --keep, --copy or --copy-local`),
+    ...grouped(undecided.filter(isUndecided), targetOf).map(([dcs, names]) =>
+      open(`${names} would be copied to ${dcs}: decide with --keep, --copy or --copy-local`),
     ),
+    // Leaving a namespace where it is moves no data, and scripts of release 0.3.0 rely on it.
+    ...grouped(
+      undecided.filter((one) => !isUndecided(one)),
+      targetOf,
+    ).map(([dcs, names]) => ({
+      ...warning(
+        `${names} will not be copied to ${dcs}: to choose, add --keep, --copy or --copy-local`,
+      ),
+      code: 'KV_UNDECIDED',
+    })),
     ...grouped(unaccepted.filter(isUndecided), linkOf).map(([why, names]) =>
       open(`${names} would depend on the link between data centres: ${why}`),
     ),

@@ -481,7 +481,10 @@ describe('a data centre that is added again', () => {
       await first.request(ADD, { decisions });
       await ENDS[end]!(again, { decisions });
       again.stage('dc2', 7, 8, 9);
-      expect(await again.refusal(ADD, { decisions: { copy: ['default'] } })).toContain('accounts');
+      const partly = { decisions: { copy: ['default'] }, dryRun: true };
+      expect(failed(await again.request(ADD, partly)).join()).toMatch(
+        /accounts.* be copied to dc2/,
+      );
       await again.request(ADD, { decisions });
       expect(settings(again)).toEqual(settings(first));
     }
@@ -497,6 +500,20 @@ describe('a data centre that is added again', () => {
     await cluster.request(third, how);
     expect(cluster.planned('accounts').replication).toEqual({ dc1: 3, dc2: 3, dc3: 3 });
   });
+
+  it.each([{ ...ADD, dc: 'dc3' }, { action: 'commit' } as const])(
+    'leaves out a namespace without a decision that would not be copied, and warns: $action',
+    async (change) => {
+      const cluster = fresh();
+      await cluster.finish(ADD, { decisions: { others: 'copy-local' } });
+      const how = { decisions: { copyLocal: ['default', 'homed'] } };
+      const { preview } = await cluster.stage('dc3', 7).request(change, { ...how, dryRun: true });
+      const warning = preview?.checks.find(({ code }) => code === 'KV_UNDECIDED');
+      expect(warning?.message).toContain('accounts will not be copied to dc3');
+      await cluster.request(change, how);
+      expect(cluster.planned('accounts').replication).toEqual({ dc1: 3, dc2: 3 });
+    },
+  );
 
   it('does not get a namespace that an operator has taken out of it', async () => {
     const [cluster, how] = [fresh(), { decisions: { others: 'copy-local' } } as const];
