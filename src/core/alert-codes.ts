@@ -226,13 +226,17 @@ export const ALERTS = {
     means: 'Some nodes have not confirmed a metadata change yet.',
     next: 'Bring back any nodes that are down; they catch up automatically.',
   },
+  KV_NOT_SAFE_TO_STOP: {
+    means: 'A node was drained or put in maintenance, but stopping it now could cost a quorum.',
+    next: 'Before you stop it, wait until kv node safe-to-stop succeeds.',
+  },
   KV_IRREVERSIBLE: {
     means: 'A plan gives up the data of dead nodes, and cannot be undone.',
     next: 'Start it only if those nodes and their disks are lost for good.',
   },
   KV_UNDECIDED: {
     means:
-      'A plan copies a namespace to a new data centre, or makes it depend on another one, without a decision.',
+      'Without a decision, a plan adds a data centre with or without a namespace, or makes one need the link.',
     next: 'To choose, add --decide, --keep or --accept-link to the command.',
   },
   KV_UNNAMED_DC: {

@@ -7,10 +7,11 @@ import type { DrainView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { ClientCommand, type ConnectionFlags } from '../client-command.js';
 import { queryEach, missingExit, nodesNamed, type QueriedNode } from '../each-node.js';
-import { missingWarnings } from '../output/envelope.js';
+import { missingWarnings, type Warning } from '../output/envelope.js';
 import { adviceLines, document } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
+import { stopWarnings } from '../restart/stop-safety.js';
 import { hostText, type NodeTarget } from './node-target.js';
 
 const POLL_MS = 100;
@@ -29,13 +30,17 @@ export abstract class DrainCommand extends ClientCommand {
       return;
     }
     const name = target.node;
-    const { status, view } = await this.withClient(flags, async (client) => {
+    const { status, view, warnings } = await this.withClient(flags, async (client) => {
       const before = await client.status();
       if (drained) checkOthers(before, nodesNamed(before.nodes, name), name);
       const { responses } = await queryEach({ among: before.nodes, name }, (node) =>
         drainedOf(client, node, drained),
       );
-      return { status: before, view: responses[0]! };
+      return {
+        status: before,
+        view: responses[0]!,
+        warnings: await drainWarnings(client, responses),
+      };
     });
     const { node, queuedBytes } = view;
     const shown = cleanText(node);
@@ -43,6 +48,7 @@ export abstract class DrainCommand extends ClientCommand {
       cluster: status.cluster,
       viewedFrom: status.viewedFrom,
       result: { node, drained, queuedBytes },
+      warnings,
       text: (options) =>
         this.quiet ? '' : textOf(view, { subject: shown, words: shown }, options),
     });
@@ -50,16 +56,23 @@ export abstract class DrainCommand extends ClientCommand {
 
   /** Nodes that do not respond are reported as missing, and do not stop the others. */
   async #turnHost(drained: boolean, flags: ConnectionFlags, host: string): Promise<void> {
-    const { status, responses, missing } = await this.withClient(flags, async (client) => {
-      const before = await client.status();
-      const present = before.nodes.filter(({ membership }) => membership !== 'removed');
-      const among = membersOfHost(present, host);
-      if (drained) checkOthers(before, among, `host ${host}`);
-      const turned = await queryEach({ among, name: undefined }, (node) =>
-        drainedOf(client, node, drained),
-      );
-      return { status: before, ...turned };
-    });
+    const { status, responses, missing, warnings } = await this.withClient(
+      flags,
+      async (client) => {
+        const before = await client.status();
+        const present = before.nodes.filter(({ membership }) => membership !== 'removed');
+        const among = membersOfHost(present, host);
+        if (drained) checkOthers(before, among, `host ${host}`);
+        const turned = await queryEach({ among, name: undefined }, (node) =>
+          drainedOf(client, node, drained),
+        );
+        return {
+          status: before,
+          ...turned,
+          warnings: await drainWarnings(client, turned.responses),
+        };
+      },
+    );
     if (responses.length === 0)
       throw new KvError('KV_UNREACHABLE', `no node on host ${host} responded`, {
         hints: ['kv status'],
@@ -75,7 +88,7 @@ export abstract class DrainCommand extends ClientCommand {
       cluster: status.cluster,
       viewedFrom: status.viewedFrom,
       result: { host, drained, queuedBytes, nodes },
-      warnings: missingWarnings(missing),
+      warnings: [...missingWarnings(missing), ...warnings],
       partial: missing,
       exit: missingExit(missing),
       text: (options) => (this.quiet ? '' : textOf({ drained, queuedBytes }, names, options)),
@@ -95,6 +108,14 @@ async function drainedOf(
     if (!drained || view.queuedBytes === 0 || performance.now() >= untilMs) return view;
     await delay(POLL_MS);
   }
+}
+
+async function drainWarnings(
+  client: KvClient,
+  views: readonly DrainView[],
+): Promise<readonly Warning[]> {
+  const names = views.flatMap(({ node, drained }) => (drained ? node : []));
+  return names.length === 0 ? [] : await stopWarnings(client, names);
 }
 
 /** @throws KvError KV_PLAN_REFUSED if no other node accepts clients */

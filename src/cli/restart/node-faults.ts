@@ -4,6 +4,7 @@ import { hintsByTarget } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { livenessAt } from '../../core/views/packed-liveness.js';
 import { countOf } from '../../stdx/wording.js';
+import { replicaFault } from '../../wording/replica-fault.js';
 import type { Survey } from './survey.js';
 
 /** Returns the nodes that some coordinator cannot use. Each reason follows the node's name. */
@@ -26,18 +27,10 @@ export function faultsOf({ status, gossip }: Survey): ReadonlyMap<NodeId, string
   }
   const faults = new Map<NodeId, string>();
   for (const node of status.nodes) {
-    const fault = ownFault(node) ?? doubts.get(node.name);
+    const fault = replicaFault(node) ?? doubts.get(node.name);
     if (fault !== undefined) faults.set(node.nodeId, fault);
   }
   return faults;
-}
-
-function ownFault({ liveness, report }: NodeView): string | undefined {
-  if (report === undefined) return liveness === 'up' ? 'does not respond' : `is ${liveness}`;
-  if (!report.ready) return `is not ready (${report.notReadyReason})`;
-  if (report.writesRefused !== '') return 'has a full disk';
-  const { recovery } = report;
-  return recovery !== undefined && recovery.back < recovery.ranges ? 'is recovering' : undefined;
 }
 
 /** Returns the nodes that are down for every node that responds, if that is not a minority's view. */

@@ -37,6 +37,8 @@ export interface LockParts extends SurveyParts {
   readonly nonce: string;
   /** Whether the process of another holder is known to have ended. */
   readonly hasEnded: (holder: string) => boolean;
+  /** Returns the process id of another holder's command, if that still runs on this machine. */
+  readonly commandOf: (holder: string) => number | undefined;
 }
 
 /** Returns the unfinished runs, oldest first. A lock from a backup says nothing about this cluster. */
@@ -88,8 +90,15 @@ export function refuseLiveRun(survey: Survey, parts: LockParts): void {
     const isClear = isStopped
       ? takesStep || claimOf(run, survey).length === 0
       : hasEnded(holder) && !mayStop;
-    if (leftMs <= 0 || isClear) continue;
     const at = step.length === 0 ? '' : ` at ${stepText(step, by)}`;
+    // Nothing ends the command of a killed run, so it can outlast the lease.
+    const pid = leftMs <= 0 || hasEnded(holder) ? parts.commandOf(holder) : undefined;
+    if (pid !== undefined)
+      throw new KvError(
+        'KV_RESTART_REFUSED',
+        `the command of an earlier restart${at} is still running as process ${pid}: wait for it, or end it`,
+      );
+    if (leftMs <= 0 || isClear) continue;
     const what =
       isStopped || hasEnded(holder)
         ? `an earlier restart was ${isStopped ? 'stopped' : 'killed'}${at}, and its command may still run`

@@ -107,6 +107,11 @@ export class RollingRestart {
   async preview(): Promise<RestartView> {
     refuseLiveRun(this.#survey, this.#parts);
     const last = runsIn(this.#survey).at(-1);
+    const pid = last && this.#parts.commandOf(last.holder);
+    if (pid !== undefined)
+      await this.#parts.note(
+        `taking over although the earlier command still runs as process ${pid}`,
+      );
     const check = this.#check(last?.namespace.name);
     const steps = this.#steps().map((step) => ({ ...this.#named(step), problems: check(step) }));
     if (this.#previous !== undefined)

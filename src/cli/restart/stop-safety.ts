@@ -1,3 +1,5 @@
+import type { KvClient } from '../../client/client.js';
+import { expected, KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import { isLockName } from '../../core/metadata/restart-lease.js';
@@ -7,10 +9,11 @@ import { Placement } from '../../core/ring/placement.js';
 import { ringOf } from '../../core/ring/ring-layout.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { countOf, namesText } from '../../stdx/wording.js';
+import type { Warning } from '../output/envelope.js';
 import { ringSnapshot } from '../ring/ring-snapshot.js';
 import { downNodes, faultsOf } from './node-faults.js';
 import { claimedNodes } from './restart-lock.js';
-import type { Survey } from './survey.js';
+import { surveyThrough, type Survey } from './survey.js';
 
 /** One reason why nodes cannot stop. */
 export interface StopProblem {
@@ -67,6 +70,25 @@ export function stopCheck(survey: Survey, ownLock?: string): StopCheck {
     const unsure = `${survey.status.viewedFrom} cannot reach a majority of the voters`;
     return [...problems, { kind: 'voters', ...explain(unsure, voters, out) }];
   };
+}
+
+/**
+ * Warns if `kv node safe-to-stop` would refuse these nodes. Commands that prepare a stop call this
+ * after their change, which has taken effect whether or not the check can be made.
+ */
+export async function stopWarnings(
+  client: Pick<KvClient, 'askAny'>,
+  names: readonly string[],
+): Promise<readonly Warning[]> {
+  const survey = await surveyThrough(client).catch(expected);
+  const why =
+    survey instanceof KvError
+      ? `the check failed: ${survey.message}`
+      : problemsText(
+          stopCheck(survey)(survey.status.nodes.filter(({ name }) => names.includes(name))),
+        );
+  const message = `not safe to stop ${namesText(names)} now: ${why}`;
+  return why === '' ? [] : [{ code: 'KV_NOT_SAFE_TO_STOP', message }];
 }
 
 /** Sums up problems in one line. */

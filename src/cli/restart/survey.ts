@@ -1,3 +1,4 @@
+import type { KvClient } from '../../client/client.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { expected, KvError } from '../../core/errors.js';
 import type { GossipView } from '../../core/views/gossip-views.js';
@@ -32,6 +33,13 @@ const NOTE_MS = { first: 3_000, later: 15_000 };
 
 /** Every report lists the node `about`, also in a large cluster. @throws KvError */
 export async function takeSurvey(cluster: FailoverClient, about?: string): Promise<Survey> {
+  const survey = await cluster.use((client) => surveyThrough(client, about));
+  cluster.learn(survey.status);
+  return survey;
+}
+
+/** Like `takeSurvey`, for a command that has one client. @throws KvError */
+export function surveyThrough(client: Pick<KvClient, 'askAny'>, about?: string): Promise<Survey> {
   const fetch = async (node: AdminCalls, ms: number): Promise<Survey> => {
     const synced = await node.describe(ms / 2, { sync: true }).catch(expected);
     const isConfirmed = !(synced instanceof KvError);
@@ -39,9 +47,7 @@ export async function takeSurvey(cluster: FailoverClient, about?: string): Promi
     const [ring, gossip] = await Promise.all([responsesOf(node, ms, { about }), node.gossip(ms)]);
     return { gossip, isConfirmed, ...ring };
   };
-  const survey = await cluster.use((client) => sameEpoch(client, fetch, epochsOf));
-  cluster.learn(survey.status);
-  return survey;
+  return sameEpoch(client, fetch, epochsOf);
 }
 
 /**

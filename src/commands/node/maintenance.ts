@@ -4,6 +4,7 @@ import { adviceLines, document } from '../../cli/output/lines.js';
 import type { RenderOptions } from '../../cli/output/render-options.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { stopWarnings } from '../../cli/restart/stop-safety.js';
 import { KvError } from '../../core/errors.js';
 
 const STATES = ['on', 'off'];
@@ -14,7 +15,7 @@ export default class NodeMaintenance extends TopologyCommand {
 
   static override readonly description = `A node in maintenance accepts no clients, even after a restart. Its downtime raises no alarm: the status shows KV_NODE_MAINTENANCE instead of KV_NODE_DOWN. It serves as a replica while it is up, and catches up on missed writes as usual. The mode persists until you set it to \`off\`.
 
-The command is refused (exit 6) if any range would lose quorum without the node, or with --host without all nodes of the machine. --checks skip overrides this.`;
+The command is refused (exit 6) if any range would lose quorum without the node, or with --host without all nodes of the machine. Like \`kv node safe-to-stop\`, it does not count on a node that is down, not ready, full, recovering, in maintenance or being restarted. --checks skip overrides this. If that command would refuse for another reason, this one warns.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n2 on',
@@ -52,11 +53,13 @@ The command is refused (exit 6) if any range would lose quorum without the node,
       });
     const target = targetOf(node, flags.host);
     const on = state === 'on';
-    const { view, nodes } = await this.withClient(flags, async (client) => {
+    const { view, nodes, warnings } = await this.withClient(flags, async (client) => {
       const described = await this.describe(client);
-      const names = 'host' in target ? namesOnHost(described.described, target.host) : [];
+      const names =
+        'host' in target ? namesOnHost(described.described, target.host) : [target.node];
       const change = { action: on ? 'maintain' : 'serve', ...target } as const;
-      return { nodes: names, view: await this.change(described, change, { checks: flags.checks }) };
+      const changed = await this.change(described, change, { checks: flags.checks });
+      return { nodes: names, view: changed, warnings: on ? await stopWarnings(client, names) : [] };
     });
     const [subject, words] =
       'host' in target
@@ -66,6 +69,7 @@ The command is refused (exit 6) if any range would lose quorum without the node,
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,
       result: { ...target, ...('host' in target && { nodes }), maintenance: on, epoch: view.epoch },
+      warnings,
       text: (options) => (this.quiet ? '' : textOf({ subject, words }, on, options)),
     });
   }

@@ -1,4 +1,4 @@
-import type { Member, Namespace } from './cluster-metadata.js';
+import type { ClusterMetadata, Member, Namespace } from './cluster-metadata.js';
 
 /**
  * The lock of a rolling restart is an empty namespace (ADR 0035). Its name holds the unit, the start
@@ -51,6 +51,20 @@ export function restartRecordOf({
     phase: PHASES[state % PHASES.length]!,
     position: defaultTtlMs % POSITIONS,
   };
+}
+
+/** Returns the run whose lease covers a member at this time, if there is one. */
+export function restartOf(
+  { namespaces, members }: Pick<ClusterMetadata, 'namespaces' | 'members'>,
+  member: Member,
+  wallMs: number,
+): RestartRecord | undefined {
+  return namespaces
+    .flatMap((one) => restartRecordOf(one) ?? [])
+    .find(({ position, sinceMs, endMs, by }) => {
+      const at = members[position - 1];
+      return at && sinceMs + endMs > wallMs && stepKey(member, by) === stepKey(at, by);
+    });
 }
 
 /** Equal for nodes that restart together. Data centres may reuse the names of hosts and racks. */

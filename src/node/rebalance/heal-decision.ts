@@ -3,7 +3,7 @@ import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { ringMembers } from '../../core/metadata/replication.js';
-import { restartRecordOf, stepKey } from '../../core/metadata/restart-lease.js';
+import { restartOf } from '../../core/metadata/restart-lease.js';
 import { majority } from '../../core/metadata/voters.js';
 import type { HealingView } from '../../core/rebalance/healing-view.js';
 import { changeHealing, type HealingChange } from '../../core/rebalance/healing.js';
@@ -156,13 +156,9 @@ function outageObstacle({ view: { metadata }, down, refuses }: HealFacts): Obsta
 
 /** Finds what an operator has begun or decided. */
 function operatorObstacle({ view, down, wallMs }: HealFacts): Obstacle | undefined {
-  const { plan, staged, healing, namespaces, members } = view.metadata;
-  for (const run of namespaces.flatMap((one) => restartRecordOf(one) ?? [])) {
-    const at = members[run.position - 1];
-    if (at === undefined || run.sinceMs + run.endMs <= wallMs) continue;
-    if (down.some((one) => stepKey(one, run.by) === stepKey(at, run.by)))
-      return ['restart', 'it is part of a rolling restart'];
-  }
+  const { plan, staged, healing } = view.metadata;
+  if (down.some((one) => restartOf(view.metadata, one, wallMs) !== undefined))
+    return ['restart', 'it is part of a rolling restart'];
   if (plan !== undefined) return ['plan', `plan ${jobOf(plan)} must end first`];
   if (staged !== undefined) return ['staged', 'changes are staged; commit or discard them'];
   if (!down.some(({ nodeId }) => healing?.spared.includes(nodeId) === true)) return undefined;

@@ -1,16 +1,20 @@
 import { KvError } from '../../core/errors.js';
 import type {
   ClusterMetadata,
+  Member,
   MetadataChange,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { isLockName, restartOf } from '../../core/metadata/restart-lease.js';
 import { describePlanned } from '../../core/rebalance/describe-plan.js';
 import { ownerQuorums, type OwnerQuorum } from '../../core/rebalance/owner-quorums.js';
 import { rangesOfOwner } from '../../core/rebalance/owner-ranges.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { TopologyChange } from '../../core/rebalance/topology-views.js';
 import { each, type Steps } from '../../stdx/steps.js';
+import { namesText } from '../../stdx/wording.js';
+import { replicaFault } from '../../wording/replica-fault.js';
 import type { PlanInputs } from './plan-preview.js';
 import { memberNamed, replacedMember, stagedFor } from './request-entries.js';
 
@@ -30,23 +34,31 @@ export function refuseWithout({ plan, members }: ClusterMetadata, { stateOf }: P
 
 /**
  * Refuses maintenance on nodes that some range needs for a quorum, in the current or the planned
- * ring.
+ * ring. It counts on the same replicas as `kv node safe-to-stop`. That command also guards quorums
+ * which no default level needs; the CLI warns of those.
  * @throws KvError KV_PLAN_REFUSED
  */
 export function* refuseOutage(
   view: ClusterView,
   names: readonly string[],
-  { stateOf }: PlanInputs,
+  inputs: PlanInputs & { readonly wallMs: number },
 ): Steps<void> {
   const { metadata } = view;
-  const out = new Set(names.map((name) => memberNamed(metadata, name).nodeId));
-  const serves = (id: NodeId): boolean =>
-    !out.has(id) && stateOf(id) === 'up' && metadata.maintenance?.includes(id) !== true;
-  const isShort = ({ nodeIds, needed }: OwnerQuorum): boolean =>
-    nodeIds.some((id) => out.has(id)) && nodeIds.filter(serves).length < needed;
+  const named = names.map((name) => memberNamed(metadata, name).nodeId);
+  // Stopping a node that is down takes nothing away.
+  const out = new Set(named.filter((nodeId) => inputs.stateOf(nodeId) !== 'down'));
+  const faults = faultsOf(metadata, inputs);
+  const lacking = new Set<NodeId>();
+  const isShort = ({ nodeIds, needed }: OwnerQuorum): boolean => {
+    const others = nodeIds.filter((id) => !out.has(id));
+    const faulty = others.filter((id) => faults.has(id));
+    if (others.length === nodeIds.length || others.length - faulty.length >= needed) return false;
+    for (const id of faulty) lacking.add(id);
+    return true;
+  };
   const quorumsOf = ownerQuorums(metadata);
   const short: string[] = [];
-  for (const namespace of metadata.namespaces) {
+  for (const namespace of metadata.namespaces.filter(({ name }) => !isLockName(name))) {
     const lost = new Set<number>();
     for (const nodeId of out)
       yield* each(rangesOfOwner(view, namespace, nodeId), ({ start, owners }) => {
@@ -55,11 +67,41 @@ export function* refuseOutage(
     if (lost.size > 0) short.push(`${lost.size} ranges of namespace ${namespace.name}`);
   }
   if (short.length === 0) return;
+  const causes = namesText(
+    [...lacking].flatMap((id) => faults.get(id) ?? []),
+    { max: 3, separator: ', ' },
+  );
+  const why =
+    causes === '' ? 'they have too few replicas' : `bring the other nodes back first (${causes})`;
   throw new KvError(
     'KV_PLAN_REFUSED',
-    `without ${names.join(' ')}, ${short.join(' and ')} would have no quorum: bring the other nodes back first`,
+    `without ${names.join(' ')}, ${short.join(' and ')} would have no quorum: ${why}`,
     { hints: ['kv status', '--checks skip'] },
   );
+}
+
+/** Says of each member that no quorum can count on why that is, beginning with its name. */
+function faultsOf(
+  metadata: ClusterMetadata,
+  { stateOf, reports, wallMs }: PlanInputs & { readonly wallMs: number },
+): ReadonlyMap<NodeId, string> {
+  const locks = {
+    ...metadata,
+    namespaces: metadata.namespaces.filter(({ name }) => isLockName(name)),
+  };
+  const faultOf = (member: Member): string | undefined => {
+    const liveness = stateOf(member.nodeId);
+    if (metadata.maintenance?.includes(member.nodeId) === true) return 'is in maintenance';
+    if (restartOf(locks, member, wallMs)?.phase === 'running') return 'is being restarted';
+    const report = liveness === 'up' ? reports.get(member.nodeId) : undefined;
+    return replicaFault({ liveness, report });
+  };
+  const faults = new Map<NodeId, string>();
+  for (const member of metadata.members) {
+    const fault = faultOf(member);
+    if (fault !== undefined) faults.set(member.nodeId, `${member.name} ${fault}`);
+  }
+  return faults;
 }
 
 /**

@@ -176,7 +176,9 @@ export class TopologyAdmin {
     if (request.change.action === 'resume') refuseWithout(before, inputs);
     const isChecked = wanted.action === 'maintain' && request.checks !== 'skip';
     const out = isChecked ? namesIn(before, wanted) : [];
-    if (isChecked) await inTurns(clock, refuseOutage(this.#current(), out, inputs));
+    const checkOutage = (view: ClusterView): Steps<void> =>
+      refuseOutage(view, out, { ...inputs, wallMs: clock.wallMs() });
+    if (isChecked) await inTurns(clock, checkOutage(this.#current()));
     if (wanted.action === 'cancel') refuseLossyCancel(before);
     if (isInPlace(wanted)) await refuseUnreadable(this.#parts, before, 'inPlace');
     const begins = request.commit || request.change.action === 'commit';
@@ -195,7 +197,7 @@ export class TopologyAdmin {
     const { expected = textsOf(tried, tried.plan?.changes) } = request;
     const decide = (view: ClusterView, change: MetadataChange): MetadataChange | undefined => {
       const state = view.metadata;
-      if (isChecked && state.epoch !== before.epoch) allSteps(refuseOutage(view, out, inputs));
+      if (isChecked && state.epoch !== before.epoch) allSteps(checkOutage(view));
       if (isStart(change)) {
         // The plan that was to be interrupted may have ended since the trial.
         const start = change.kind === 'begin-plan' ? change : startEntryOf(state);

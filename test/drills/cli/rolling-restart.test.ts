@@ -1,3 +1,5 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { Stage } from '../../support/processes/stage.js';
@@ -50,4 +52,27 @@ it.each([
 ])('kv %s %j exits with %i', async (...[line, command, exit, text]) => {
   const { code, stdout, stderr } = await stage.command(words(line, ...command));
   expect([code, stdout + stderr]).toEqual([exit, expect.stringContaining(text)]);
+});
+
+it('does not start beside the command of a killed run, but continues once that has ended', async () => {
+  const script = 'echo "command $$."; exec tail -f /dev/null';
+  const run = stage.kv(words('cluster restart --take-over', '--', 'sh', '-c', script));
+  await expect.poll(() => run.stderr, { timeout: 60_000 }).toMatch(/command \d+\./);
+  const pid = Number(/command (\d+)\./.exec(run.stderr)?.[1]);
+  const isMarked = (name: string): boolean =>
+    name.endsWith('.pid') && readFileSync(join(stage.dir, name), 'utf8') !== '';
+  await expect.poll(() => readdirSync(stage.dir).some(isMarked), { timeout: 60_000 }).toBe(true);
+  const again = words('cluster restart --dry-run').with(-1, cluster.node('n2').ready.listen);
+  try {
+    run.signal('SIGKILL');
+    await cluster.node('n1').process.kill();
+    const { code, stderr } = await stage.command(again);
+    expect([code, stderr.replace(/\s+/g, ' ')]).toEqual([
+      6,
+      expect.stringContaining(`process ${pid}`),
+    ]);
+  } finally {
+    process.kill(pid);
+  }
+  await expect.poll(async () => (await stage.command(again)).code, { timeout: 60_000 }).toBe(0);
 });

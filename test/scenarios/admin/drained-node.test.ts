@@ -110,7 +110,7 @@ describe('a node in maintenance', () => {
     const refused = await cluster.failure(request(cluster, 'maintain'));
     expect(refused.code).toBe('KV_PLAN_REFUSED');
     expect(refused.message).toMatch(
-      /^without n2, \d+ ranges of namespace default would have no quorum: bring the other nodes back first$/,
+      /^without n2, \d+ ranges of namespace default would have no quorum: bring the other nodes back first \(n3 is down\)$/,
     );
     await request(cluster, 'maintain', 'skip');
     expect(await codes(cluster)).toContain('warn KV_NODE_MAINTENANCE n2');

@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { failureOf } from '../../../src/cli/errors/exit-codes.js';
 import { FailoverClient } from '../../../src/cli/failover-client.js';
 import { RollingRestart, type RestartParts } from '../../../src/cli/restart/rolling-restart.js';
-import { stopCheck } from '../../../src/cli/restart/stop-safety.js';
+import { stopCheck, stopWarnings } from '../../../src/cli/restart/stop-safety.js';
 import { takeSurvey, timedOut, type Survey } from '../../../src/cli/restart/survey.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
@@ -15,6 +15,7 @@ import { defined } from '../../support/defined.js';
 
 const { signal } = new AbortController();
 const ALL = ['n1', 'n2', 'n3'];
+const SERIAL = { mode: 'serial', defaultLevel: 'serial' } as const;
 
 /** Runs the commands' logic on a simulated cluster, and records which nodes it stops. */
 class Operator {
@@ -62,7 +63,12 @@ class Operator {
     const parts: RestartParts = {
       ...{ cluster: this.connect(), clock: this.clock(), signal, timeoutMs: 30_000 },
       ...{ by: 'node', skip: [], allowOutage: false, fromStart: false, takeOver: false },
-      ...{ holder: `m${this.#clients}-1`, nonce: '0', hasEnded: () => false },
+      ...{
+        holder: `m${this.#clients}-1`,
+        nonce: '0',
+        hasEnded: () => false,
+        commandOf: () => undefined,
+      },
       ...{ note: () => Promise.resolve(), restart: this.restart, ...given },
     };
     try {
@@ -215,6 +221,42 @@ describe('the check before a stop', () => {
     await cluster.change('n1', { action: 'pause', plan: defined(plan).id });
     expect((await operator.problems('n2 n4'))[0]?.message).toMatch('planned ranges');
     expect(await operator.problems('n1 n4')).toEqual([]);
+  });
+});
+
+describe('maintenance mode', () => {
+  const ON = { action: 'maintain', node: 'n3' } as const;
+
+  it('is refused while another replica recovers, like a stop', async () => {
+    const operator = await Operator.of(3);
+    const { cluster } = operator;
+    await operator.create(SERIAL);
+    // The recovery of a serial namespace waits out the ballots that the node may have forgotten.
+    cluster.kill('n2');
+    cluster.acceptingRollback.add('n2');
+    await cluster.run(cluster.launch('n2').up());
+    await cluster.scheduler.advance(3_000);
+    expect(await cluster.refusal('n1', ON)).toContain('n2 is recovering');
+  });
+
+  it('is refused while another replica is being restarted, but not for a node that is down', async () => {
+    const operator = await Operator.of(3);
+    await operator.freeze();
+    expect(await operator.cluster.refusal('n2', ON)).toContain('n1 is being restarted');
+    await operator.cluster.lose('n3');
+    await operator.cluster.change('n2', ON);
+  });
+
+  it('warns, as a drain does, of what only the check before a stop refuses', async () => {
+    const { cluster } = await Operator.of(3);
+    const { client } = cluster.client('c');
+    expect(await cluster.run(stopWarnings(client, ['n3']))).toEqual([]);
+    cluster.at('n2').node.admin.drain(true);
+    await cluster.scheduler.advance(1_000);
+    await cluster.change('n1', ON);
+    expect(await cluster.run(stopWarnings(client, ['n3']))).toMatchObject([
+      { code: 'KV_NOT_SAFE_TO_STOP', message: expect.stringContaining('n2 is drained') as unknown },
+    ]);
   });
 });
 
@@ -372,6 +414,19 @@ describe('a rolling restart', () => {
     );
     const ends = await operator.cluster.run(Promise.all(runs));
     expect(ends.filter((end) => typeof end === 'string' && end.startsWith('6 '))).toHaveLength(2);
+    expect(operator.stopped).toEqual(ALL);
+  });
+
+  it('does not start beside the command of a killed run, even after the lease', async () => {
+    const operator = await Operator.of(3);
+    await operator.freeze();
+    await operator.cluster.lose('n1');
+    const killed = () => ({ cluster: operator.connect('n2'), hasEnded: () => true });
+    for (const waitMs of [0, 62_000]) {
+      await operator.cluster.scheduler.advance(waitMs);
+      expect(await operator.roll({ ...killed(), commandOf: () => 77 })).toMatch(/^6 .*process 77/);
+    }
+    await operator.roll(killed());
     expect(operator.stopped).toEqual(ALL);
   });
 

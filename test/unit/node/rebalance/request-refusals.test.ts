@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { NamespaceSpec } from '../../../../src/core/metadata/cluster-metadata.js';
-import type { LivenessState } from '../../../../src/core/views/node-views.js';
+import type { LivenessState, NodeReport } from '../../../../src/core/views/node-views.js';
 import { refuseOutage } from '../../../../src/node/rebalance/request-refusals.js';
 import { allSteps } from '../../../../src/stdx/steps.js';
 import { after, clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
@@ -16,8 +16,10 @@ function sixNodes(defaultLevel: NamespaceSpec['defaultLevel']): ViewsUnderTest {
 
 it('an outage is refused if a data centre would lose a quorum that the default level needs', () => {
   const stateOf = (nodeId: string): LivenessState => (nodeId === idOf(5) ? 'down' : 'up');
+  const report = { ready: true, writesRefused: '' } as NodeReport;
+  const reports = new Map([1, 2, 3, 4, 6].map((n) => [idOf(n), report]));
   const request = (level: string, name: string) => () => {
-    allSteps(refuseOutage(sixNodes(level).now, [name], { reports: new Map(), stateOf }));
+    allSteps(refuseOutage(sixNodes(level).now, [name], { reports, stateOf, wallMs: 0 }));
   };
   expect(request('quorum', 'n4')).not.toThrow();
   for (const level of ['local-quorum', 'each-quorum']) {
