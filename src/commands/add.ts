@@ -2,7 +2,7 @@ import { Args } from '@oclif/core';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
 import { parseKey } from '../cli/keys/keys.js';
 import { ID_FLAG, integerIn } from '../cli/keys/mode-flags.js';
-import { OperationCommand } from '../cli/keys/operation-command.js';
+import { OperationCommand } from '../cli/keys/key-operations.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { writeWarnings, writtenItem } from '../cli/output/results.js';
 

@@ -3,7 +3,7 @@ import { KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
 import { deleteKey } from '../cli/keys/delete-key.js';
 import { parseKey } from '../cli/keys/keys.js';
 import { CONDITION_FLAGS, conditionOptions, CONTEXT_FLAG } from '../cli/keys/mode-flags.js';
-import { OperationCommand } from '../cli/keys/operation-command.js';
+import { OperationCommand } from '../cli/keys/key-operations.js';
 import { renderWritten } from '../cli/keys/render-written.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { writeWarnings, writtenItem } from '../cli/output/results.js';

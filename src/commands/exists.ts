@@ -2,7 +2,7 @@ import { Args } from '@oclif/core';
 import { EXIT } from '../cli/errors/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
 import { parseKey } from '../cli/keys/keys.js';
-import { OperationCommand } from '../cli/keys/operation-command.js';
+import { OperationCommand } from '../cli/keys/key-operations.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { readItem } from '../cli/output/results.js';
 

@@ -3,7 +3,7 @@ import { Args, Flags } from '@oclif/core';
 import { EXIT } from '../cli/errors/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
 import { parseKey } from '../cli/keys/keys.js';
-import { OperationCommand, type Finished } from '../cli/keys/operation-command.js';
+import { OperationCommand, type Finished } from '../cli/keys/key-operations.js';
 import { siblingCount, siblingLines } from '../cli/keys/siblings.js';
 import {
   frameValues,

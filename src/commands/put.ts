@@ -7,7 +7,7 @@ import {
   CONTEXT_FLAG,
   IF_ABSENT_FLAG,
 } from '../cli/keys/mode-flags.js';
-import { OperationCommand } from '../cli/keys/operation-command.js';
+import { OperationCommand } from '../cli/keys/key-operations.js';
 import { renderWritten } from '../cli/keys/render-written.js';
 import { readValue } from '../cli/keys/value-input.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';

@@ -1,6 +1,6 @@
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
 import { ID_FLAG, parseTransaction, TRANSACTION_FLAGS } from '../cli/keys/mode-flags.js';
-import { OperationCommand } from '../cli/keys/operation-command.js';
+import { OperationCommand } from '../cli/keys/key-operations.js';
 import { renderTransaction } from '../cli/keys/render-written.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { writeWarnings } from '../cli/output/results.js';

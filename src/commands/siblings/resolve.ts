@@ -3,7 +3,7 @@ import { durationFlag, KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../../cli/flags.
 import { readFlags } from '../../cli/keys/given-flags.js';
 import { parseKey } from '../../cli/keys/keys.js';
 import { CONTEXT_FLAG } from '../../cli/keys/mode-flags.js';
-import { OperationCommand } from '../../cli/keys/operation-command.js';
+import { OperationCommand } from '../../cli/keys/key-operations.js';
 import { renderWritten } from '../../cli/keys/render-written.js';
 import { readSiblings, siblingCount } from '../../cli/keys/siblings.js';
 import { readValue } from '../../cli/keys/value-input.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Settled } from '../../../../src/cli/keys/each-key.js';
 import { givenFlags } from '../../../../src/cli/keys/given-flags.js';
-import { settledError } from '../../../../src/cli/keys/operation-command.js';
+import { settledError } from '../../../../src/cli/keys/key-operations.js';
 import { KvError } from '../../../../src/core/errors.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 
