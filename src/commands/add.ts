@@ -1,13 +1,14 @@
 import { Args } from '@oclif/core';
+import { ClientCommand } from '../cli/client-command.js';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
+import { idFacts, operationOptions, runOnKeys, writeId } from '../cli/keys/key-operations.js';
 import { parseKey } from '../cli/keys/keys.js';
 import { ID_FLAG, integerIn } from '../cli/keys/mode-flags.js';
-import { OperationCommand } from '../cli/keys/key-operations.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { writeWarnings, writtenItem } from '../cli/output/results.js';
 
 /** Adds to a counter and prints its new value. */
-export default class Add extends OperationCommand {
+export default class Add extends ClientCommand {
   static override readonly summary = 'add to a counter in a serial namespace';
 
   static override readonly description = `Prints the new value. A counter is a signed 64-bit integer stored as decimal text, and a missing key counts as 0.
@@ -36,7 +37,6 @@ Exits with 76 if the outcome is unknown. Repeat the command with the --id that t
     ttl: durationFlag({ summary: 'time to live [default: an existing counter keeps its expiry]' }),
   };
 
-  protected readonly kind = 'add';
   protected override readonly writes = true;
 
   async run(): Promise<void> {
@@ -44,17 +44,23 @@ Exits with 76 if the outcome is unknown. Repeat the command with the --id that t
     const encoding = flags['key-encoding'];
     const key = parseKey(args.key, encoding);
     const amount = integerIn(args.amount);
-    const options = { ...this.optionsFrom(flags, raw), ttlMs: flags.ttl, id: this.useId(flags.id) };
-    const items = await this.withClient(flags, (client) =>
-      this.runAll([key], flags.consistency, () => client.add(key, amount, options)),
-    );
+    const id = writeId(flags.id);
+    const options = { ...operationOptions(flags), ttlMs: flags.ttl, id: id.text };
+    const items = await runOnKeys(this, {
+      kind: 'add',
+      keys: [key],
+      flags,
+      raw,
+      id,
+      run: (client) => client.add(key, amount, options),
+    });
     const { result } = items[0]!;
     await this.print({
       // A JSON number cannot hold every 64-bit integer.
       result: {
         ...writtenItem(key, encoding, result),
         value: String(result.value),
-        ...this.idFacts(result),
+        ...idFacts(id, result),
       },
       warnings: writeWarnings([result]),
       text: () => `${result.value}\n`,

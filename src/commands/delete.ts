@@ -1,16 +1,25 @@
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../cli/client-command.js';
+import { EXIT } from '../cli/errors/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
 import { deleteKey } from '../cli/keys/delete-key.js';
+import {
+  idFacts,
+  operationOptions,
+  requireKey,
+  runBatch,
+  runOnKeys,
+  writeId,
+} from '../cli/keys/key-operations.js';
 import { parseKey } from '../cli/keys/keys.js';
 import { CONDITION_FLAGS, conditionOptions, CONTEXT_FLAG } from '../cli/keys/mode-flags.js';
-import { OperationCommand } from '../cli/keys/key-operations.js';
 import { renderWritten } from '../cli/keys/render-written.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { writeWarnings, writtenItem } from '../cli/output/results.js';
 import { KvError } from '../core/errors.js';
 
 /** Deletes keys. A missing key is not an error. */
-export default class Delete extends OperationCommand {
+export default class Delete extends ClientCommand {
   static override readonly summary = 'delete one or more keys; a missing key is not an error';
 
   static override readonly description = `In a serial namespace, a condition that does not hold exits with 4. In a siblings namespace, the command reads the key and deletes the siblings that it finds.
@@ -45,7 +54,6 @@ With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from
     }),
   };
 
-  protected readonly kind = 'delete';
   protected override readonly writes = true;
 
   async run(): Promise<void> {
@@ -53,24 +61,31 @@ With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from
     const encoding = flags['key-encoding'];
     const conditions = conditionOptions(flags);
     if (flags.batch) {
-      const options = { ...this.optionsFrom(flags, raw), ...conditions };
-      await this.runBatch(flags, args.key ?? [], { kind: 'delete', encoding, options });
+      const options = { ...operationOptions(flags), ...conditions };
+      this.unreadExit = EXIT.unread;
+      await runBatch(this, { flags, files: args.key ?? [] }, { kind: 'delete', encoding, options });
       return;
     }
-    const keys = this.requireKey(args.key).map((text) => parseKey(text, encoding));
+    const keys = requireKey(args.key).map((text) => parseKey(text, encoding));
     if (keys.length > 1 && (conditions ?? flags['causal-context']) !== undefined)
       throw new KvError('KV_USAGE', 'a condition, id or context applies to one key: give only one');
+    const id = conditions && writeId(flags.id);
     const options = {
-      ...this.optionsFrom(flags, raw),
+      ...operationOptions(flags),
       ...conditions,
-      id: conditions && this.useId(flags.id),
+      id: id?.text,
       context: flags['causal-context'],
     };
-    const items = await this.withClient(flags, (client) =>
-      this.runAll(keys, flags.consistency, (key) => deleteKey(client, key, options)),
-    );
+    const items = await runOnKeys(this, {
+      kind: 'delete',
+      keys,
+      flags,
+      raw,
+      id,
+      run: (client, key) => deleteKey(client, key, options),
+    });
     const each = items.map(({ key, result }) => {
-      const item = { ...writtenItem(key, encoding, result), ...this.idFacts(result) };
+      const item = { ...writtenItem(key, encoding, result), ...idFacts(id, result) };
       // A single key also has its fields at the top level, as in `put`.
       return { result: { ...item, items: [item] }, warnings: writeWarnings([result]) };
     });

@@ -1,9 +1,17 @@
 import { writeFile } from 'node:fs/promises';
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../cli/client-command.js';
 import { EXIT } from '../cli/errors/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
+import { givenFlags } from '../cli/keys/given-flags.js';
+import {
+  operationOptions,
+  requireKey,
+  runBatch,
+  runOnKeys,
+  type Finished,
+} from '../cli/keys/key-operations.js';
 import { parseKey } from '../cli/keys/keys.js';
-import { OperationCommand, type Finished } from '../cli/keys/key-operations.js';
 import { siblingCount, siblingLines } from '../cli/keys/siblings.js';
 import {
   frameValues,
@@ -36,7 +44,7 @@ const maxStaleFlag = Flags.custom<number>({
 });
 
 /** Reads keys and prints their values byte for byte. */
-export default class Get extends OperationCommand {
+export default class Get extends ClientCommand {
   static override readonly summary = 'read one or more keys';
 
   static override readonly description = `Writes the exact bytes of the value to standard output, adding a newline only on a terminal. Printing a binary value to a terminal requires --raw or --hex. Without these flags, a terminal gets characters that could hide or reorder text as escapes, such as \\u202e.
@@ -88,32 +96,36 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
     }),
   };
 
-  protected readonly kind = 'get';
-
   async run(): Promise<void> {
     const { flags, args, raw } = await this.parse(Get);
     const encoding = flags['key-encoding'];
-    const options = { maxStaleMs: flags['max-stale'], ...this.optionsFrom(flags, raw) };
+    const options = { maxStaleMs: flags['max-stale'], ...operationOptions(flags) };
     if (flags.batch) {
-      await this.runBatch(flags, args.key ?? [], { kind: 'get', encoding, options });
+      await runBatch(this, { flags, files: args.key ?? [] }, { kind: 'get', encoding, options });
       return;
     }
-    const keys = this.requireKey(args.key).map((text) => parseKey(text, encoding));
+    const keys = requireKey(args.key).map((text) => parseKey(text, encoding));
     if (flags.out !== undefined && (keys.length > 1 || this.wantsJson))
       throw new KvError('KV_USAGE', '--out takes one key and cannot be used with JSON output');
-    const items = await this.withClient(flags, (client) =>
-      this.runAll(keys, flags.consistency, (key) => client.get(key, options)),
-    );
+    const items = await runOnKeys(this, {
+      kind: 'get',
+      keys,
+      flags,
+      raw,
+      run: (client, key) => client.get(key, options),
+    });
     const missing = items.filter(({ result }) => !result.found);
     if (!this.wantsJson)
       for (const { key } of missing) await this.note(`${showKey(key, this.noteOptions)} not found`);
+    const given = givenFlags(raw);
     const divided = items.filter(({ result }) => result.values.length > 1);
     await this.#reportSiblings(
       divided,
       flags.out !== undefined || (flags.raw && keys.length === 1),
+      given,
     );
     const onTerminal = process.stdout.isTTY && flags.out === undefined;
-    const form: ValueForm = { hex: flags.hex, raw: flags.raw, onTerminal, given: this.given };
+    const form: ValueForm = { hex: flags.hex, raw: flags.raw, onTerminal, given };
     if (flags.out !== undefined) {
       await this.#save(flags.out, items[0]!, form);
       return;
@@ -142,13 +154,17 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
   }
 
   /** Names the keys with several siblings. @throws KvError KV_SIBLINGS if one value is required */
-  async #reportSiblings(items: readonly Finished<GetResult>[], needsOne: boolean): Promise<void> {
+  async #reportSiblings(
+    items: readonly Finished<GetResult>[],
+    needsOne: boolean,
+    given: readonly string[],
+  ): Promise<void> {
     if (this.wantsJson) return;
     for (const { key, result } of items) {
       const count = siblingCount(key, result);
       if (needsOne)
         throw new KvError('KV_SIBLINGS', `${count}, but --out and --raw need a single value`, {
-          hints: [keyCommand('kv siblings show', key, { flags: this.given })],
+          hints: [keyCommand('kv siblings show', key, { flags: given })],
         });
       await this.note(count);
     }

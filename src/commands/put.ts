@@ -1,5 +1,15 @@
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../cli/client-command.js';
+import { EXIT } from '../cli/errors/exit-codes.js';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
+import {
+  idFacts,
+  operationOptions,
+  requireKey,
+  runBatch,
+  runOnKeys,
+  writeId,
+} from '../cli/keys/key-operations.js';
 import { parseKey } from '../cli/keys/keys.js';
 import {
   CONDITION_FLAGS,
@@ -7,7 +17,6 @@ import {
   CONTEXT_FLAG,
   IF_ABSENT_FLAG,
 } from '../cli/keys/mode-flags.js';
-import { OperationCommand } from '../cli/keys/key-operations.js';
 import { renderWritten } from '../cli/keys/render-written.js';
 import { readValue } from '../cli/keys/value-input.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
@@ -16,7 +25,7 @@ import { ttlRefusal } from '../core/version/time-to-live.js';
 import { isPrintable } from '../stdx/inert-text.js';
 
 /** Writes one key. */
-export default class Put extends OperationCommand {
+export default class Put extends ClientCommand {
   static override readonly summary = 'write the value of a key';
 
   static override readonly description = `The value comes from VALUE, --value or --file. A VALUE of - reads standard input.
@@ -73,7 +82,6 @@ With --batch, each input line is JSON such as {"key":"a","value":"b","ttl":"1h"}
     }),
   };
 
-  protected readonly kind = 'put';
   protected override readonly writes = true;
 
   async run(): Promise<void> {
@@ -85,11 +93,16 @@ With --batch, each input line is JSON such as {"key":"a","value":"b","ttl":"1h"}
     const refusal = ttlMs === undefined ? undefined : ttlRefusal(ttlMs, Date.now());
     if (refusal !== undefined) throw refusal;
     if (flags.batch) {
-      const options = { ...this.optionsFrom(flags, raw), ...conditions, ttlMs };
-      await this.runBatch(flags, [args.key, args.value], { kind: 'put', encoding, options });
+      const options = { ...operationOptions(flags), ...conditions, ttlMs };
+      this.unreadExit = EXIT.unread;
+      await runBatch(
+        this,
+        { flags, files: [args.key, args.value] },
+        { kind: 'put', encoding, options },
+      );
       return;
     }
-    const key = parseKey(this.requireKey(args.key), encoding);
+    const key = parseKey(requireKey(args.key), encoding);
     const value = await readValue(
       { argument: args.value, literal: flags.value, file: flags.file },
       { fd: 0, open: () => process.stdin },
@@ -97,24 +110,31 @@ With --batch, each input line is JSON such as {"key":"a","value":"b","ttl":"1h"}
         if (!this.wantsJson) await this.note(line);
       },
     );
-    this.operands = typedValue(args.value, flags.value ?? flags.file);
+    const operands = typedValue(args.value, flags.value ?? flags.file) ?? false;
+    const id = conditions && writeId(flags.id);
     const options = {
-      ...this.optionsFrom(flags, raw),
+      ...operationOptions(flags),
       ...conditions,
-      id: conditions && this.useId(flags.id),
+      id: id?.text,
       context: flags['causal-context'],
       ttlMs,
     };
-    const items = await this.withClient(flags, (client) =>
-      this.runAll([key], flags.consistency, (one) => client.put(one, value, options)),
-    );
+    const items = await runOnKeys(this, {
+      kind: 'put',
+      keys: [key],
+      flags,
+      raw,
+      id,
+      operands,
+      run: (client, one) => client.put(one, value, options),
+    });
     const { result } = items[0]!;
     await this.print({
       result: {
         ...writtenItem(key, encoding, result),
         bytes: value.length,
         ttlMs,
-        ...this.idFacts(result),
+        ...idFacts(id, result),
       },
       warnings: writeWarnings([result]),
       text: (renderOptions) => (flags.quiet ? '' : renderWritten('written', items, renderOptions)),

@@ -1,6 +1,7 @@
+import { ClientCommand } from '../cli/client-command.js';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
+import { idFacts, operationOptions, runOnKeys, writeId } from '../cli/keys/key-operations.js';
 import { ID_FLAG, parseTransaction, TRANSACTION_FLAGS } from '../cli/keys/mode-flags.js';
-import { OperationCommand } from '../cli/keys/key-operations.js';
 import { renderTransaction } from '../cli/keys/render-written.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { writeWarnings } from '../cli/output/results.js';
@@ -9,7 +10,7 @@ import { formatVersion } from '../core/version/version.js';
 import { encodeKey } from '../host/key-encoding.js';
 
 /** Runs one transaction given as flags. */
-export default class Txn extends OperationCommand {
+export default class Txn extends ClientCommand {
   static override readonly summary = 'check and write several keys atomically';
 
   static override readonly description = `Applies all writes if all conditions hold, and otherwise none. The namespace must be in serial mode, and all keys must have the same {hash tag}. Conditions and writes can be repeated. For a key that contains =, use --key-encoding hex.
@@ -32,7 +33,6 @@ Exits with 76 if the outcome is unknown. Repeat the command with the --id that t
     ttl: durationFlag({ summary: 'time to live of every key that is put or added to' }),
   };
 
-  protected readonly kind = 'txn';
   protected override readonly writes = true;
 
   async run(): Promise<void> {
@@ -40,13 +40,16 @@ Exits with 76 if the outcome is unknown. Repeat the command with the --id that t
     const encoding = flags['key-encoding'];
     const transaction = parseTransaction(flags, encoding);
     const isCheck = transaction.writes.length === 0;
-    const id = isCheck && flags.id === undefined ? undefined : this.useId(flags.id);
-    const options = { ...this.optionsFrom(flags, raw), ttlMs: flags.ttl, id };
-    const items = await this.withClient(flags, (client) =>
-      this.runAll([firstKeyOf(transaction)], flags.consistency, () =>
-        client.transact(transaction, options),
-      ),
-    );
+    const id = isCheck && flags.id === undefined ? undefined : writeId(flags.id);
+    const options = { ...operationOptions(flags), ttlMs: flags.ttl, id: id?.text };
+    const items = await runOnKeys(this, {
+      kind: 'txn',
+      keys: [firstKeyOf(transaction)],
+      flags,
+      raw,
+      id,
+      run: (client) => client.transact(transaction, options),
+    });
     const { result } = items[0]!;
     const { acks, coordinator, tookMs, trace } = result;
     const sums = [...(result.sums ?? [])];
@@ -66,7 +69,7 @@ Exits with 76 if the outcome is unknown. Repeat the command with the --id that t
         coordinator,
         tookMs,
         trace,
-        ...this.idFacts(result),
+        ...idFacts(id, result),
       },
       warnings: writeWarnings([result]),
       text: (renderOptions) =>

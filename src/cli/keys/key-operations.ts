@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto';
-import type { ReadOptions, ReadResult, WriteResult } from '../../client/client.js';
+import type { KvClient, ReadOptions, ReadResult, WriteResult } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import type { TraceView } from '../../core/views/trace-views.js';
 import { namesText } from '../../stdx/wording.js';
-import { ClientCommand, type ConnectionFlags } from '../client-command.js';
+import type { Printer } from '../base-command.js';
+import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import type { BatchEnd, BatchJob } from '../data/batch.js';
 import { EXIT, Interrupted } from '../errors/exit-codes.js';
 import { cleanText, showKey } from '../output/show-key.js';
@@ -17,136 +18,128 @@ export interface Finished<T> {
   readonly result: T;
 }
 
-/** A command that reads or writes keys, prints their traces and names the key in errors. */
-export abstract class OperationCommand extends ClientCommand {
-  protected abstract readonly kind: Operation['kind'];
-  /** --trace was given. */
-  #traces = false;
-  /** The given flags that identify the data. */
-  protected given: readonly string[] = [];
-  /** Arguments after the key that repeat the operation; undefined if they cannot be typed. */
-  protected operands: readonly string[] | undefined = [];
-  #id: Operation['id'];
+/** The flags that all operations on keys share. */
+interface OperationFlags extends ConnectionFlags {
+  readonly namespace: string | undefined;
+  readonly consistency: string | undefined;
+  readonly trace: boolean;
+  readonly verbose: boolean;
+}
 
-  /** Applies the flags that all operations share, and returns their client options. */
-  protected optionsFrom(
-    flags: {
-      readonly namespace: string | undefined;
-      readonly consistency: string | undefined;
-      readonly trace: boolean;
-    },
-    raw: readonly Token[],
-  ): ReadOptions {
-    this.#traces = flags.trace;
-    this.given = givenFlags(raw);
-    return {
-      namespace: flags.namespace,
-      level: flags.consistency,
-      trace: flags.trace || this.verbose,
-    };
+/** An operation on keys, and what its errors need to suggest a retry. */
+interface KeyRequest<T> extends Pick<Operation, 'kind' | 'id'> {
+  readonly keys: readonly Uint8Array[];
+  readonly flags: OperationFlags;
+  readonly raw: readonly Token[];
+  /** Arguments after the key that repeat the operation; false if they cannot be typed. */
+  readonly operands?: readonly string[] | false;
+  readonly run: (client: KvClient, key: Uint8Array) => Promise<T>;
+}
+
+type Caller = Printer & Pick<ClientCommand, 'withClient'>;
+
+/** Returns the client options for the flags that all operations share. */
+export function operationOptions(flags: OperationFlags): ReadOptions {
+  const { namespace, consistency: level } = flags;
+  return { namespace, level, trace: flags.trace || flags.verbose };
+}
+
+/** Returns a write's id. Without --id it generates one, so that a failure can offer a retry. */
+export function writeId(given: string | undefined): NonNullable<Operation['id']> {
+  return { text: given ?? randomUUID(), isGiven: given !== undefined };
+}
+
+/** Returns the JSON fields that describe --id. */
+export function idFacts(
+  id: Operation['id'],
+  { repeated = false, idExpiresAtMs }: WriteResult,
+): { readonly id?: string; readonly repeated?: boolean; readonly idExpiresAt?: string } {
+  if (id?.isGiven !== true || idExpiresAtMs === undefined) return {};
+  return { id: id.text, repeated, idExpiresAt: new Date(idExpiresAtMs).toISOString() };
+}
+
+/** Returns the KEY argument, which only `--batch` can omit. @throws KvError KV_USAGE */
+export function requireKey<T>(given: T | undefined): T {
+  if (given === undefined) throw new KvError('KV_USAGE', 'missing KEY');
+  return given;
+}
+
+/**
+ * Connects, runs the operation on every key, and prints the traces.
+ * @throws KvError if any key fails, listing the keys that succeeded; Interrupted
+ */
+export async function runOnKeys<T extends ReadResult | WriteResult>(
+  caller: Caller,
+  request: KeyRequest<T>,
+): Promise<readonly Finished<T>[]> {
+  const { flags, id } = request;
+  try {
+    return await caller.withClient(flags, (client) => runEach(client, caller, request));
+  } catch (error) {
+    if (!(error instanceof Interrupted) || id?.isGiven !== false) throw error;
+    throw new Interrupted(`the write may have taken effect; repeat it only with --id ${id.text}`);
   }
+}
 
-  /** Returns the write's id. Without --id it generates one, so that a failure can offer a retry. */
-  protected useId(given: string | undefined): string {
-    this.#id = { text: given ?? randomUUID(), isGiven: given !== undefined };
-    return this.#id.text;
-  }
-
-  /** Returns the JSON fields that describe --id. */
-  protected idFacts({ repeated = false, idExpiresAtMs }: WriteResult): {
-    readonly id?: string;
-    readonly repeated?: boolean;
-    readonly idExpiresAt?: string;
-  } {
-    if (this.#id?.isGiven !== true || idExpiresAtMs === undefined) return {};
-    return { id: this.#id.text, repeated, idExpiresAt: new Date(idExpiresAtMs).toISOString() };
-  }
-
-  protected override async catch(thrown: Error): Promise<void> {
-    if (thrown instanceof Interrupted && this.#id?.isGiven === false)
-      await super.catch(
-        new Interrupted(
-          `the write may have taken effect; repeat it only with --id ${this.#id.text}`,
-        ),
-      );
-    else await super.catch(thrown);
-  }
-
-  /**
-   * Calls `run` for every key.
-   * @throws KvError if any key fails, listing the keys that succeeded
-   */
-  protected async runAll<T extends ReadResult | WriteResult>(
-    keys: readonly Uint8Array[],
-    level: string | undefined,
-    run: (key: Uint8Array) => Promise<T>,
-  ): Promise<readonly Finished<T>[]> {
-    const settled = await eachKey(keys, run);
-    const done = settled.filter((one) => one.kind === 'done');
-    for (const { key, result } of done) {
-      await this.#showTrace(key, result.trace);
-      if (result.kind === 'written') await this.#showId(result);
-    }
-    if (done.length === settled.length) return done;
-    for (const one of settled)
-      if (one.kind === 'failed' && one.error instanceof KvError)
-        await this.#showTrace(one.key, one.error.trace);
-    const { kind, given, operands } = this;
-    throw settledError(settled, { kind, level, given, operands, id: this.#id });
-  }
-
-  /** Runs `--batch` on the file in `files`, or on standard input. */
-  protected async runBatch(
-    flags: ConnectionFlags,
-    files: readonly (string | undefined)[],
-    job: BatchJob,
-  ): Promise<void> {
-    if (files[1] !== undefined)
-      throw new KvError('KV_USAGE', '--batch takes one file, or none to read standard input');
-    if (this.writes) this.unreadExit = EXIT.unread;
-    const [{ Batch }, { Input }, { settleFirst }] = await Promise.all([
-      import('../data/batch.js'),
-      import('../data/input.js'),
-      import('../data/settle-first.js'),
-    ]);
-    const input = await Input.open(files[0] ?? '-');
-    const write = (text: string): Promise<void> => this.output.data(text);
-    // A closed pipe ends the process before the writes in flight have settled.
-    process.exitCode = this.unreadExit;
-    const { exit, note } = await settleFirst<BatchEnd>(
-      (use) => this.withClient(flags, use),
-      (client, signal) => new Batch(job, { client, signal, write, nowMs: Date.now }).run(input),
-    ).finally(async () => {
-      input.close();
-      for (const warning of input.warnings) await this.note(cleanText(`warning: ${warning}`));
-    });
-    process.exitCode = exit;
-    if (note !== undefined) await this.note(cleanText(note));
-  }
-
-  /** Returns the KEY argument, which only `--batch` can omit. @throws KvError KV_USAGE */
-  protected requireKey<T>(given: T | undefined): T {
-    if (given === undefined) throw new KvError('KV_USAGE', 'missing KEY');
-    return given;
-  }
-
-  async #showId(result: WriteResult): Promise<void> {
-    const { repeated, idExpiresAt } = this.idFacts(result);
-    if (idExpiresAt === undefined || this.wantsJson) return;
-    if (repeated === true) await this.note('this id was already applied: showing the first result');
-    await this.note(`the id is remembered until ${idExpiresAt}`);
-  }
-
-  /**
-   * Prints the full trace with --trace, or its first line with -v. JSON output includes it in the
-   * result.
-   */
-  async #showTrace(key: Uint8Array, trace: TraceView | undefined): Promise<void> {
-    if (trace === undefined || this.wantsJson) return;
+async function runEach<T extends ReadResult | WriteResult>(
+  client: KvClient,
+  printer: Printer,
+  { kind, id, keys, flags, raw, operands = [], run }: KeyRequest<T>,
+): Promise<readonly Finished<T>[]> {
+  // --trace prints the whole trace, and -v its first line. JSON output has it in the result.
+  const showTrace = async (key: Uint8Array, trace: TraceView | undefined): Promise<void> => {
+    if (trace === undefined || printer.wantsJson) return;
     const { renderTrace, summariseTrace } = await import('./render-trace.js');
-    const render = this.#traces ? renderTrace : summariseTrace;
-    await this.output.note(render(trace, key, this.noteOptions));
+    const render = flags.trace ? renderTrace : summariseTrace;
+    await printer.output.note(render(trace, key, printer.noteOptions));
+  };
+  const settled = await eachKey(keys, (key) => run(client, key));
+  const done = settled.filter((one) => one.kind === 'done');
+  for (const { key, result } of done) {
+    await showTrace(key, result.trace);
+    const { repeated, idExpiresAt } = result.kind === 'written' ? idFacts(id, result) : {};
+    if (idExpiresAt === undefined || printer.wantsJson) continue;
+    if (repeated === true)
+      await printer.note('this id was already applied: showing the first result');
+    await printer.note(`the id is remembered until ${idExpiresAt}`);
   }
+  if (done.length === settled.length) return done;
+  for (const one of settled)
+    if (one.kind === 'failed' && one.error instanceof KvError)
+      await showTrace(one.key, one.error.trace);
+  const [level, given] = [flags.consistency, givenFlags(raw)];
+  throw settledError(settled, { kind, level, given, operands: operands || undefined, id });
+}
+
+/** Runs `--batch` on the file in `files`, or on standard input. */
+export async function runBatch(
+  caller: Caller,
+  {
+    flags,
+    files,
+  }: { readonly flags: ConnectionFlags; readonly files: readonly (string | undefined)[] },
+  job: BatchJob,
+): Promise<void> {
+  if (files[1] !== undefined)
+    throw new KvError('KV_USAGE', '--batch takes one file, or none to read standard input');
+  const [{ Batch }, { Input }, { settleFirst }] = await Promise.all([
+    import('../data/batch.js'),
+    import('../data/input.js'),
+    import('../data/settle-first.js'),
+  ]);
+  const input = await Input.open(files[0] ?? '-');
+  const write = (text: string): Promise<void> => caller.output.data(text);
+  // A closed pipe ends the process before the writes in flight have settled.
+  process.exitCode = job.kind === 'get' ? EXIT.done : EXIT.unread;
+  const { exit, note } = await settleFirst<BatchEnd>(
+    (use) => caller.withClient(flags, use),
+    (client, signal) => new Batch(job, { client, signal, write, nowMs: Date.now }).run(input),
+  ).finally(async () => {
+    input.close();
+    for (const warning of input.warnings) await caller.note(cleanText(`warning: ${warning}`));
+  });
+  process.exitCode = exit;
+  if (note !== undefined) await caller.note(cleanText(note));
 }
 
 type Failed = Extract<Settled<unknown>, { kind: 'failed' }>;

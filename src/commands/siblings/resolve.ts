@@ -1,9 +1,10 @@
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../../cli/flags.js';
-import { readFlags } from '../../cli/keys/given-flags.js';
+import { givenFlags, readFlags, type Token } from '../../cli/keys/given-flags.js';
+import { operationOptions, runOnKeys } from '../../cli/keys/key-operations.js';
 import { parseKey } from '../../cli/keys/keys.js';
 import { CONTEXT_FLAG } from '../../cli/keys/mode-flags.js';
-import { OperationCommand } from '../../cli/keys/key-operations.js';
 import { renderWritten } from '../../cli/keys/render-written.js';
 import { readSiblings, siblingCount } from '../../cli/keys/siblings.js';
 import { readValue } from '../../cli/keys/value-input.js';
@@ -19,7 +20,7 @@ import { equalBytes } from '../../stdx/bytes.js';
 type Choice = number | Uint8Array;
 
 /** Replaces the siblings of a key with one value. */
-export default class SiblingsResolve extends OperationCommand {
+export default class SiblingsResolve extends ClientCommand {
   static override readonly summary = 'replace the siblings of a key with one value';
 
   static override readonly description = `Reads the key and replaces every sibling that it finds.
@@ -52,9 +53,7 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
     }),
   };
 
-  protected readonly kind = 'put';
   protected override readonly writes = true;
-  protected override operands = undefined;
 
   async run(): Promise<void> {
     const { flags, args, raw } = await this.parse(SiblingsResolve);
@@ -66,16 +65,21 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
     const choice =
       keep ??
       (await readValue({ argument: undefined, literal, file }, stdin, (line) => this.note(line)));
-    const options = this.optionsFrom(flags, raw);
-    const items = await this.withClient(flags, (client) =>
-      this.runAll([key], flags.consistency, async () => {
+    const options = operationOptions(flags);
+    const items = await runOnKeys(this, {
+      kind: 'put',
+      keys: [key],
+      flags,
+      raw,
+      operands: false,
+      run: async (client) => {
         const read = await readSiblings(client, key, options);
-        const { value, expiresAtMs } = this.#chosen(key, read, { choice, seen });
+        const { value, expiresAtMs } = chosenSibling(key, read, { choice, seen, raw });
         const ttlMs = flags.ttl ?? (await timeLeftMs(client, expiresAtMs));
         const context = seen ?? read.context;
         return await client.put(key, value, { ...options, ttlMs, context });
-      }),
-    );
+      },
+    });
     const { result } = items[0]!;
     await this.print({
       result: writtenItem(key, flags['key-encoding'], result),
@@ -83,29 +87,37 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
       text: (renderOptions) => (flags.quiet ? '' : renderWritten('written', items, renderOptions)),
     });
   }
+}
 
-  #chosen(
-    key: Uint8Array,
-    read: GetResult,
-    { choice, seen }: { readonly choice: Choice; readonly seen: Uint8Array | undefined },
-  ): { readonly value: Uint8Array; readonly expiresAtMs?: number | undefined } {
-    const hints = [keyCommand('kv siblings show', key, { flags: readFlags(this.given) })];
-    if (!read.found)
-      throw new KvError('KV_USAGE', `${showKey(key)} does not exist: there is nothing to resolve`);
-    if (typeof choice !== 'number') return { value: choice };
-    if (seen !== undefined && read.context !== undefined && !equalBytes(seen, read.context))
-      throw new KvError(
-        'KV_CONDITION_FAILED',
-        'its context is not the given one, so the numbers may have changed',
-        { hints },
-      );
-    const kept = read.values[choice - 1];
-    if (kept === undefined)
-      throw new KvError('KV_USAGE', `there is no sibling ${choice}: ${siblingCount(key, read)}`, {
-        hints,
-      });
-    return kept;
-  }
+function chosenSibling(
+  key: Uint8Array,
+  read: GetResult,
+  {
+    choice,
+    seen,
+    raw,
+  }: {
+    readonly choice: Choice;
+    readonly raw: readonly Token[];
+    readonly seen: Uint8Array | undefined;
+  },
+): { readonly value: Uint8Array; readonly expiresAtMs?: number | undefined } {
+  const hints = [keyCommand('kv siblings show', key, { flags: readFlags(givenFlags(raw)) })];
+  if (!read.found)
+    throw new KvError('KV_USAGE', `${showKey(key)} does not exist: there is nothing to resolve`);
+  if (typeof choice !== 'number') return { value: choice };
+  if (seen !== undefined && read.context !== undefined && !equalBytes(seen, read.context))
+    throw new KvError(
+      'KV_CONDITION_FAILED',
+      'its context is not the given one, so the numbers may have changed',
+      { hints },
+    );
+  const kept = read.values[choice - 1];
+  if (kept === undefined)
+    throw new KvError('KV_USAGE', `there is no sibling ${choice}: ${siblingCount(key, read)}`, {
+      hints,
+    });
+  return kept;
 }
 
 /** Measures by the cluster's clock, because the local one may be fast. */

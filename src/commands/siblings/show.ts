@@ -1,8 +1,9 @@
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { EXIT } from '../../cli/errors/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS } from '../../cli/flags.js';
+import { operationOptions, runOnKeys } from '../../cli/keys/key-operations.js';
 import { parseKey } from '../../cli/keys/keys.js';
-import { OperationCommand } from '../../cli/keys/key-operations.js';
 import { readSiblings, siblingCount, siblingLines } from '../../cli/keys/siblings.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
@@ -11,7 +12,7 @@ import { showKey } from '../../cli/output/show-key.js';
 import { toHex } from '../../stdx/bytes.js';
 
 /** Lists the concurrent values of a key. */
-export default class SiblingsShow extends OperationCommand {
+export default class SiblingsShow extends ClientCommand {
   static override readonly summary = 'show the concurrent values of a key and their context';
 
   static override readonly description =
@@ -33,15 +34,17 @@ export default class SiblingsShow extends OperationCommand {
     hex: Flags.boolean({ summary: 'print the values as hex' }),
   };
 
-  protected readonly kind = 'get';
-
   async run(): Promise<void> {
     const { flags, args, raw } = await this.parse(SiblingsShow);
     const key = parseKey(args.key, flags['key-encoding']);
-    const options = this.optionsFrom(flags, raw);
-    const items = await this.withClient(flags, (client) =>
-      this.runAll([key], flags.consistency, () => readSiblings(client, key, options)),
-    );
+    const options = operationOptions(flags);
+    const items = await runOnKeys(this, {
+      kind: 'get',
+      keys: [key],
+      flags,
+      raw,
+      run: (client) => readSiblings(client, key, options),
+    });
     const { result } = items[0]!;
     const { found, values, context = new Uint8Array(0) } = result;
     if (!found && !this.wantsJson) await this.note(`${showKey(key, this.noteOptions)} not found`);
