@@ -193,7 +193,7 @@ export abstract class BaseCommand extends Command {
       quiet: flags.quiet === true,
       verbose: flags.verbose === true,
     };
-    const listed = listedKeyWarning(parsed.raw, this.ctor.flags ?? {});
+    const listed = listedKeyWarning(parsed.raw, { ...this.ctor.flags });
     if (listed !== undefined) this.warnOnce(listed);
     const connection = await this.prepareConnection(Object.fromEntries(typed));
     // For a node whose join is rejected, --join is the only known address of the cluster.

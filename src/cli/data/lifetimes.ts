@@ -165,10 +165,7 @@ export class UnusedLifetimes {
     const column = formatPath(path);
     if (this.#checked.has(column)) return;
     if (this.#checked.size < SEARCH.names) this.#checked.add(column);
-    const plain = path
-      .at(-1)!
-      .toLowerCase()
-      .replaceAll(/[^a-z\d]/g, '');
+    const plain = (path.at(-1) ?? '').toLowerCase().replaceAll(/[^a-z\d]/g, '');
     if (!TTL_NAME.test(plain) && !EXPIRY_NAME.test(plain)) return;
     const number = NUMBER.test(example()) ? Number(example()) : 0;
     const isTtl = number > 0 ? number < UNIX_TIME_MIN_S : TTL_NAME.test(plain);

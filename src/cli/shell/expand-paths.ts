@@ -60,6 +60,6 @@ function asPattern(source: string): string {
     return '\0';
   });
   return bare.replace(/[^\w*?[\]!^~/.:+\u0080-\uffff-]/g, (character) =>
-    character === '\0' ? quoted.shift()! : `\\${character}`,
+    character === '\0' ? (quoted.shift() ?? '') : `\\${character}`,
   );
 }

@@ -223,10 +223,10 @@ it('keeps the reserve of the data disk, and stays out of the store', async () =>
 });
 
 it.each([
-  ['a link to the data directory', '.', 'link', 'link/shard-0/b'],
-  ['a link to a folder of the store', 'log-0', 'link', 'link/b'],
-  ['the target of a linked folder of the store', 'disk', 'log-1', 'disk/b'],
-])('refuses a directory inside the store through %s', async (_, target, link, dir) => {
+  ['a link to the data directory', { target: '.', link: 'link' }, 'link/shard-0/b'],
+  ['a link to a folder of the store', { target: 'log-0', link: 'link' }, 'link/b'],
+  ['the target of a linked folder of the store', { target: 'disk', link: 'log-1' }, 'disk/b'],
+])('refuses a directory inside the store through %s', async (_, { target, link }, dir) => {
   mkdirSync(join(root, target), { recursive: true });
   symlinkSync(join(root, target), join(root, link));
   await expect(files.prepare({ ...place, dir: join(root, dir) })).rejects.toThrow(

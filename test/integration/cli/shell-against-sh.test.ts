@@ -77,7 +77,7 @@ function homeWithFiles(): string {
 
 const expand = (line: string): Promise<readonly string[]> => {
   const [name, ...words] = lineWords(line);
-  return expandPaths(words, COMMANDS[name!.text]!);
+  return expandPaths(words, COMMANDS[name?.text ?? '']!);
 };
 
 it('expands paths as sh does', async () => {

@@ -22,15 +22,22 @@ async function modesOfStore(dataDir: string, umask: number): Promise<readonly nu
 }
 
 it.each([
-  ['the usual umask', 0o022, 0o755, 0o700],
-  ['the umask of the systemd unit', 0o027, 0o750, 0o750],
-  ['a volume with an fsGroup', 0o022, 0o2777, process.platform === 'linux' ? 0o750 : 0o700],
-])('a new data directory is closed to other accounts under %s', async (_, umask, parent, mode) => {
-  const dataDir = join(temporaryDir(), 'node');
-  chmodSync(join(dataDir, '..'), parent);
-  expect(await modesOfStore(dataDir, umask)).toEqual([mode]);
-  expect([statSync(dataDir).mode & 0o777, await isOpenToOthers(dataDir)]).toEqual([mode, false]);
-});
+  ['the usual umask', { umask: 0o022, parent: 0o755 }, 0o700],
+  ['the umask of the systemd unit', { umask: 0o027, parent: 0o750 }, 0o750],
+  [
+    'a volume with an fsGroup',
+    { umask: 0o022, parent: 0o2777 },
+    process.platform === 'linux' ? 0o750 : 0o700,
+  ],
+])(
+  'a new data directory is closed to other accounts under %s',
+  async (_, { umask, parent }, mode) => {
+    const dataDir = join(temporaryDir(), 'node');
+    chmodSync(join(dataDir, '..'), parent);
+    expect(await modesOfStore(dataDir, umask)).toEqual([mode]);
+    expect([statSync(dataDir).mode & 0o777, await isOpenToOthers(dataDir)]).toEqual([mode, false]);
+  },
+);
 
 it('an open directory keeps its mode, but its new folders are closed', async () => {
   const dataDir = temporaryDir();

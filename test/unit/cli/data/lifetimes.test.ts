@@ -29,7 +29,8 @@ async function lifetimes(content: string, options: SourceOptions): Promise<reado
 }
 
 /** Checks one cell in each format, with and without `--key`. */
-async function expectInAll(name: string, cell: string, options: SourceOptions, wanted: unknown[]) {
+async function expectInAll(cell: string, options: SourceOptions, wanted: unknown[]) {
+  const name = options.ttlColumn ?? options.expiryColumn ?? '';
   const json = JSON.stringify({ key: 'k', value: 'v', [name]: cell });
   const files = [`key,value,${name}\nk,v,${cell}`, `key\tvalue\t${name}\nk\tv\t${cell}`];
   for (const file of [...files, json, `[${json}]`])
@@ -50,9 +51,7 @@ describe('--ttl-column', () => {
     ['ttl', '-2', [EXPIRED]],
     ['ttl', 'soon', [has('not a number')]],
     ['ttl', `${NOON_MS / 1000}`, [has('--expiry-column')]],
-  ])('reads %s = "%s"', (name, cell, wanted) =>
-    expectInAll(name, cell, { ttlColumn: name }, wanted),
-  );
+  ])('reads %s = "%s"', (name, cell, wanted) => expectInAll(cell, { ttlColumn: name }, wanted));
 
   it('asks whether a point in a table groups thousands', async () => {
     const [file, flags] = ['key,ttl\nk,3.600', { key: 'key', ttlColumn: 'ttl' }];
@@ -61,7 +60,7 @@ describe('--ttl-column', () => {
   });
 
   it('takes its unit from --ttl-unit', () =>
-    expectInAll('ttl', '3600000', { ttlColumn: 'ttl', ttlUnit: 'ms' }, [HOUR]));
+    expectInAll('3600000', { ttlColumn: 'ttl', ttlUnit: 'ms' }, [HOUR]));
 
   it('may name a JSON field that only late rows have, but not a misspelt one', async () => {
     const rows = `${'{"key":"a","value":"b"}\n'.repeat(201)}{"key":"a","value":"b","left":3600}`;
@@ -85,12 +84,10 @@ describe('--expiry-column', () => {
     ['2030-02-30T12:00:00Z', has('is not a Unix time or')],
     ['3600', has('--ttl-column')],
     ['1e400', has('too late')],
-  ])('reads "%s"', (cell, wanted) =>
-    expectInAll('expires_at', cell, { expiryColumn: 'expires_at' }, [wanted]),
-  );
+  ])('reads "%s"', (cell, wanted) => expectInAll(cell, { expiryColumn: 'expires_at' }, [wanted]));
 
   it.each(['2030-01-31 00:00', '2030-01-31'])('reads %s in the zone of --time-zone', (cell) =>
-    expectInAll('until', cell, { expiryColumn: 'until', timeZone: '-12:00' }, [NOON]),
+    expectInAll(cell, { expiryColumn: 'until', timeZone: '-12:00' }, [NOON]),
   );
 
   it('reads the typed values of DynamoDB and MongoDB', async () => {
