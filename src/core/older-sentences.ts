@@ -3,12 +3,11 @@
  * file may search a sentence that kv wrote. Those releases also read these sentences from newer
  * nodes, so rewording one misleads them during an upgrade.
  */
+import { parseDuration } from '../stdx/duration.js';
 import type { ErrorFacts, ErrorReason } from './error-reasons.js';
 import type { ErrorCode, ReplicaReport } from './errors.js';
 import type { WriteWarning } from './operations.js';
 import type { EventReason, EventView } from './views/event-views.js';
-
-const REFUSED_CLIENT = /the node refused this client: (?<brief>.*)\. Check --cert/;
 
 /** The first row that matches gives the reason. Its named groups give the other facts. */
 const SENTENCES: readonly (readonly [ErrorCode, RegExp, ErrorReason])[] = [
@@ -16,7 +15,7 @@ const SENTENCES: readonly (readonly [ErrorCode, RegExp, ErrorReason])[] = [
   ['KV_FORBIDDEN', /requires a login/, 'login-required'],
   ['KV_FORBIDDEN', /^wrong user name or password/, 'wrong-password'],
   ['KV_FORBIDDEN', /this client: the certificate does not have the subject/, 'bad-subject'],
-  ['KV_FORBIDDEN', REFUSED_CLIENT, 'bad-certificate'],
+  ['KV_FORBIDDEN', /node refused this client: (?<brief>.*)\. Check --cert/, 'bad-certificate'],
   ['KV_FORBIDDEN', / is revoked, and the node is not a member/, 'spare-revoked'],
   ['KV_FORBIDDEN', / is revoked/, 'login-revoked'],
   ['KV_FORBIDDEN', /certificate of (?<subject>\S+) was revoked/, 'revoked'],
@@ -67,6 +66,11 @@ function briefOf(message: string, replicas: readonly ReplicaReport[]): string {
   }
   const end = list === -1 ? -1 : text.indexOf(')', after);
   return end === -1 ? text : text.slice(0, list) + text.slice(end + 1);
+}
+
+/** Returns how long a replica has been down, from the detail of its report. */
+export function olderDownMs(detail = ''): number {
+  return parseDuration(detail) ?? 0;
 }
 
 /** Returns the code of a write's warning. */

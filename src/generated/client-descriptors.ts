@@ -885,9 +885,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"node","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"node"},
             {"name":"state","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"state"},
             {"name":"detail","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"detail","proto3Optional":true},
+            {"name":"down_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":1,"jsonName":"downMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_detail"},
+            {"name":"_down_ms"},
           ],
         },
         {

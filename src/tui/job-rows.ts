@@ -1,5 +1,5 @@
 import { planProgress } from '../core/rebalance/plan-progress.js';
-import { changesText } from '../wording/plan-text.js';
+import { changesText, hasCause } from '../wording/plan-text.js';
 import { jobOf } from '../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, PlanView } from '../core/rebalance/topology-views.js';
 import { repairProblem, repairState } from '../wording/repair-text.js';
@@ -81,7 +81,7 @@ function planRow(plan: PlanView, { nodes }: StatusView, { tracks }: Facts): JobR
       plan.pausedFor !== '' ||
       (!plan.paused &&
         (reports.some((report) => report?.plan === plan.id && report.waitsFor !== '') ||
-          plan.waitsFor.includes(': '))),
+          hasCause(plan.waitsFor))),
   };
 }
 

@@ -176,6 +176,11 @@ export function planWaits(plan: PlanView, nodes: readonly NodePlanReport[]): rea
   );
 }
 
+/** Whether a wait needs the operator. Every release writes such a wait as `what: why`. */
+export function hasCause(wait: string): boolean {
+  return wait.includes(': ');
+}
+
 /** Describes how much a plan copies. */
 export function copiedText({
   copiedRanges,

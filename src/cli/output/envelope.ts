@@ -87,7 +87,7 @@ export function errorEnvelope(command: string, { error, exit }: Failure, nowMs: 
       outcome: error.outcome,
       condition: error.condition && conditionItem(error.condition),
       trace: error.trace,
-      replicas: error.replicas,
+      replicas: error.replicas.map(({ node, state, detail }) => ({ node, state, detail })),
       hints: error.hints,
       next: error.row.next,
       docs: docsOf(error),

@@ -41,17 +41,23 @@ export function pendingLines(
 
 /** `3 replicas`, or `replicas dc1=3 dc2=2` with several data centres. */
 function copiesText(copies: Copies): string {
+  const [only, ...more] = Object.values(copies);
+  return only === undefined || more.length > 0
+    ? `replicas ${countsText(copies)}`
+    : countOf(only, 'replica');
+}
+
+function countsText(copies: Copies): string {
   const entries = Object.entries(copies).sort(([a], [b]) => (a < b ? -1 : 1));
-  const [first] = entries;
-  if (entries.length === 1 && first !== undefined)
-    return `${first[1]} ${first[1] === 1 ? 'replica' : 'replicas'}`;
-  return `replicas ${entries.map(([dc, count]) => `${cleanText(dc)}=${count}`).join(' ')}`;
+  return entries
+    .map(([dc, count]) => (entries.length === 1 ? count : `${cleanText(dc)}=${count}`))
+    .join(' ');
 }
 
 /** `2 replicas instead of 3`, or undefined if the count is unchanged. */
 export function copiesChange(before: Copies, after: Copies): string | undefined {
   const [from, to] = [copiesText(before), copiesText(after)];
-  return from === to ? undefined : `${to} instead of ${from.replace(/ ?replicas? ?/, '')}`;
+  return from === to ? undefined : `${to} instead of ${countsText(before)}`;
 }
 
 /** Returns the flag that selects this namespace, such as ` -n orders`. Empty for the default. */

@@ -105,7 +105,7 @@ export interface PlanView {
    */
   readonly pausedFor: string;
   readonly changes: readonly PlannedChangeView[];
-  /** What blocks the next step according to the driver, or empty. */
+  /** What blocks the next step according to the driver, or empty. See `hasCause` for its form. */
   readonly waitsFor: string;
   /** Name of the driver, as seen by the responding node. Empty while no voter is up. */
   readonly driver: string;

@@ -1,6 +1,6 @@
 import { backoffMs } from '../../stdx/backoff.js';
-import { parseDuration } from '../../stdx/duration.js';
 import type { ErrorCode, KvError, ReplicaReport } from '../errors.js';
+import { olderDownMs } from '../older-sentences.js';
 import { LIMIT_PROBE_MS } from '../rate-limit.js';
 import type { RetryBudget } from './retry-budget.js';
 
@@ -169,7 +169,6 @@ export function isLongOutage({ replicas }: KvError): boolean {
   return missing.length > 0 && missing.every(isLongDown);
 }
 
-/** Nodes of every release report that time, as text. */
-function isLongDown({ state, detail = '' }: ReplicaReport): boolean {
-  return state === 'down' && (parseDuration(detail) ?? 0) >= LONG_DOWN_MS;
+function isLongDown({ state, downMs, detail }: ReplicaReport): boolean {
+  return state === 'down' && (downMs ?? olderDownMs(detail)) >= LONG_DOWN_MS;
 }

@@ -35,7 +35,8 @@ export function isAlive(liveness: ReplicaLiveness): boolean {
 /** Reports the liveness of a replica that was not queried, with a duration unless it is up. */
 export function reportLiveness({ name, state, forMs }: ReplicaLiveness): ReplicaReport {
   const isPlain = forMs === undefined || state === 'up';
-  return { node: name, state, detail: isPlain ? undefined : formatDuration(forMs) };
+  const report = { node: name, state, detail: isPlain ? undefined : formatDuration(forMs) };
+  return state === 'down' ? { downMs: forMs, ...report } : report;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { describeStep } from '../../core/rebalance/describe-plan.js';
 import { planProgress } from '../../core/rebalance/plan-progress.js';
-import { copiedText, percent, planWaits, movedText } from '../../wording/plan-text.js';
+import { copiedText, hasCause, movedText, percent, planWaits } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanPreview, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -77,8 +77,7 @@ function stepLine({ step, driver }: PlanView, width: number): Line {
 function waitsLines(waits: readonly string[], room: DetailRoom): readonly Line[] {
   if (waits.length === 0) return [[span(' not blocked', 'dim')]];
   const text = clean(waits.join('; '));
-  // Only a wait with a reason needs operator action.
-  return text.includes(': ') ? warningLines(text, 'warn', room) : [[span(` ${text}`, 'dim')]];
+  return hasCause(text) ? warningLines(text, 'warn', room) : [[span(` ${text}`, 'dim')]];
 }
 
 function progressLine(state: State, plan: PlanView): Line {

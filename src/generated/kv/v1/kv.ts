@@ -500,7 +500,11 @@ export interface FailedCondition {
 export interface ReplicaReply {
   readonly node: string;
   readonly state: string;
-  readonly detail?: string | undefined;
+  readonly detail?:
+    | string
+    | undefined;
+  /** For a replica that is down: for how long. Absent before 0.5.0. */
+  readonly downMs?: number | undefined;
 }
 
 /** The timeline of one operation, in milliseconds since the coordinator received it. */
@@ -3189,7 +3193,7 @@ export const FailedCondition: MessageFns<FailedCondition> = {
 };
 
 function createBaseReplicaReply(): ReplicaReply {
-  return { node: "", state: "", detail: undefined };
+  return { node: "", state: "", detail: undefined, downMs: undefined };
 }
 
 export const ReplicaReply: MessageFns<ReplicaReply> = {
@@ -3202,6 +3206,9 @@ export const ReplicaReply: MessageFns<ReplicaReply> = {
     }
     if (message.detail !== undefined) {
       writer.uint32(26).string(message.detail);
+    }
+    if (message.downMs !== undefined) {
+      writer.uint32(33).double(message.downMs);
     }
     return writer;
   },
@@ -3241,6 +3248,14 @@ export const ReplicaReply: MessageFns<ReplicaReply> = {
             }
 
             message.detail = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.downMs = reader.double();
             continue;
           }
         }

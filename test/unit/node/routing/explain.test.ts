@@ -64,8 +64,8 @@ describe('an unavailable error', () => {
     expect(error).toMatchObject({ code: 'KV_UNAVAILABLE', outcome: 'not_applied' });
     expect(error.replicas).toEqual([
       { node: 'n1', state: 'up', detail: undefined },
-      { node: 'n2', state: 'down', detail: '14s' },
-      { node: 'n3', state: 'down', detail: '2.0s' },
+      { node: 'n2', state: 'down', detail: '14s', downMs: 14_000 },
+      { node: 'n3', state: 'down', detail: '2.0s', downMs: 2000 },
     ]);
   });
 
