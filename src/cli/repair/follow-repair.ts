@@ -12,7 +12,7 @@ import { Interrupted } from '../errors/exit-codes.js';
 import { missingWarnings, type MissingPart, type Warning } from '../output/envelope.js';
 import { adviceLines } from '../output/lines.js';
 import { ReaderGone } from '../output/output.js';
-import { Progress } from '../sim/progress.js';
+import { Progress } from '../output/progress.js';
 import type { FoundRepair } from './known-repairs.js';
 import { renderRepairJob, repairProgress } from './render-repair.js';
 import { repairsOfAll } from './repairs-of-all.js';

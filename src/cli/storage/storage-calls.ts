@@ -9,7 +9,7 @@ import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import { queryEach, queryNodes, type QueriedNode, type NodeResponses } from '../each-node.js';
 import { Interrupted } from '../errors/exit-codes.js';
 import { missingWarnings, type Facts } from '../output/envelope.js';
-import { Progress } from '../sim/progress.js';
+import { Progress } from '../output/progress.js';
 import { progressOf } from './render-storage-jobs.js';
 import { tokenRangeFlag } from './token-range.js';
 

@@ -5,7 +5,7 @@ import { absenceWarnings, jobLines, progressText } from '../../cli/backup/render
 import { ClientCommand } from '../../cli/client-command.js';
 import { Interrupted } from '../../cli/errors/exit-codes.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
-import { Progress } from '../../cli/sim/progress.js';
+import { Progress } from '../../cli/output/progress.js';
 import type { BackupJobView } from '../../core/backup/backup-views.js';
 import { assert } from '../../stdx/assert.js';
 

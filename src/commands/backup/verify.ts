@@ -3,7 +3,7 @@ import { ACCESS_FLAGS, accessOf, dirArg } from '../../cli/backup/backup-flags.js
 import { partsToVerify, verifiedLines, verifyBackups } from '../../cli/backup/verify-backups.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { document } from '../../cli/output/lines.js';
-import { Progress } from '../../cli/sim/progress.js';
+import { Progress } from '../../cli/output/progress.js';
 import { KvError } from '../../core/errors.js';
 import { readBackups } from '../../host/backup/read-backups.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';

@@ -3,7 +3,7 @@ import { paragraphs } from '../../cli/output/paragraphs.js';
 import { GOSSIP_FLAGS, gossipPlan } from '../../cli/sim/gossip-flags.js';
 import { gossipGoals } from '../../cli/sim/gossip-goals.js';
 import { measureGossip, type GossipPlan, type GossipReport } from '../../cli/sim/measure-gossip.js';
-import { Progress } from '../../cli/sim/progress.js';
+import { Progress } from '../../cli/output/progress.js';
 import { renderGossipReport } from '../../cli/sim/render-gossip.js';
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 

@@ -1,7 +1,7 @@
 import { BaseCommand } from '../../cli/base-command.js';
 import { paragraphs } from '../../cli/output/paragraphs.js';
 import { measureRing, type RingPlan, type RingReport } from '../../cli/sim/measure-ring.js';
-import { Progress } from '../../cli/sim/progress.js';
+import { Progress } from '../../cli/output/progress.js';
 import { renderRingReport } from '../../cli/sim/render-ring.js';
 import { RING_FLAGS, ringPlan } from '../../cli/sim/ring-flags.js';
 import type { RingMeasurement } from '../../sim/ring/ring-measurement.js';

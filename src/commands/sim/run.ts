@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
 import { EXIT, Interrupted } from '../../cli/errors/exit-codes.js';
 import { paragraphs } from '../../cli/output/paragraphs.js';
-import { Progress } from '../../cli/sim/progress.js';
+import { Progress } from '../../cli/output/progress.js';
 import { renderCampaign, renderProgress } from '../../cli/sim/render-campaign.js';
 import {
   NO_CAMPAIGN,
