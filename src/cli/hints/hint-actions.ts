@@ -3,7 +3,7 @@ import type { KvClient } from '../../client/client.js';
 import { hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.js';
 import type { HintsAction } from '../../core/views/hint-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { namesText } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import { queryEach, missingExit, nodesNamed } from '../each-node.js';
 import { missingWarnings, type Warning } from '../output/envelope.js';
@@ -77,7 +77,7 @@ export async function actOnHints(
     text: () =>
       nothing !== undefined
         ? `${nothing}\n`
-        : `${hints === 1 ? '1 hint' : `${hints} hints`} ${LABELS[action]}${on === '' ? '' : ` on ${on}`}\n`,
+        : `${countOf(hints, 'hint')} ${LABELS[action]}${on === '' ? '' : ` on ${on}`}\n`,
   });
 }
 

@@ -13,21 +13,7 @@ import type { Paint, Role } from '../output/colour.js';
 
 /** Returns a one-character marker that shows the state without colour. Blank for `up`. */
 export function stateMark(state: ShownState): string {
-  switch (state) {
-    case 'up':
-      return ' ';
-    case 'suspect':
-      return '?';
-    case 'down':
-    case 'removed':
-      return 'x';
-    case 'joining':
-      return '+';
-    case 'leaving':
-      return '-';
-    default:
-      return unreachable(state);
-  }
+  return { up: ' ', suspect: '?', down: 'x', removed: 'x', joining: '+', leaving: '-' }[state];
 }
 
 /**
@@ -39,22 +25,13 @@ export function livenessMark(liveness: LivenessState | undefined): string {
   return liveness === 'up' ? '.' : stateMark(liveness);
 }
 
+const ROLES: Readonly<Record<ShownWord, Role>> = {
+  ...{ up: 'ok', suspect: 'warn', joining: 'warn', leaving: 'warn' },
+  ...{ down: 'bad', removed: 'bad', unreachable: 'bad', 'link refused': 'bad' },
+};
+
 export function stateRole(state: ShownWord): Role | undefined {
-  switch (state) {
-    case 'up':
-      return 'ok';
-    case 'suspect':
-    case 'joining':
-    case 'leaving':
-      return 'warn';
-    case 'down':
-    case 'removed':
-    case 'unreachable':
-    case 'link refused':
-      return 'bad';
-    default:
-      return unreachable(state);
-  }
+  return ROLES[state];
 }
 
 /** Formats a state, with its duration where relevant: `up`, `down 3m12s`. */

@@ -44,11 +44,7 @@ export async function followRepair(
   found: FoundRepair,
   { client, signal }: Omit<RepairWatch, 'progress'>,
 ): Promise<RepairJobView> {
-  const progress = new Progress(
-    process.stderr,
-    () => performance.now(),
-    (text) => printer.output.note(text),
-  );
+  const progress = new Progress(printer, printer.quiet);
   let last = found;
   try {
     while (last.job.state === 'running') {
@@ -104,7 +100,7 @@ async function printProgress(
 ): Promise<void> {
   if (printer.format === 'ndjson')
     await printer.output.data(`${JSON.stringify({ event: 'progress', ...job })}\n`);
-  else if (!printer.quiet) await progress.print(() => repairProgress(job));
+  else await progress.print(() => repairProgress(job));
 }
 
 /** Polls an unresponsive node long enough for it to restart. @throws KvError KV_UNREACHABLE */

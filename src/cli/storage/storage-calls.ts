@@ -52,11 +52,7 @@ export async function runStorageJob(
   flags: JobFlags,
   { onInterrupt, ...request }: JobOrder,
 ): Promise<NodeResponses<StorageJobView>> {
-  const progress = new Progress(
-    process.stderr,
-    () => performance.now(),
-    (text) => (command.wantsJson || command.quiet ? Promise.resolve() : command.output.note(text)),
-  );
+  const progress = new Progress(command);
   const working = new Set<string>();
   try {
     return await command.withClient(flags, async (client, signal) => {

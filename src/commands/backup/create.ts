@@ -42,11 +42,7 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
   async run(): Promise<void> {
     const { args, flags } = await this.parse(BackupCreate);
     const spec = specOf(args.dir, flags);
-    const progress = new Progress(
-      process.stderr,
-      () => performance.now(),
-      (text) => (this.wantsJson || this.quiet ? Promise.resolve() : this.output.note(text)),
-    );
+    const progress = new Progress(this);
     const seen = (running: BackupJobView): Promise<void> =>
       progress.print(() => progressText(running));
     let outcome = 'nothing was done';

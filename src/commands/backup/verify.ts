@@ -50,11 +50,7 @@ One command uses one core. To verify a large backup sooner, run one for each nod
     const all = await readBackups(dir, accessOf(flags));
     const chosen = partsToVerify(all, { dir, id, nodes: flags.node ?? [] });
     await loadNativeChecksum(undefined);
-    const progress = new Progress(
-      process.stderr,
-      () => performance.now(),
-      (text) => (this.wantsJson || this.quiet ? Promise.resolve() : this.output.note(text)),
-    );
+    const progress = new Progress(this);
     const verified = await verifyBackups(chosen, {
       allowsPartial: flags.partial,
       progress: (done, total) =>

@@ -40,18 +40,17 @@ The same seed gives the same results, except for CPU time. --nodes 10000 takes a
 
   async run(): Promise<void> {
     const { flags } = await this.parse(SimGossip);
-    const report = await this.#measure(gossipPlan(flags), flags.quiet);
+    const report = await this.#measure(gossipPlan(flags));
     await this.print({
       result: resultOf(report),
       text: (options) => renderGossipReport(report, options),
     });
   }
 
-  async #measure(plan: GossipPlan, quiet: boolean): Promise<GossipReport> {
-    const nowMs = (): number => performance.now();
-    const progress = new Progress(process.stderr, nowMs, (text) => this.output.note(text));
+  async #measure(plan: GossipPlan): Promise<GossipReport> {
+    const progress = new Progress(this, this.quiet);
     try {
-      return await measureGossip(plan, async (text) => (quiet ? undefined : progress.print(text)));
+      return await measureGossip(plan, (text) => progress.print(text));
     } finally {
       await progress.end();
     }

@@ -28,18 +28,17 @@ that one node holds in the larger ring.`);
 
   async run(): Promise<void> {
     const { flags } = await this.parse(SimRing);
-    const report = await this.#measure(ringPlan(flags), flags.quiet);
+    const report = await this.#measure(ringPlan(flags));
     await this.print({
       result: resultOf(report),
       text: (options) => renderRingReport(report, options),
     });
   }
 
-  async #measure(plan: RingPlan, quiet: boolean): Promise<RingReport> {
-    const nowMs = (): number => performance.now();
-    const progress = new Progress(process.stderr, nowMs, (text) => this.output.note(text));
+  async #measure(plan: RingPlan): Promise<RingReport> {
+    const progress = new Progress(this, this.quiet);
     try {
-      return await measureRing(plan, async (text) => (quiet ? undefined : progress.print(text)));
+      return await measureRing(plan, (text) => progress.print(text));
     } finally {
       await progress.end();
     }

@@ -135,7 +135,7 @@ for the rules and the scenario file syntax.`);
       );
     const hasRandomShape = flags.dcs === RANDOM_DCS;
     const plan = { seeds, options, hasRandomShape, minimize: flags.minimize, jobs };
-    const campaign = await this.#runSeeds(plan, flags.quiet);
+    const campaign = await this.#runSeeds(plan);
     const shape = shapeOfAll(plan);
     const extras = extrasOf(options);
     const changes = extras.map((words) => ` --${words}`).join('');
@@ -162,14 +162,9 @@ for the rules and the scenario file syntax.`);
     await this.print({ result: { ...lines.at(-1) }, text: () => '' });
   }
 
-  async #runSeeds(
-    plan: CampaignPlan & { readonly jobs: number },
-    quiet: boolean,
-  ): Promise<Campaign> {
+  async #runSeeds(plan: CampaignPlan & { readonly jobs: number }): Promise<Campaign> {
     const nowMs = (): number => performance.now();
-    const progress = new Progress(process.stderr, nowMs, async (text) => {
-      if (!quiet) await this.output.note(text);
-    });
+    const progress = new Progress(this, this.quiet);
     const { from, to } = plan.seeds;
     const count = to - from + 1;
     let ran = NO_CAMPAIGN;
