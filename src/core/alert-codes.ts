@@ -159,10 +159,6 @@ export const ALERTS = {
       'A backup leaves out some nodes: it has all quorum writes, but may lack writes at lower levels.',
     next: 'If you write at lower levels, back up again when all nodes are up.',
   },
-  KV_BACKUP_HELD: {
-    means: 'An unfinished restore needs the backup that is being deleted.',
-    next: 'Abandon that restore, drop its namespaces, and restore another backup.',
-  },
   KV_BACKUP_NOT_HELD: {
     means: 'A restore could not write or remove the file that keeps retention from its backup.',
     next: 'Let the command write to the backup directory, or raise --keep until the restore ends.',

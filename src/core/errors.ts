@@ -155,6 +155,11 @@ export const ERRORS = {
     'The target of a restore holds other data, or belongs to another restore.',
     'Repeat the options of the unfinished restore, or use an empty cluster or a new name with --as.',
   ),
+  KV_BACKUP_HELD: row(
+    [6, 'FAILED_PRECONDITION', false],
+    'An unfinished restore needs the backup.',
+    'Finish that restore first. If the backup is gone, drop the restored namespaces and use another backup.',
+  ),
   KV_NOT_CONFIRMED: row(
     [7, 'FAILED_PRECONDITION', false],
     'The command needs confirmation and did not get it.',

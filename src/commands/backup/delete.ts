@@ -52,8 +52,7 @@ Warns if an unfinished restore needs the backup, because that restore can then n
     for (const { folder } of files) if (folder.locked !== undefined) throw folder.locked;
     if (holds.length > 0) {
       const need = `${holdersText(holds)} needs backup ${id}`;
-      if (flags['unless-restoring'])
-        throw new KvError('KV_PLAN_REFUSED', `${need}: finish that restore first`);
+      if (flags['unless-restoring']) throw new KvError('KV_BACKUP_HELD', `${need}; it was kept`);
       this.warnOnce({ code: 'KV_BACKUP_HELD', message: `${need}, and cannot finish without it` });
     }
     const isLast = state === 'complete' && all.filter((one) => one.state === state).length === 1;

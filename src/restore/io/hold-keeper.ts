@@ -9,6 +9,7 @@ import {
 } from '../../host/backup/restore-holds.js';
 import type { ObjectStore } from '../../host/objects/object-store.js';
 import { errorMessage } from '../../stdx/as-error.js';
+import { assert } from '../../stdx/assert.js';
 
 type Wanted = Omit<RestoreHold, 'untilMs'>;
 
@@ -56,7 +57,8 @@ export class HoldKeeper {
   }
 
   async #renew(): Promise<void> {
-    const { root, hold } = this.#held!;
+    assert(this.#held !== undefined, 'a hold is taken before it is renewed');
+    const { root, hold } = this.#held;
     try {
       const known = await listHolds(root);
       this.#wasHeld ??= known.some(({ restore }) => restore === hold.restore);

@@ -145,9 +145,11 @@ async function interruptRestore(request: Partial<BackupRequest>, into = {}): Pro
 
 /** The scope of a node whose cluster has an unfinished restore of this backup, or none. */
 function ownScope(backup?: string): RetentionScope {
-  const restore =
+  const state =
     backup === undefined ? undefined : { backup, version: '', workers: 1, missing: [1] };
-  const namespaces = cluster.view('n1').metadata.namespaces.map((one) => ({ ...one, restore }));
+  const namespaces = cluster
+    .view('n1')
+    .metadata.namespaces.map((one) => ({ ...one, restore: state }));
   return { ...SCOPE, metadata: { clusterId: 'c0', clusterName: 'own', epoch: 9, namespaces } };
 }
 
@@ -181,7 +183,7 @@ describe.each(['bucket', 'directory'])('retention in a %s', (kind) => {
       `${ids[1]} is kept for an unfinished restore into cluster other`,
     );
     await withBackup(origin.request({ dir, id: ids[1], ...access }), async (source) => {
-      await source.hold({ ...TARGET, onFailure: assert.fail });
+      await source.hold({ ...TARGET, onFailure: (text) => assert.fail(text) });
       source.complete();
     });
     expect(await prune(ownScope())).toEqual([ids[2]]);

@@ -1,5 +1,5 @@
 import { execFileSync, spawn } from 'node:child_process';
-import { chmodSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { newKeyLine, readKeyFile } from '../../../src/host/objects/key-file.js';
@@ -47,6 +47,8 @@ it("accepts the mode 0440 of systemd's credentials, but not 0444", async () => {
   vi.stubEnv('CREDENTIALS_DIRECTORY', dirname(path));
   onTestFinished(() => void vi.unstubAllEnvs());
   await read(newKeyLine());
+  // Root's files may have this mode anywhere.
+  if (process.getuid?.() === 0) chownSync(path, 1, 1);
   chmodSync(path, 0o440);
   expect(await readKeyFile(path)).toHaveLength(1);
   chmodSync(path, 0o444);
