@@ -308,9 +308,9 @@ export class KvNode {
 
   /** Starts the background work, which takes timestamps and therefore needs the hybrid clock. */
   #startWork(): void {
-    const { clients, data, repair, topology, storage, backups } = this.#services;
+    const { loadMonitor, data, repair, topology, storage, backups } = this.#services;
     const { store, options, tasks } = this.#opened;
-    clients.start();
+    loadMonitor.start();
     storage.sweeper.start();
     storage.dropped.start();
     data.hints.start();

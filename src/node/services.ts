@@ -32,6 +32,9 @@ export interface NodeContext extends NodeEnv {
   readonly tasks: TaskGroup;
 }
 
+/** The fields of the context that one service uses. A test supplies only these. */
+export type ContextParts<Name extends keyof NodeContext> = Pick<NodeContext, Name>;
+
 /** The authoritative cluster state, up to the epoch that this node has applied (node/metadata). */
 export interface MetadataService {
   /** Undefined until the node belongs to a cluster. */

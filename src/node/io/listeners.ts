@@ -39,24 +39,27 @@ export interface Listeners {
   readonly addresses: NodeAddresses;
 }
 
-export async function openListeners(
-  config: NodeConfig,
-  parts: {
-    readonly base: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'metrics' | 'facts'>;
+/** What the ports know of the node behind them. They open first, so that probes get an answer. */
+interface ListenerParts {
+  readonly env: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'facts'> & {
     readonly metrics: PrometheusMetrics;
-    readonly node: () => KvNode | undefined;
-    readonly settings: () => DescribedSettings;
-    /** The error that clients get until the node exists. */
-    readonly starting: () => KvError;
-  },
-): Promise<Listeners> {
-  const { base, node, starting } = parts;
+  };
+  /** Undefined until the node has started. */
+  readonly node: () => KvNode | undefined;
+  readonly settings: () => DescribedSettings;
+  /** The error that clients get until the node exists. */
+  readonly starting: () => KvError;
+}
+
+/** Opens the ports for clients, peers, HTTP and Redis. @throws KvError as `bind` and `loadTls` */
+export async function openListeners(config: NodeConfig, parts: ListenerParts): Promise<Listeners> {
+  const { env, node, starting } = parts;
   const metadata: MetadataSource = () => node()?.metadata.current()?.metadata;
   const { dataDir, diskReserveBytes: reserveBytes } = config;
-  const audit = new AuditLog({ ...base, dataDir, reserveBytes, metadata });
-  const tls = await loadTls(config, { ...base, audit });
+  const audit = new AuditLog({ ...env, dataDir, reserveBytes, metadata });
+  const tls = await loadTls(config, { ...env, audit });
   const client = new GrpcClientServer({
-    ...base,
+    ...env,
     ...tls.listener('client'),
     metadata,
     maxClients: config.maxClients,
@@ -72,29 +75,31 @@ export async function openListeners(
       ...adminFacade({
         node,
         starting,
-        clock: base.clock,
+        clock: env.clock,
         diagnostics: (_, isLoggedIn = false) =>
           diagnosticsOf(parts, isLoggedIn || config.metricsAccess !== 'certificate'),
-        audit: auditCalls({ ...base, audit, starting, metadata: () => node()?.metadata }),
+        audit: auditCalls({ ...env, audit, starting, metadata: () => node()?.metadata }),
       }),
     },
   });
   const peers = new GrpcTransport({
-    ...base,
+    ...env,
     ...tls.listener('peer'),
     gate: tls.gate,
     dcOf: (nodeId) => memberOf(metadata() ?? { members: [] }, nodeId)?.dc,
   });
-  const own = {
-    ...base,
-    ...tls.listener('redis'),
-    release: base.facts.release,
-    audit,
-    node,
-    starting,
-  };
   const redis =
-    config.redis.listen && nodeRedisPort({ ...own, config: config.redis, gate: client.gate });
+    config.redis.listen &&
+    nodeRedisPort({
+      ...env,
+      ...tls.listener('redis'),
+      release: env.facts.release,
+      audit,
+      node,
+      starting,
+      config: config.redis,
+      gate: client.gate,
+    });
   return await bind(
     config,
     { client, peers, redis, tls, audit },
@@ -156,7 +161,7 @@ export function seedEnv(env: SeedEnv, tls: PortSecurity): SeedEnv {
 function httpFacade(
   { metricsAccess }: NodeConfig,
   { tls, redis }: Pick<Listeners, 'tls' | 'redis'>,
-  { metrics, node, starting }: Parameters<typeof openListeners>[1],
+  { env: { metrics }, node, starting }: ListenerParts,
 ): HttpFacade {
   return {
     metrics: async () => {
@@ -176,7 +181,7 @@ function httpFacade(
 }
 
 async function diagnosticsOf(
-  { metrics, node, settings }: Parameters<typeof openListeners>[1],
+  { env: { metrics }, node, settings }: ListenerParts,
   isAllowed: boolean,
 ): Promise<DiagnosticsView> {
   if (!isAllowed)

@@ -86,8 +86,12 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   let starting = new KvError('KV_NOT_READY', 'the node is starting');
   const setStartingError = (error: KvError): void => void (starting = error);
   const settings = (): DescribedSettings => describeSized(context.settings, sized, node);
-  const state = { settings, node: () => node, starting: () => starting };
-  const listeners = await openListeners(config, { base, metrics, ...state });
+  const listeners = await openListeners(config, {
+    env: base,
+    settings,
+    node: () => node,
+    starting: () => starting,
+  });
   const disk = new LevelDisk(config.dataDir, config.openSegments);
   const records = new LogDisk({ ...base, setStartingError, disk });
   const ballast = new Ballast({ ...base, disk }, config);
@@ -205,7 +209,7 @@ function serve(parts: {
   });
   if (ready.redis !== undefined) log.info(`serving Redis clients on ${ready.redis}`);
   if (config.readyFile !== undefined) writeReadyFile(config.readyFile, ready);
-  whenReplica(node, () => notifySystemd(log));
+  whenServingPeers(node, () => notifySystemd(log));
   keepMetadataPrivate(node.metadata, config.dataDir, log);
   serveRecoveries({ dataDir: config.dataDir, users: node.admin.users, log }, tasks);
   const members = (): number => node.metadata.current()?.metadata.members.length ?? 1;
@@ -228,7 +232,7 @@ function announceRedis(node: KvNode, { redis, redisAddress }: Listeners, config:
 }
 
 /** Calls `then` once, when the node serves its peers. A node in maintenance does. */
-function whenReplica({ readiness }: KvNode, then: () => void): void {
+function whenServingPeers({ readiness }: KvNode, then: () => void): void {
   const check = (): void => {
     if (readiness.notReady() !== undefined) return;
     unsubscribe();
@@ -244,7 +248,7 @@ function whenReplica({ readiness }: KvNode, then: () => void): void {
  */
 async function intentOf(
   { init, join, clusterName: given }: NodeConfig,
-  found: {
+  parts: {
     readonly env: NodeEnv;
     readonly known: Identity | undefined;
     readonly tls: PortSecurity;
@@ -254,19 +258,19 @@ async function intentOf(
     readonly setStartingError: (error: KvError) => void;
   },
 ): Promise<NodeIntent> {
-  const { known, tls } = found;
-  const env = seedEnv(found.env, tls);
+  const { known, tls } = parts;
+  const env = seedEnv(parts.env, tls);
   const certified = known === undefined ? tls.directory.current()?.own.cluster : undefined;
   const clusterName = given ?? certified;
   const begin = { kind: 'init', clusterName, settings: DEFAULT_SETTINGS } as const;
   if (join.length === 0) return init ? begin : { kind: 'restart' };
-  const own = formatAddress(found.own);
+  const own = formatAddress(parts.own);
   const others = join.filter((address) => formatAddress(address) !== own);
   if (known !== undefined)
     return { kind: 'join', ...(await checkJoin(others, known.clusterId, env)) };
   if (!init) return { kind: 'join', ...(await findCluster(join, env)) };
   const start = { own, founders: foundersOf(join) };
-  found.setStartingError(waitsToBegin(start));
+  parts.setStartingError(waitsToBegin(start));
   const cluster = await beginOrJoin(start, others, env);
   return cluster === undefined ? begin : { kind: 'join', ...cluster };
 }

@@ -57,7 +57,7 @@ export function wireCluster(opened: OpenedNode, owner: NodeOwner): ClusterServic
     liveness: membership,
     events,
     abstains: directory.starts.abstains(),
-    newerPeer: () => late.services.unknownPeers.newer(),
+    newerPeer: () => late.services.cluster.unknownPeers.newer(),
     readiness: { fail: failLog, refusesToVote: () => readiness.refusesToVote() },
     onFatal: owner.end,
   });
@@ -126,9 +126,9 @@ function wireMembership(
     lead,
     intervalMs: options.gossipIntervalMs,
     addresses: { storage: directory.meta, stored: directory.addresses, onFailed: failLog },
-    onEpochSeen: (epoch, holder) => late.services.metadata.observeEpoch(epoch, holder),
-    onPeerSeen: (seen) => late.services.admission.onBootClaim(seen),
-    identityRefusalOf: (id) => late.services.admission.identityRefusalOf(id),
+    onEpochSeen: (epoch, holder) => late.services.cluster.metadata.observeEpoch(epoch, holder),
+    onPeerSeen: (seen) => late.services.cluster.admission.onBootClaim(seen),
+    identityRefusalOf: (id) => late.services.cluster.admission.identityRefusalOf(id),
   });
   readiness.subscribe(() => {
     const hasFailed = readiness.failure() !== undefined || readiness.isStalled();
@@ -170,6 +170,6 @@ function helloOf(
     format: METADATA_FORMAT,
     history: metadata.history(),
     address: { host: addresses.host, port: addresses.peerPort },
-    lineage: directory.starts.lineage(late.services.introduction.isTentative()),
+    lineage: directory.starts.lineage(late.services.cluster.introduction.isTentative()),
   });
 }

@@ -44,7 +44,7 @@ export function wireData(node: NodeContext, opened: OpenedNode, parts: DataParts
     hlc,
     expiry,
     serial: (request, deadlineMs, done) =>
-      late.services.serial.replica.handle(request, deadlineMs, done),
+      late.services.data.serial.replica.handle(request, deadlineMs, done),
     nowMs: () => (hlc.isCompared() ? hlc.versionMs() : undefined),
     isReadElsewhere: (namespace, token) => recovery.isReadElsewhere(namespace, token),
     hasLostKey: (namespace, token) => recovery.hasLostKey(namespace, token),
@@ -56,8 +56,8 @@ export function wireData(node: NodeContext, opened: OpenedNode, parts: DataParts
     expiry,
     replica,
     sketch: hot.history.sketch,
-    hints: { keep: (missed, done) => late.services.hints.keep(missed, done) },
-    serial: () => late.services.serial.coordinator,
+    hints: { keep: (missed, done) => late.services.data.hints.keep(missed, done) },
+    serial: () => late.services.data.serial.coordinator,
     budget: budget.child(LIMITS.clientQueueBytes),
   });
   const hints = new HintService({

@@ -16,22 +16,26 @@ import type { Introduction } from './introduction.js';
 
 /** The services that something built before them calls, each with its earlier callers. */
 interface LateServices {
-  /** The store, the clocks and the transport read its metadata. Gossip tells it of new epochs. */
-  readonly metadata: LogService;
-  /** The clocks ask it for the time of the peers. */
-  readonly membership: Membership;
-  /** Gossip has it check the boots of peers, and it is built on the metadata log. */
-  readonly admission: PeerAdmission;
-  /** The metadata log asks it for a peer with a later epoch, and it pulls through that log. */
-  readonly unknownPeers: UnknownPeers;
-  /** The hello says whether the introduction is over, and the introduction sends hellos. */
-  readonly introduction: Introduction;
+  readonly cluster: {
+    /** The store, the clocks and the transport read its metadata. Gossip tells it of new epochs. */
+    readonly metadata: LogService;
+    /** The clocks ask it for the time of the peers. */
+    readonly membership: Membership;
+    /** Gossip has it check the boots of peers, and it is built on the metadata log. */
+    readonly admission: PeerAdmission;
+    /** The metadata log asks it for a peer with a later epoch, and it pulls through that log. */
+    readonly unknownPeers: UnknownPeers;
+    /** The hello says whether the introduction is over, and the introduction sends hellos. */
+    readonly introduction: Introduction;
+  };
+  readonly data: {
+    /** The coordinator gives it missed writes, which it delivers through the coordinator's routes. */
+    readonly hints: HintService;
+    /** The coordinator and the replica pass serial requests on, which use the coordinator's routes. */
+    readonly serial: { readonly coordinator: SerialCoordinator; readonly replica: SerialReplica };
+  };
   /** All background work yields to the load that it measures on the replica. */
-  readonly clients: ClientLoadMonitor;
-  /** The coordinator gives it missed writes, which it delivers through the coordinator's routes. */
-  readonly hints: HintService;
-  /** The coordinator and the replica pass serial requests on, which use the coordinator's routes. */
-  readonly serial: { readonly coordinator: SerialCoordinator; readonly replica: SerialReplica };
+  readonly loadMonitor: ClientLoadMonitor;
   /** The replica side of repair passes on requests for a repair, which uses that replica. */
   readonly repair: { readonly cycle: RepairCycle };
   /** The node's report includes the plan's progress, and plans read the reports. */
@@ -58,13 +62,13 @@ export class LateBindings {
   }
 
   /** For the store and the clocks, which already run while the node opens. */
-  get servicesIfWired(): LateServices | undefined {
+  get ifWired(): LateServices | undefined {
     return this.#services;
   }
 
   /** Undefined until the node is wired and belongs to a cluster. */
   readonly metadata = (): ClusterMetadata | undefined =>
-    this.#services?.metadata.current()?.metadata;
+    this.#services?.cluster.metadata.current()?.metadata;
 
   readonly settings = (): ClusterSettings => this.metadata()?.settings ?? DEFAULT_SETTINGS;
 }

@@ -26,7 +26,7 @@ import { wireTopology, type TopologyServices } from './topology-services.js';
 export interface NodeServices {
   readonly cluster: ClusterServices;
   readonly data: DataServices;
-  readonly clients: ClientLoadMonitor;
+  readonly loadMonitor: ClientLoadMonitor;
   readonly repair: RepairServices;
   readonly scans: ScanCoordinator;
   readonly storage: StorageServices;
@@ -42,14 +42,14 @@ export interface NodeServices {
 export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices {
   const { store, hlc, expiry } = opened;
   const cluster = wireCluster(opened, owner);
-  const { node, metadata, membership, admission, unknownPeers, introduction, others } = cluster;
+  const { node, metadata, membership, others } = cluster;
   const times = new RepairTimes({ store, clock: node.clock, log: node.log.child('repair') });
   const recovery = new Recovery({ ...node, store, times });
   const data = wireData(node, opened, { recovery, peerMemory: cluster.peerMemory.memory });
-  const { replica, coordinator, serial, hints, heal } = data;
-  const monitor = new ClientLoadMonitor({ ...node, served: () => replica.served() });
-  // Unlike the monitor itself, a snapshot of the load can be sent to a peer.
-  const clients = (): ClientLoad => monitor.load();
+  const { replica, coordinator, serial, heal } = data;
+  const loadMonitor = new ClientLoadMonitor({ ...node, served: () => replica.served() });
+  // The context's `clients` is a live view. Services that send the load to peers need a snapshot.
+  const clients = (): ClientLoad => loadMonitor.load();
   const pages = new ScanReplica({ ...node, store, expiry, serial, heal, recovery, clients });
   const repair = wireRepair(node, opened, { data, times, recovery, clients, scans: pages });
   const scans = new ScanCoordinator({
@@ -83,27 +83,14 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
     cluster,
     data,
     handleAdmin,
-    report: (brief) => reportReply({ ...node, report, routers }, brief),
+    report: (brief) => reportReply({ metadata, liveness: membership, report, routers }, brief),
     replica: new AdmittedReplica(replica, data.budget),
     repair: repair.replica,
   });
-  opened.late.bind({
-    metadata,
-    membership,
-    admission,
-    unknownPeers,
-    introduction,
-    clients: monitor,
-    hints,
-    serial,
-    repair,
-    topology,
-    backups,
-  });
-  return {
+  const services = {
     cluster,
     data,
-    clients: monitor,
+    loadMonitor,
     repair,
     scans,
     storage,
@@ -114,4 +101,6 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
     backups,
     dispatch,
   };
+  opened.late.bind(services);
+  return services;
 }

@@ -53,7 +53,7 @@ export interface OpenedNode {
  */
 export async function openNode(given: NodeOptions): Promise<OpenedNode> {
   const late = new LateBindings();
-  const env = { ...given.env, clients: () => late.servicesIfWired?.clients };
+  const env = { ...given.env, clients: () => late.ifWired?.loadMonitor };
   const options = { ...given, env };
   const hung = env.clock.after(STORE_LIMITS.diskStallMs, () =>
     env.log.error(`cannot start yet: ${stallText(env.disk)}`),
@@ -146,8 +146,8 @@ function clocksOf(
 ): Pick<OpenedNode, 'hlc' | 'expiry' | 'lead'> {
   const { clock, buggify } = env;
   const { settings } = late;
-  const clockOffsetMs = (): number | undefined => late.servicesIfWired?.membership.clockOffsetMs();
-  const commonWallMs = (): number | undefined => late.servicesIfWired?.membership.commonWallMs();
+  const clockOffsetMs = (): number | undefined => late.ifWired?.cluster.membership.clockOffsetMs();
+  const commonWallMs = (): number | undefined => late.ifWired?.cluster.membership.commonWallMs();
   const hlc = new DurableHlc({
     clock,
     buggify,
@@ -155,7 +155,7 @@ function clocksOf(
     settings,
     clockOffsetMs,
     commonWallMs,
-    hasPeers: () => late.servicesIfWired?.membership.hasWitnesses() ?? true,
+    hasPeers: () => late.ifWired?.cluster.membership.hasWitnesses() ?? true,
     onTick: () => lead.tick(),
   });
   const expiry = new ExpiryClock({ clock, hlc, store, settings, clockOffsetMs, commonWallMs });
