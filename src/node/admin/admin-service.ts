@@ -27,9 +27,7 @@ import type { OwnersQuery, OwnersView, RingView } from '../../core/views/ring-vi
 import type { RouterReport, RouterReported } from '../../core/views/router-views.js';
 import type { StatusQuery, StatusView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import type { Clock } from '../../env/clock.js';
 import { inBatches, nextTurn } from '../../env/incremental.js';
-import type { ProcessFacts } from '../../env/process-facts.js';
 import { memoize } from '../../stdx/memoize.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { Inspection } from '../coordinator/inspect.js';
@@ -47,7 +45,7 @@ import {
 } from '../reports/cluster-reports.js';
 import type { RouterTable } from '../reports/router-table.js';
 import { nameOf, presentMembers, viewContext, type ViewContext } from '../reports/view-context.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { ContextParts } from '../services.js';
 import type { EventLog } from '../readiness/event-log.js';
 import { gossipView } from '../views/gossip-view.js';
 import { NamespaceAdmin } from '../changes/namespace-admin.js';
@@ -60,14 +58,10 @@ import { nodeView, statusView } from './status-view.js';
 import type { StorageAdmin } from '../changes/storage-admin.js';
 import { UserAdmin } from '../changes/user-admin.js';
 
-export interface AdminServiceParts {
-  readonly clock: Clock;
-  readonly ownId: string;
+export interface AdminServiceParts extends ContextParts<
+  'ownId' | 'clock' | 'facts' | 'metadata' | 'liveness' | 'peers'
+> {
   readonly name: string;
-  readonly facts: Pick<ProcessFacts, 'release'>;
-  readonly metadata: MetadataService;
-  readonly liveness: LivenessService;
-  readonly peers: PeerDirectory;
   readonly events: EventLog;
   /** Builds this node's report, with the liveness of these nodes or of all. */
   readonly report: (listed?: readonly NodeId[]) => NodeReport;

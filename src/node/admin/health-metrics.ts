@@ -2,23 +2,18 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import type { AlertView, Health } from '../../core/views/status-views.js';
-import type { Clock } from '../../env/clock.js';
 import { inBatches } from '../../env/incremental.js';
 import type { Metrics, Series } from '../../env/metrics.js';
-import type { ProcessFacts } from '../../env/process-facts.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
 import { linksOf } from '../reports/brief-report.js';
 import { viewContext, type ViewContext } from '../reports/view-context.js';
-import type { LivenessService, MetadataService } from '../services.js';
+import type { ContextParts, LivenessService } from '../services.js';
 import { rangesView } from '../views/ranges-view.js';
 import { healthView, type HealthView } from './status-view.js';
 
-export interface HealthMetricsParts {
-  readonly clock: Clock;
-  readonly metrics: Metrics;
-  readonly ownId: NodeId;
-  readonly facts: Pick<ProcessFacts, 'release' | 'nodeVersion'>;
-  readonly metadata: Pick<MetadataService, 'current'>;
+export interface HealthMetricsParts extends ContextParts<
+  'ownId' | 'clock' | 'metrics' | 'facts' | 'metadata'
+> {
   readonly liveness: LivenessService & { isFull(nodeId: NodeId): boolean };
   readonly others: Pick<OtherClusters, 'all'>;
   readonly report: (listed?: readonly NodeId[]) => NodeReport;

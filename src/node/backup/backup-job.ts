@@ -5,10 +5,7 @@ import { KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import type { EventSink } from '../../core/views/event-views.js';
 import type { Retention } from '../../env/backup-files.js';
-import type { Clock } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import { asError } from '../../stdx/as-error.js';
 import { assert } from '../../stdx/assert.js';
@@ -18,7 +15,7 @@ import { utf8Decode } from '../../stdx/bytes.js';
 import { compareNames } from '../../stdx/compare-names.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { namesText } from '../../stdx/wording.js';
-import type { MetadataService } from '../services.js';
+import type { ContextParts, MetadataService } from '../services.js';
 import type { StandingEnv } from './backup-standing.js';
 import { coverageProblem } from './coverage.js';
 import { isLaterTerm, isLoss, type DriverTerm, type PartRequest } from './part-messages.js';
@@ -39,11 +36,8 @@ const SECOND_TRY_MS = 2000;
 /** The nodes go on deleting after this long; the driver only stops waiting. */
 const PRUNE_MS = 600_000;
 
-export interface JobEnv extends StandingEnv {
+export interface JobEnv extends ContextParts<'clock' | 'log' | 'events'>, StandingEnv {
   readonly name: string;
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly events: EventSink;
   readonly metadata: Pick<MetadataService, 'current'>;
   /** Decides the open proposals that these nodes hold in a serial namespace. */
   readonly settle: (namespace: Namespace, nodeIds: readonly NodeId[]) => Promise<void>;

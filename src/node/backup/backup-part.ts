@@ -7,17 +7,16 @@ import {
   type Manifest,
 } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
-import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { PACE } from '../../core/pace-limits.js';
 import type { BackupFiles, Retention, Transfer } from '../../env/backup-files.js';
 import type { NodeEnv } from '../../env/env.js';
-import type { Logger } from '../../env/log.js';
 import { Pacer, type PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { SealedLog, SegmentHold } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
 import { utf8Encode } from '../../stdx/bytes.js';
-import type { MetadataService } from '../services.js';
+import type { ContextParts, MetadataService } from '../services.js';
 import {
   isLoss,
   NOTHING_YET,
@@ -34,10 +33,8 @@ import { copySegments, linkSegments, type Destination } from './store-segments.j
  */
 const RETRY = { share: 0.1, maxMs: 300_000, afterRestartMs: 120_000, everyMs: 5000 };
 
-export interface PartEnv extends PacerEnv {
-  readonly ownId: NodeId;
+export interface PartEnv extends ContextParts<'ownId' | 'log'>, PacerEnv {
   readonly name: string;
-  readonly log: Logger;
   readonly audit?: NodeEnv['audit'];
   readonly files: BackupFiles;
   readonly records: PartRecordFile;

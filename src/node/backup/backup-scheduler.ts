@@ -8,12 +8,9 @@ import {
 import type { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { BackupFiles } from '../../env/backup-files.js';
-import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
-import type { Logger } from '../../env/log.js';
-import type { TaskGroup } from '../../env/task-group.js';
 import { asError } from '../../stdx/as-error.js';
-import type { LivenessService, MetadataService } from '../services.js';
+import type { ContextParts } from '../services.js';
 import type { BackupJob } from './backup-job.js';
 
 const POLL_MS = 1000;
@@ -26,17 +23,13 @@ const CLOCK_STEP = { minMs: 5000, waitMs: 30_000 };
 /** Keeps the text within the limit on strings in metadata. */
 const PROBLEM_LENGTH = 1000;
 
-export interface SchedulerEnv {
-  readonly ownId: NodeId;
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface SchedulerEnv extends ContextParts<
+  'ownId' | 'clock' | 'log' | 'metadata' | 'liveness' | 'tasks'
+> {
   readonly audit?: NodeEnv['audit'];
   readonly files: Pick<BackupFiles, 'newId'>;
-  readonly metadata: Pick<MetadataService, 'current' | 'change' | 'subscribe'>;
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
   /** Why this node cannot drive a backup. */
   readonly refusal: () => KvError | undefined;
-  readonly tasks: TaskGroup;
   /** Whether this node drives or takes part in a backup. */
   readonly isBusy: () => boolean;
   readonly begin: (id: string, spec: BackupSpec) => Promise<BackupJob>;

@@ -37,8 +37,7 @@ import {
   type Stamp,
   type Version,
 } from '../../core/version/version.js';
-import type { EventSink } from '../../core/views/event-views.js';
-import type { Counter, Metrics } from '../../env/metrics.js';
+import type { Counter } from '../../env/metrics.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { hash64 } from '../../stdx/hash64.js';
@@ -46,17 +45,13 @@ import { countOf } from '../../stdx/wording.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
 import { notJoined } from '../joined-view.js';
 import { refuseUnreadable, type OtherMembers } from '../metadata/older-members.js';
-import type { LivenessService, MetadataService, Readiness } from '../services.js';
+import type { ContextParts } from '../services.js';
 import { decideRestore, restoredNamespace } from './restore-changes.js';
 
-interface RestoreParts extends OtherMembers {
-  readonly liveness: LivenessService;
+interface RestoreParts
+  extends ContextParts<'metrics' | 'metadata' | 'liveness' | 'readiness' | 'events'>, OtherMembers {
   readonly coordinator: Pick<Coordinator, 'restore'>;
-  readonly metadata: MetadataService;
   readonly hlc: HlcService;
-  readonly readiness: Readiness;
-  readonly events: EventSink;
-  readonly metrics: Metrics;
 }
 
 const STEPS = new Map([

@@ -14,17 +14,14 @@ import type {
   NamespacesView,
   NamespaceView,
 } from '../../core/views/namespace-views.js';
-import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
 import { joinedView } from '../joined-view.js';
 import { checkReplicasExist } from '../rebalance/check-replicas-remain.js';
 import type { ClusterReports } from '../reports/cluster-reports.js';
 import { membersBehind } from '../reports/members-behind.js';
-import type { MetadataService } from '../services.js';
+import type { ContextParts } from '../services.js';
 
-export interface NamespaceAdminParts {
-  readonly clock: Clock;
-  readonly metadata: MetadataService;
+export interface NamespaceAdminParts extends ContextParts<'clock' | 'metadata'> {
   readonly reports: Pick<ClusterReports, 'fetch'>;
   /** The name of this node. */
   readonly name: string;

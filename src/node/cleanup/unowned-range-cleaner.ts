@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { PACE } from '../../core/pace-limits.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
@@ -8,7 +8,6 @@ import type { NodeEnv } from '../../env/env.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
-import type { TaskGroup } from '../../env/task-group.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import {
   endWhenCutOff,
@@ -19,13 +18,11 @@ import {
   type RemovalRequest,
   type ShardSiblings,
 } from '../../store/api/access.js';
-import type { MetadataService } from '../services.js';
+import type { ContextParts, MetadataService } from '../services.js';
 import { findUnownedRanges } from './find-unowned-ranges.js';
 
-export interface UnownedRangeCleanerParts {
+export interface UnownedRangeCleanerParts extends ContextParts<'ownId' | 'tasks'> {
   readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
-  readonly tasks: TaskGroup;
-  readonly ownId: NodeId;
   readonly store: RangeClearParts['store'];
   readonly metadata: Pick<MetadataService, 'current' | 'subscribe'>;
   readonly forgetTimes: RangeClearParts['forgetTimes'];

@@ -18,10 +18,6 @@ import { etagOf } from '../../core/version/etag.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { OperationView } from '../../core/views/node-views.js';
-import type { Buggify } from '../../env/buggify.js';
-import type { Clock } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
-import type { Metrics } from '../../env/metrics.js';
 import { OperationStats } from '../../env/operation-stats.js';
 import { assert } from '../../stdx/assert.js';
 import type { ExpiryClock } from '../../store/api/access.js';
@@ -39,14 +35,7 @@ import { neededIn } from '../routing/requirement.js';
 import { TraceRecorder } from '../routing/trace-recorder.js';
 import { WriteFanouts } from '../routing/write-fanout.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
-import type {
-  HintSink,
-  LivenessService,
-  MetadataService,
-  PeerDirectory,
-  Readiness,
-  ReplicaService,
-} from '../services.js';
+import type { ContextParts, HintSink, ReplicaService } from '../services.js';
 import { CorruptHealer } from './corrupt-healer.js';
 import { HintedHandoff } from './hinted-handoff.js';
 import { inspectCopies, type Inspection } from './inspect.js';
@@ -58,20 +47,21 @@ import { WriteFlights } from './write-flights.js';
 import type { WriteClientRequest, WriteResult, WriteTask } from './write-task.js';
 import { WriteOperation } from './write.js';
 
-export interface CoordinatorParts {
-  readonly ownId: NodeId;
-  readonly clock: Clock;
-  readonly buggify: Buggify;
-  readonly log: Logger;
-  readonly metrics: Metrics;
-  readonly metadata: MetadataService;
-  readonly liveness: LivenessService;
-  readonly peers: PeerDirectory;
+export interface CoordinatorParts extends ContextParts<
+  | 'ownId'
+  | 'clock'
+  | 'log'
+  | 'metrics'
+  | 'buggify'
+  | 'metadata'
+  | 'liveness'
+  | 'peers'
+  | 'readiness'
+> {
   readonly hlc: HlcService;
   readonly expiry: ExpiryClock;
   /** The local replica, called without going through the network. */
   readonly replica: ReplicaService;
-  readonly readiness: Readiness;
   /** Stores hints for writes that replicas missed. */
   readonly hints: HintSink;
   /** Limits the bytes of client requests in flight on this node. */

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { FEATURES, waitsForUpgrade, type Feature } from '../../core/features.js';
-import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { modeRefusal } from '../../core/mode-rules.js';
 import {
   isWrite,
@@ -15,22 +15,17 @@ import { snapshotRefusal } from '../../core/snapshot.js';
 import { transactionRefusal } from '../../core/transaction.js';
 import { highestOf, type HlcService } from '../../core/version/hlc.js';
 import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
-import type { Clock } from '../../env/clock.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { ExpiryClock } from '../../store/api/access.js';
 import { REQUEST_OVERHEAD_BYTES } from '../admission/byte-budget.js';
 import { notJoined } from '../joined-view.js';
-import type { LivenessService, MetadataService, PeerDirectory, Readiness } from '../services.js';
+import type { ContextParts } from '../services.js';
 
-export interface RequestValidatorParts {
-  readonly clock: Clock;
+export interface RequestValidatorParts extends ContextParts<
+  'ownId' | 'clock' | 'metadata' | 'liveness' | 'peers' | 'readiness'
+> {
   readonly hlc: Pick<HlcService, 'leadMs'>;
   readonly expiry: Pick<ExpiryClock, 'formerMs'>;
-  readonly metadata: MetadataService;
-  readonly liveness: LivenessService;
-  readonly readiness: Readiness;
-  readonly ownId: NodeId;
-  readonly peers: PeerDirectory;
 }
 
 /** How long it is trusted that no member is too old, so that a request need not check them all. */

@@ -1,12 +1,9 @@
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { EventSink } from '../../core/views/event-views.js';
-import type { Clock } from '../../env/clock.js';
+import type { ContextParts } from '../services.js';
 import type { KeepOutcome } from './hint-store.js';
 
-export interface HintEventsParts {
-  readonly clock: Clock;
-  readonly events: EventSink;
+export interface HintEventsParts extends ContextParts<'clock' | 'events'> {
   readonly nameOf: (target: NodeId) => string;
 }
 

@@ -3,22 +3,12 @@ import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
 import type { HlcService } from '../../core/version/hlc.js';
-import type { EventSink } from '../../core/views/event-views.js';
 import type { HintReport } from '../../core/views/hint-views.js';
-import type { Buggify } from '../../env/buggify.js';
 import type { Timer } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
-import type { Metrics } from '../../env/metrics.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { TaskGroup } from '../../env/task-group.js';
 import { assert } from '../../stdx/assert.js';
-import type {
-  HintSink,
-  LivenessService,
-  MetadataService,
-  MissedWrite,
-  PeerDirectory,
-} from '../services.js';
+import type { ContextParts, HintSink, LivenessService, MissedWrite } from '../services.js';
 import { DirtySlots } from './dirty-slots.js';
 import { boundsOf, windowLeftMs, type HintBounds } from './hint-bounds.js';
 import { HintDelivery, type CorruptTarget, type DeliveryParts } from './hint-delivery.js';
@@ -29,18 +19,15 @@ import { RemoteHints } from './remote-hints.js';
 import type { SystemStore } from './system-store.js';
 import { TargetReplay } from './target-replay.js';
 
-export interface HintServiceParts extends PacerEnv {
-  readonly ownId: NodeId;
-  readonly tasks: TaskGroup;
-  readonly buggify: Buggify;
-  readonly log: Logger;
-  readonly metrics: Metrics;
+export interface HintServiceParts
+  extends
+    ContextParts<
+      'ownId' | 'log' | 'metrics' | 'buggify' | 'metadata' | 'peers' | 'events' | 'tasks'
+    >,
+    PacerEnv {
   readonly store: SystemStore;
   readonly boot: number;
-  readonly metadata: MetadataService;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
-  readonly peers: PeerDirectory;
-  readonly events: EventSink;
   /**
    * Whether this node is leaving. It must drain its hints first, so hints for down targets go to
    * the other owners.

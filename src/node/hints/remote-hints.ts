@@ -4,16 +4,14 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import type { Clock } from '../../env/clock.js';
 import { equalBytes } from '../../stdx/bytes.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { ContextParts, LivenessService, MetadataService } from '../services.js';
 import type { Delivery, HintDelivery } from './hint-delivery.js';
 import type { HintStore, StoredHint } from './hint-store.js';
 
-export interface RemoteHintsParts {
-  readonly ownId: NodeId;
+export interface RemoteHintsParts extends ContextParts<'ownId' | 'peers'> {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
-  readonly peers: PeerDirectory;
   readonly hints: HintStore;
   readonly delivery: HintDelivery;
   /** Whether a target's hints must be left alone, because they are paused or being dropped. */

@@ -9,20 +9,16 @@ import type { UncountedNode } from '../../core/hot/hot-views.js';
 import { HOT_COUNTS_SINCE } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import type { Clock } from '../../env/clock.js';
 import { startedInBatches } from '../../env/incremental.js';
 import { helloOf } from '../reports/admin-forwarder.js';
-import type { LivenessService, PeerDirectory } from '../services.js';
+import type { ContextParts, LivenessService } from '../services.js';
 import type { HotHistory } from './hot-history.js';
 
 /** The longest that an unresponsive node can delay a round. */
 const REQUEST_TIMEOUT_MS = 1_000;
 
-export interface CollectParts {
-  readonly ownId: NodeId;
-  readonly clock: Clock;
+export interface CollectParts extends ContextParts<'ownId' | 'clock' | 'peers'> {
   readonly liveness: Pick<LivenessService, 'stateOf'>;
-  readonly peers: PeerDirectory;
   readonly history: HotHistory;
 }
 

@@ -21,13 +21,12 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import { joinedView } from '../joined-view.js';
 import { isLargeCluster } from '../reports/cluster-reports.js';
 import { nameOf, presentMembers } from '../reports/view-context.js';
-import type { MetadataService } from '../services.js';
+import type { ContextParts, MetadataService } from '../services.js';
 import { collectCounts, type CollectParts } from './collect-counts.js';
 import { HotHistory } from './hot-history.js';
 import { HotKeyWatch } from './hot-key-watch.js';
@@ -40,9 +39,8 @@ const VIEWS_KEPT = 8;
 /** A hash tag gets no row of its own if one of its keys has this much of its load. */
 const DOMINANT_SHARE = 0.8;
 
-export interface HotKeysParts extends Omit<CollectParts, 'history'> {
-  readonly log: Logger;
-  readonly metrics: Metrics;
+export interface HotKeysParts
+  extends ContextParts<'log' | 'metrics'>, Omit<CollectParts, 'history'> {
   readonly metadata: Pick<MetadataService, 'current'>;
 }
 

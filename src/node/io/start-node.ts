@@ -130,7 +130,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       }),
       clientReport: () => listeners.client.report(),
       redis: () => listeners.redis?.report(config.advertise),
-      backupFiles: new DiskBackupFiles({ ...config, ...env }),
+      backupFiles: new DiskBackupFiles({ ...config, clock: env.clock, random: env.random }),
       handleAdmin: listeners.client.handleAdmin,
     });
   } catch (error) {

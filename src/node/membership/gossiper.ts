@@ -2,10 +2,8 @@ import { KvError } from '../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import type { ControlReply, EndpointDelta } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { Buggify } from '../../env/buggify.js';
-import type { Clock } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
 import type { PeerLink } from '../../env/transport.js';
+import type { ContextParts } from '../services.js';
 import type { ClockOffsets } from './clock-offset.js';
 import type { ContactLog } from './contact-log.js';
 import { beat } from './endpoint-state.js';
@@ -26,11 +24,8 @@ import { sample, selectPeers, type Candidates, type Draw } from './peer-selectio
 /** The message budget under buggify: a few digests, or two or three deltas. */
 const SMALL_MESSAGE_BYTES = 320;
 
-export interface GossiperOptions {
-  readonly clock: Clock;
-  readonly buggify: Buggify;
+export interface GossiperOptions extends ContextParts<'clock' | 'log' | 'buggify'> {
   readonly draw: Draw;
-  readonly log: Logger;
   readonly metrics: MembershipMetrics;
   readonly table: EndpointTable;
   readonly clocks: ClockOffsets;

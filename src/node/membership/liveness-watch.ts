@@ -1,10 +1,8 @@
 import { GOSSIP_LIMITS, scaledMs } from '../../core/gossip-limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { EventSink, PeerEvent } from '../../core/views/event-views.js';
+import type { PeerEvent } from '../../core/views/event-views.js';
 import type { LivenessState } from '../../core/views/node-views.js';
-import type { Buggify } from '../../env/buggify.js';
-import type { Clock } from '../../env/clock.js';
-import type { TaskGroup } from '../../env/task-group.js';
+import type { ContextParts } from '../services.js';
 import {
   FailureDetector,
   type Diagnosis,
@@ -18,12 +16,10 @@ import type { Leaving } from './suspicion.js';
 /** Nodes that are probed at once under buggify. */
 const EARLY_PROBES = 12;
 
-export interface LivenessWatchOptions {
-  readonly tasks: TaskGroup;
-  readonly clock: Clock;
+export interface LivenessWatchOptions extends ContextParts<
+  'clock' | 'buggify' | 'events' | 'tasks'
+> {
   readonly intervalMs: number;
-  readonly buggify: Buggify;
-  readonly events: EventSink;
   readonly metrics: MembershipMetrics;
   readonly prober: Pick<Prober, 'probe'>;
   readonly nameOf: (nodeId: NodeId) => string;

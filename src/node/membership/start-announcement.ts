@@ -1,16 +1,13 @@
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
-import type { LivenessService, PeerDirectory } from '../services.js';
+import type { ContextParts, LivenessService, PeerDirectory } from '../services.js';
 import type { Gossiper } from './gossiper.js';
 import type { Prober } from './prober.js';
 
-export interface AnnouncementParts {
-  readonly clock: Clock;
+export interface AnnouncementParts extends ContextParts<'ownId' | 'clock'> {
   readonly signal: AbortSignal;
-  readonly ownId: NodeId;
   readonly peers: Pick<LivenessService, 'stateOf'> & Pick<PeerDirectory, 'linkTo'>;
   readonly gossiper: Pick<Gossiper, 'beat' | 'sendOwnStateTo'>;
   readonly prober: Pick<Prober, 'probeThrough'>;

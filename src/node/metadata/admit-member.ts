@@ -8,17 +8,14 @@ import { checkDescriptor } from '../../core/metadata/member-rules.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
 import { afterStaged } from '../../core/rebalance/later-changes.js';
 import { duringPlanOf } from '../../core/rebalance/plan-entries.js';
-import type { Clock } from '../../env/clock.js';
 import { inTurns } from '../../env/incremental.js';
-import type { Random } from '../../env/random.js';
+import type { ContextParts } from '../services.js';
 import type { ChangeDriver, Decide } from './change-driver.js';
 import type { NameClaims } from './name-claims.js';
 import { chooseTokens } from './token-choice.js';
 
-interface AdmitParts {
+interface AdmitParts extends ContextParts<'clock' | 'random'> {
   readonly driver: Pick<ChangeDriver, 'change'>;
-  readonly clock: Clock;
-  readonly random: Random;
   /** Present if the node asks for the name of a member that does not respond. */
   readonly claims?: NameClaims | undefined;
 }

@@ -8,17 +8,12 @@ import type {
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { formatOf } from '../../core/metadata/metadata-format.js';
 import type { Requester } from '../../core/security/requester.js';
-import type { Buggify } from '../../env/buggify.js';
-import type { Clock } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
-import type { Counter, Metrics } from '../../env/metrics.js';
-import type { Random } from '../../env/random.js';
-import type { TaskGroup } from '../../env/task-group.js';
+import type { Counter } from '../../env/metrics.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff, backoffMs } from '../../stdx/backoff.js';
 import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import type { LivenessService, PeerDirectory } from '../services.js';
+import type { ContextParts } from '../services.js';
 import { runBallot, type RoundEnd } from './ballot-round.js';
 import type { CommitBroadcaster } from './commit-broadcaster.js';
 import type { LogPuller } from './log-puller.js';
@@ -31,20 +26,14 @@ import type { VoterCaller } from './voter-caller.js';
 
 const BALLOT_TIMEOUTS = { baseMs: LIMITS.metadataBallotMs, maxMs: 16 * LIMITS.metadataBallotMs };
 
-export interface ChangeDriverOptions {
+export interface ChangeDriverOptions extends ContextParts<
+  'clock' | 'random' | 'log' | 'metrics' | 'buggify' | 'liveness' | 'peers' | 'tasks'
+> {
   readonly self: NodeId;
-  readonly clock: Clock;
-  readonly tasks: TaskGroup;
-  readonly log: Logger;
-  readonly buggify: Buggify;
-  readonly random: Random;
-  readonly metrics: Metrics;
   readonly logReplica: LogReplica;
   readonly puller: LogPuller;
   readonly caller: VoterCaller;
   readonly broadcaster: CommitBroadcaster;
-  readonly peers: PeerDirectory;
-  readonly liveness: LivenessService;
 }
 
 /** Computes a change from the latest state, or returns undefined if none is needed. */

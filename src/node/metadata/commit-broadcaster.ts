@@ -7,17 +7,13 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
 import { majority } from '../../core/metadata/voters.js';
-import type { Buggify } from '../../env/buggify.js';
-import type { Logger } from '../../env/log.js';
 import { Deferred } from '../../stdx/deferred.js';
-import type { LivenessService, PeerDirectory } from '../services.js';
+import type { ContextParts } from '../services.js';
 
-export interface CommitBroadcasterOptions {
+export interface CommitBroadcasterOptions extends ContextParts<
+  'log' | 'buggify' | 'liveness' | 'peers'
+> {
   readonly self: NodeId;
-  readonly buggify: Buggify;
-  readonly log: Logger;
-  readonly peers: PeerDirectory;
-  readonly liveness: LivenessService;
 }
 
 /**

@@ -3,16 +3,12 @@ import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { acrossHosts } from '../../core/views/locations.js';
-import type { Buggify } from '../../env/buggify.js';
-import type { Clock, Timer } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
-import type { Counter, Metrics } from '../../env/metrics.js';
-import type { Random } from '../../env/random.js';
-import type { TaskGroup } from '../../env/task-group.js';
+import type { Timer } from '../../env/clock.js';
+import type { Counter } from '../../env/metrics.js';
 import type { PeerLink } from '../../env/transport.js';
 import { backoffMs } from '../../stdx/backoff.js';
 import { Deferred } from '../../stdx/deferred.js';
-import type { LivenessService, PeerDirectory } from '../services.js';
+import type { ContextParts } from '../services.js';
 import type { LogReplica } from './log-replica.js';
 
 const FIRST_PULLS = { baseMs: LIMITS.metadataPullMs, maxMs: 16 * LIMITS.metadataPullMs };
@@ -20,17 +16,11 @@ const FIRST_PULLS = { baseMs: LIMITS.metadataPullMs, maxMs: 16 * LIMITS.metadata
 /** Retry delay while a caller waits for an epoch. Jitter reduces it by up to half. */
 const RETRY_MS = 100;
 
-export interface LogPullerOptions {
-  readonly tasks: TaskGroup;
+export interface LogPullerOptions extends ContextParts<
+  'clock' | 'random' | 'log' | 'metrics' | 'buggify' | 'liveness' | 'peers' | 'tasks'
+> {
   readonly self: NodeId;
   readonly logReplica: LogReplica;
-  readonly clock: Clock;
-  readonly buggify: Buggify;
-  readonly random: Random;
-  readonly log: Logger;
-  readonly metrics: Metrics;
-  readonly peers: PeerDirectory;
-  readonly liveness: LivenessService;
   /** Called when an admitted peer sends entries in a format that this node does not support. */
   readonly onFatal: (error: KvError) => void;
 }

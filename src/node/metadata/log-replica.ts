@@ -26,20 +26,21 @@ import { historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
 import { learn, vote, type VoteRequest, type VoterState } from '../../core/metadata/voter.js';
 import { FRESH_ACCEPTOR } from '../../core/paxos/acceptor.js';
 import { tokensAfter } from '../../core/ring/rebalance.js';
-import type { EventSink, NewEvent } from '../../core/views/event-views.js';
+import type { NewEvent } from '../../core/views/event-views.js';
 import type { AuditSink } from '../../env/audit.js';
-import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import { inTurns } from '../../env/incremental.js';
-import type { Metrics } from '../../env/metrics.js';
 import type { Storage } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { each, type Steps } from '../../stdx/steps.js';
+import type { ContextParts } from '../services.js';
 import { entryEvent, describeChange } from './describe-entry.js';
 import { MetadataJournal, type JournalStep } from './metadata-journal.js';
 
-export interface LogReplicaOptions {
+export interface LogReplicaOptions extends ContextParts<
+  'clock' | 'metrics' | 'buggify' | 'events'
+> {
   readonly self: NodeId;
   readonly storage: Storage;
   readonly stored: VoterState;
@@ -47,10 +48,6 @@ export interface LogReplicaOptions {
   readonly abstains?: boolean | undefined;
   /** Names a running node with a later epoch that this node's log does not list. */
   readonly newerPeer?: (() => string | undefined) | undefined;
-  readonly clock: Clock;
-  readonly buggify: Buggify;
-  readonly metrics: Metrics;
-  readonly events: EventSink;
   readonly audit?: AuditSink | undefined;
   /** Called when the disk fails. The node must not acknowledge anything after that. */
   readonly onFailed: (error: KvError) => void;

@@ -12,25 +12,18 @@ import { changesWait } from '../../core/metadata/initial-nodes.js';
 import { refuseRetired, sameLocation } from '../../core/metadata/member-changes.js';
 import { memberOf, descriptorOf } from '../../core/metadata/member-of.js';
 import { nextVoters } from '../../core/metadata/voters.js';
-import type { Buggify } from '../../env/buggify.js';
-import type { Timer, Clock } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
-import type { Random } from '../../env/random.js';
+import type { Timer } from '../../env/clock.js';
 import { TaskGroup } from '../../env/task-group.js';
-import type { LivenessService, Readiness } from '../services.js';
+import type { ContextParts, Readiness } from '../services.js';
 import type { ChangeDriver } from './change-driver.js';
 import type { LogReplica } from './log-replica.js';
 
-export interface LogUpkeepOptions {
+export interface LogUpkeepOptions extends ContextParts<
+  'clock' | 'random' | 'log' | 'buggify' | 'liveness' | 'tasks'
+> {
   readonly self: NodeId;
-  readonly clock: Clock;
-  readonly tasks: TaskGroup;
-  readonly buggify: Buggify;
-  readonly random: Random;
-  readonly log: Logger;
   readonly logReplica: LogReplica;
   readonly driver: ChangeDriver;
-  readonly liveness: LivenessService;
   /** A starting node must not propose: it cannot vote yet and may have missed committed entries. */
   readonly readiness: Pick<Readiness, 'refusesToVote'>;
   /** Called when this node has been removed and must stop. */

@@ -1,20 +1,17 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { VoterState } from '../../core/metadata/voter.js';
-import type { Buggify } from '../../env/buggify.js';
-import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import type { Storage } from '../../env/storage.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import { midSentence } from '../../stdx/wording.js';
+import type { ContextParts } from '../services.js';
 import { changesBetween } from './metadata-store.js';
 
 /** The write delay under buggify. A ballot tolerates two such writes in a row, but not three. */
 const SLOW_PERSIST_MS = 200;
 
-export interface JournalOptions {
-  readonly clock: Clock;
-  readonly buggify: Buggify;
+export interface JournalOptions extends ContextParts<'clock' | 'buggify'> {
   readonly storage: Storage;
   /** The result of `loadMetadata`. */
   readonly stored: VoterState;

@@ -14,7 +14,6 @@ import type { LogHistory } from '../../core/metadata/recoveries.js';
 import type { VoteRequest, VoterState } from '../../core/metadata/voter.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
 import type { Requester } from '../../core/security/requester.js';
-import type { EventSink } from '../../core/views/event-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { inTurns } from '../../env/incremental.js';
 import type { Storage } from '../../env/storage.js';
@@ -22,7 +21,7 @@ import { TaskGroup } from '../../env/task-group.js';
 import type { PeerLink } from '../../env/transport.js';
 import { withinOrFail } from '../../env/within.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import type { LivenessService, MetadataService, PeerDirectory, Readiness } from '../services.js';
+import type { ContextParts, MetadataService, Readiness } from '../services.js';
 import { awaitNewEpoch } from './abstention.js';
 import { admitMember } from './admit-member.js';
 import { ChangeDriver, type Decide } from './change-driver.js';
@@ -34,7 +33,7 @@ import { LogUpkeep } from './log-upkeep.js';
 import { NameClaims } from './name-claims.js';
 import { VoterCaller } from './voter-caller.js';
 
-export interface LogServiceOptions {
+export interface LogServiceOptions extends ContextParts<'liveness' | 'peers' | 'events'> {
   readonly env: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'metrics' | 'buggify' | 'audit'>;
   readonly self: NodeId;
   /** The `meta/` database. The caller closes it after `stop`. */
@@ -44,9 +43,6 @@ export interface LogServiceOptions {
   /** The node was rolled back, and does not vote until `regainVote` resolves. */
   readonly abstains?: boolean | undefined;
   readonly newerPeer?: LogReplicaOptions['newerPeer'];
-  readonly peers: PeerDirectory;
-  readonly liveness: LivenessService;
-  readonly events: EventSink;
   readonly readiness: Pick<Readiness, 'fail' | 'refusesToVote'>;
   /**
    * Called once if the node must stop serving, because it was removed or cannot apply a committed

@@ -5,15 +5,13 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { VoteRequest } from '../../core/metadata/voter.js';
 import type { PeerLink } from '../../env/transport.js';
 import { formatDuration } from '../../stdx/duration.js';
-import type { LivenessService, PeerDirectory, Readiness } from '../services.js';
+import type { ContextParts, Readiness } from '../services.js';
 import type { LogReplica } from './log-replica.js';
 import type { VoterReply } from './proposer.js';
 
-export interface VoterCallerOptions {
+export interface VoterCallerOptions extends ContextParts<'liveness' | 'peers'> {
   readonly self: NodeId;
   readonly logReplica: LogReplica;
-  readonly peers: PeerDirectory;
-  readonly liveness: LivenessService;
   readonly readiness: Pick<Readiness, 'refusesToVote'>;
 }
 

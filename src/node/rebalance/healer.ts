@@ -1,25 +1,18 @@
 import { LIMITS } from '../../core/limits.js';
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { ringMembers } from '../../core/metadata/replication.js';
 import type { HealingView } from '../../core/rebalance/healing-view.js';
 import { healingPlan } from '../../core/rebalance/topology-plan.js';
-import type { EventSink } from '../../core/views/event-views.js';
 import { isRefusal } from '../../core/views/link-failures.js';
-import type { NodeEnv } from '../../env/env.js';
 import { inTurns } from '../../env/incremental.js';
-import type { TaskGroup } from '../../env/task-group.js';
 import { reportsIn, type ClusterReports } from '../reports/cluster-reports.js';
-import type { LivenessService, MetadataService } from '../services.js';
+import type { ContextParts } from '../services.js';
 import { driverOf } from './driver-choice.js';
 import { decideHealing, downMsOf, obstacleOf, type HealFacts } from './heal-decision.js';
 
-export interface HealerParts extends Pick<NodeEnv, 'clock' | 'log'> {
-  readonly ownId: NodeId;
-  readonly metadata: MetadataService;
-  readonly liveness: LivenessService;
-  readonly events: EventSink;
+export interface HealerParts extends ContextParts<
+  'ownId' | 'clock' | 'log' | 'metadata' | 'liveness' | 'events' | 'tasks'
+> {
   readonly reports: Pick<ClusterReports, 'fetch'>;
-  readonly tasks: TaskGroup;
 }
 
 /** An unchanged set of down nodes, and the last verdict on it that used reports. */

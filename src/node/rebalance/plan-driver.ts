@@ -8,13 +8,10 @@ import { movingRanges } from '../../core/rebalance/owner-ranges.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import type { Clock } from '../../env/clock.js';
 import { inTurns } from '../../env/incremental.js';
-import type { Logger } from '../../env/log.js';
-import type { TaskGroup } from '../../env/task-group.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
-import type { MetadataService, PeerDirectory } from '../services.js';
+import type { ContextParts, PeerDirectory } from '../services.js';
 import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns, type RunsByNode } from './gained-runs.js';
 import { revisedRuns, revisionOf } from './plan-revision.js';
@@ -31,11 +28,9 @@ export interface DriverReport extends Pick<
   readonly hints: readonly Pick<NodeReport['hints'][number], 'target' | 'count' | 'state'>[];
 }
 
-export interface PlanDriverParts {
-  readonly ownId: NodeId;
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly metadata: MetadataService;
+export interface PlanDriverParts extends ContextParts<
+  'ownId' | 'clock' | 'log' | 'metadata' | 'tasks'
+> {
   readonly liveness: DriverLiveness & {
     /** Whether a node can no longer apply epochs, even if it is up. */
     hasFailedLog(nodeId: NodeId): boolean;
@@ -46,7 +41,6 @@ export interface PlanDriverParts {
   readonly fetch: FetchReports;
   /** Whether this node has finished the driver's share of the current step, and that of `absent`. */
   readonly hasDriven: (plan: TopologyPlan, absent?: NodeId) => boolean;
-  readonly tasks: TaskGroup;
 }
 
 /** An automatic pause or resume of a plan. */

@@ -10,12 +10,9 @@ import { movingRanges, type OwnedRange } from '../../core/rebalance/owner-ranges
 import type { Owners } from '../../core/rebalance/owners.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
-import type { EventSink } from '../../core/views/event-views.js';
 import { inTurns, nextTurn } from '../../env/incremental.js';
-import type { Logger } from '../../env/log.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
-import type { TaskGroup } from '../../env/task-group.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
@@ -23,7 +20,7 @@ import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
 import { slownessOf } from '../repair/repair-pace.js';
-import type { MetadataService, PeerDirectory } from '../services.js';
+import type { ContextParts, PeerDirectory } from '../services.js';
 import type { GainedSlots } from './cleared-slots.js';
 import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns } from './gained-runs.js';
@@ -32,11 +29,8 @@ import { revisedRuns } from './plan-revision.js';
 import { PlanState } from './plan-state.js';
 import type { PlanTracker } from './plan-tracker.js';
 
-export interface PlanFollowerParts extends PacerEnv {
-  readonly ownId: NodeId;
-  readonly log: Logger;
-  readonly events: EventSink;
-  readonly metadata: MetadataService;
+export interface PlanFollowerParts
+  extends ContextParts<'ownId' | 'log' | 'metadata' | 'events' | 'tasks'>, PacerEnv {
   readonly liveness: DriverLiveness;
   readonly peers: Pick<PeerDirectory, 'nameOf'>;
   /** The newest epoch that a node is known to have applied. */
@@ -47,7 +41,6 @@ export interface PlanFollowerParts extends PacerEnv {
   /** Durably deletes this node's stale data in the given slots. */
   readonly clear: (slots: GainedSlots, signal: AbortSignal) => Promise<unknown>;
   readonly tracker: Pick<PlanTracker, 'add' | 'report'>;
-  readonly tasks: TaskGroup;
 }
 
 /**

@@ -4,27 +4,20 @@ import { ringMembers } from '../../core/metadata/replication.js';
 import { planProgress } from '../../core/rebalance/plan-progress.js';
 import type { PlanProgress, PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
-import type { Clock } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
-import type { TaskGroup } from '../../env/task-group.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { safeSum } from '../../stdx/size.js';
 import { allSteps } from '../../stdx/steps.js';
 import { takeEntries, writeWithRetry, type BackgroundStore } from '../../store/api/access.js';
 import { PLAN_PROGRESS_KEY as KEY, seal, unseal } from '../../store/api/format.js';
-import type { LivenessService, MetadataService } from '../services.js';
+import type { ContextParts } from '../services.js';
 import { gainedBytes, type PlanInputs } from './plan-preview.js';
 
-export interface PlanTrackerParts {
-  readonly ownId: NodeId;
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly metadata: Pick<MetadataService, 'current'>;
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
+export interface PlanTrackerParts extends ContextParts<
+  'ownId' | 'clock' | 'log' | 'metadata' | 'liveness' | 'tasks'
+> {
   readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;
   /** Collects the reports of those of the nodes that respond. */
   readonly fetch: (nodeIds: readonly NodeId[]) => Promise<PlanInputs['reports']>;
-  readonly tasks: TaskGroup;
 }
 
 /** What a node knows of one plan. */

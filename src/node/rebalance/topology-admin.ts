@@ -28,7 +28,6 @@ import type { Requester } from '../../core/security/requester.js';
 import { faultOf, linkFailureOf, remedyText } from '../../core/views/link-failures.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import type { Clock } from '../../env/clock.js';
 import { inTurns, nextTurn } from '../../env/incremental.js';
 import { allSteps, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
@@ -41,7 +40,7 @@ import {
   refuseOlder,
   refuseUnreadable,
 } from '../metadata/older-members.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { ContextParts, LivenessService } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
 import { editsFor } from './dc-decisions.js';
 import {
@@ -73,12 +72,8 @@ import {
   textsOf,
 } from './request-refusals.js';
 
-export interface TopologyAdminParts {
-  readonly clock: Clock;
-  readonly ownId: NodeId;
-  readonly metadata: MetadataService;
+export interface TopologyAdminParts extends ContextParts<'ownId' | 'clock' | 'metadata' | 'peers'> {
   readonly liveness: Pick<LivenessService, 'stateOf' | 'abstains'>;
-  readonly peers: PeerDirectory;
   /** Collects the reports of all members that respond. */
   readonly fetch: () => Promise<ReadonlyMap<NodeId, NodeReport>>;
   readonly tracker?: Pick<PlanTracker, 'observe'>;

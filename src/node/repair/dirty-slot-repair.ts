@@ -4,12 +4,8 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { MonotonicTime } from '../../core/repair/repair-messages.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../core/ring/token.js';
-import type { EventSink } from '../../core/views/event-views.js';
-import type { Clock } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
-import type { TaskGroup } from '../../env/task-group.js';
 import { slotNumber, type MarkedSlot } from '../hints/dirty-slots.js';
-import type { MetadataService } from '../services.js';
+import type { ContextParts } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
 
@@ -22,15 +18,11 @@ export interface MarkedSlots {
   clear(slots: readonly MarkedSlot[]): Promise<number>;
 }
 
-export interface DirtySlotRepairParts {
-  readonly ownId: NodeId;
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly metadata: MetadataService;
-  readonly events: EventSink;
+export interface DirtySlotRepairParts extends ContextParts<
+  'ownId' | 'clock' | 'log' | 'metadata' | 'events' | 'tasks'
+> {
   readonly repairs: GroupRepairs;
   readonly marks: () => MarkedSlots;
-  readonly tasks: TaskGroup;
 }
 
 /** An outstanding repair request to one owner. `since` is measured on that owner's clock. */

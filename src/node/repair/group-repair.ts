@@ -16,7 +16,7 @@ import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import type { PurgeWatermarks } from '../../store/api/access.js';
 import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { ContextParts } from '../services.js';
 import { RangeRepair, type Begun, type RangeRepairParts } from './range-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { isCurrent, type RepairGroup } from './repair-groups.js';
@@ -25,12 +25,9 @@ import { notingRefusals, type RepairPartner } from './repair-partner.js';
 import type { RepairReplica } from './repair-replica.js';
 import { StreamPace } from './stream-pace.js';
 
-export interface GroupRepairParts extends PacerEnv {
-  readonly ownId: NodeId;
+export interface GroupRepairParts
+  extends ContextParts<'ownId' | 'metadata' | 'liveness' | 'peers'>, PacerEnv {
   readonly random: Pick<Random, 'nextU32'>;
-  readonly metadata: MetadataService;
-  readonly liveness: LivenessService;
-  readonly peers: PeerDirectory;
   readonly replica: RepairReplica;
   readonly hlc: HlcService;
   readonly watermarks: PurgeWatermarks;

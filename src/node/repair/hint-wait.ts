@@ -2,8 +2,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
-import type { Clock } from '../../env/clock.js';
-import type { MetadataService } from '../services.js';
+import type { ContextParts } from '../services.js';
 
 /** This node's part in hinted handoff. */
 export interface HintTraffic {
@@ -13,10 +12,7 @@ export interface HintTraffic {
   receivedMs(): number;
 }
 
-export interface HintWaitParts {
-  readonly ownId: NodeId;
-  readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly metadata: Pick<MetadataService, 'current'>;
+export interface HintWaitParts extends ContextParts<'ownId' | 'clock' | 'metadata'> {
   readonly hintTraffic: HintTraffic;
 }
 

@@ -1,17 +1,15 @@
 import { KvError } from '../../core/errors.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
-import type { Clock, Timer } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
+import type { Timer } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
+import type { ContextParts } from '../services.js';
 import type { RepairJobRecord } from './repair-job-record.js';
 import type { RepairJobStore } from './repair-job-store.js';
 
 /** A slow disk must not hide a job. */
 const FLUSH_MS = 500;
 
-export interface JobSaverParts {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface JobSaverParts extends ContextParts<'clock' | 'log'> {
   readonly kept: RepairJobStore;
 }
 

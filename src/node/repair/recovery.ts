@@ -1,26 +1,20 @@
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { lostForGoodText } from '../../wording/recovery-text.js';
 import type { RecoveryReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { slotOf, type Token } from '../../core/ring/token.js';
-import type { EventSink } from '../../core/views/event-views.js';
-import type { Clock } from '../../env/clock.js';
 import { writeWithRetry } from '../../store/api/access.js';
 import { LOSS_KEY } from '../../store/api/format.js';
-import type { LivenessService, MetadataService } from '../services.js';
+import type { ContextParts, LivenessService, MetadataService } from '../services.js';
 import { type RepairGroup, rangesOf } from './repair-groups.js';
 import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
 
-export interface RecoveryParts {
-  readonly ownId: NodeId;
+export interface RecoveryParts extends ContextParts<'ownId' | 'clock' | 'events'> {
   readonly store: Pick<RepairStore, 'writeSystem' | 'lossMs' | 'droppedFrames'>;
-  readonly clock: Clock;
   readonly liveness: Pick<LivenessService, 'stateOf' | 'abstains'>;
   /** Supplies namespace names and ownership. */
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly times: Pick<RepairTimes, 'oldest'>;
-  readonly events: EventSink;
 }
 
 /**

@@ -6,12 +6,9 @@ import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
-import type { EventSink } from '../../core/views/event-views.js';
 import { inBatches, inTurns } from '../../env/incremental.js';
-import type { Logger } from '../../env/log.js';
-import type { TaskGroup } from '../../env/task-group.js';
 import { allSteps, each, Lazy, type Steps } from '../../stdx/steps.js';
-import type { MetadataService, PeerDirectory } from '../services.js';
+import type { ContextParts } from '../services.js';
 import type { GroupRepairEnd } from './group-repair.js';
 import type { Recovery } from './recovery.js';
 import { groupingSteps } from './repair-groups.js';
@@ -20,15 +17,11 @@ import { freshProgress, type RepairProgress } from './repair-progress.js';
 import type { LastRepairedReply } from './repair-replica.js';
 import { RepairScheduler, type RepairSchedulerParts } from './repair-scheduler.js';
 
-export interface RepairCycleParts extends RepairSchedulerParts {
-  readonly log: Logger;
-  readonly metadata: MetadataService;
-  readonly peers: Pick<PeerDirectory, 'nameOf'>;
-  readonly events: EventSink;
+export interface RepairCycleParts
+  extends ContextParts<'log' | 'metadata' | 'peers' | 'events' | 'tasks'>, RepairSchedulerParts {
   /** During recovery, only repairs made after the data loss count. */
   readonly recovery: Recovery;
   readonly counters: RepairMetrics;
-  readonly tasks: TaskGroup;
 }
 
 /** Consecutive failures after which a warning event is emitted. */

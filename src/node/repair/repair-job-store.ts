@@ -1,7 +1,5 @@
 import { KvError } from '../../core/errors.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
-import type { Clock } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { checkServed, writeSystemKeys, type BackgroundStore } from '../../store/api/access.js';
 import {
@@ -11,12 +9,11 @@ import {
   seal,
   unseal,
 } from '../../store/api/format.js';
+import type { ContextParts } from '../services.js';
 import { decodeRepairJob, encodeRepairJob, type RepairJobRecord } from './repair-job-record.js';
 
-export interface RepairJobStoreParts {
+export interface RepairJobStoreParts extends ContextParts<'clock' | 'log'> {
   readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;
-  readonly clock: Clock;
-  readonly log: Logger;
 }
 
 /** A persisted repair job with its sequence number. */

@@ -4,14 +4,12 @@ import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
-import type { EventSink } from '../../core/views/event-views.js';
 import { nextTurn } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
-import type { TaskGroup } from '../../env/task-group.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import { joinedView } from '../joined-view.js';
-import type { MetadataService, PeerDirectory } from '../services.js';
+import type { ContextParts } from '../services.js';
 import {
   bothOf,
   type ComparedGroup,
@@ -28,15 +26,11 @@ import { slownessOf } from './repair-pace.js';
 import type { RepairStore } from './repair-store.js';
 import { groupWeights } from './repair-weights.js';
 
-export interface RepairJobParts extends JobSaverParts {
-  readonly ownId: string;
-  readonly metadata: MetadataService;
-  readonly peers: Pick<PeerDirectory, 'nameOf'>;
+export interface RepairJobParts
+  extends ContextParts<'ownId' | 'metadata' | 'peers' | 'events' | 'tasks'>, JobSaverParts {
   readonly store: Pick<RepairStore, 'counts'>;
-  readonly events: EventSink;
   readonly repairs: GroupRepairs;
   readonly counters: RepairMetrics;
-  readonly tasks: TaskGroup;
 }
 
 /** Maximum attempts per group. */

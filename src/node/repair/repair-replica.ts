@@ -1,7 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { emptyLeaves, xorAt } from '../../core/hash-tree/leaf-hashes.js';
 import { splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isMovingToken } from '../../core/rebalance/owners.js';
 import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import type {
@@ -18,10 +17,9 @@ import type { PageReply, PageRequest } from '../../core/scan/scan-messages.js';
 import { decodeDataKey, type DataKey } from '../../core/version/data-key.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import { versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
-import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
 import { checkServed, swapCopy, type ApplyOutcome, type HashTree } from '../../store/api/access.js';
-import type { MetadataService } from '../services.js';
+import type { ContextParts } from '../services.js';
 import type { PurgeEnd, PurgeRequest, PurgeRuns } from './purge-run.js';
 import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
@@ -37,14 +35,11 @@ export type LastRepairedReply = Pick<
   'nowMs' | 'beganMs'
 >;
 
-export interface RepairReplicaParts {
-  readonly ownId: NodeId;
+export interface RepairReplicaParts extends ContextParts<'ownId' | 'clock' | 'metadata'> {
   readonly boot: number;
-  readonly clock: Clock;
   readonly store: RepairStore;
   readonly hashTree: Pick<HashTree, 'roots' | 'spans' | 'readLimit' | 'recordsInLargeSlots'>;
   readonly hlc: HlcService;
-  readonly metadata: MetadataService;
   /**
    * Purges tombstones up to the watermarks, within the time limit of one request.
    * @throws KvError

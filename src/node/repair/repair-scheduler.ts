@@ -1,17 +1,13 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { HlcService } from '../../core/version/hlc.js';
-import type { Clock } from '../../env/clock.js';
 import type { Steps } from '../../stdx/steps.js';
-import type { LivenessService } from '../services.js';
+import type { ContextParts } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
 import { driverOf, type RepairGroup } from './repair-groups.js';
 import type { RepairProgress } from './repair-progress.js';
 import { isMisdated, type RepairTimes } from './repair-times.js';
 
-export interface RepairSchedulerParts {
-  readonly ownId: NodeId;
-  readonly clock: Clock;
-  readonly liveness: LivenessService;
+export interface RepairSchedulerParts extends ContextParts<'ownId' | 'clock' | 'liveness'> {
   readonly hlc: Pick<HlcService, 'ownMs'>;
   readonly repairs: GroupRepairs;
   readonly times: RepairTimes;

@@ -1,7 +1,5 @@
 import { SlotMap, type SlotRun } from '../../core/repair/slot-map.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
-import type { Clock } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
 import type { BatchOperation } from '../../env/storage.js';
 import {
   checkServed,
@@ -16,11 +14,10 @@ import {
   sealRuns,
   unsealRuns,
 } from '../../store/api/format.js';
+import type { ContextParts } from '../services.js';
 
-export interface RepairTimesParts {
+export interface RepairTimesParts extends ContextParts<'clock' | 'log'> {
   readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;
-  readonly clock: Clock;
-  readonly log: Logger;
 }
 
 const MISDATED_MS = 60_000;

@@ -8,7 +8,7 @@ import type {
   WriteRequest,
   AssignRequest,
 } from '../../core/messages.js';
-import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
@@ -24,7 +24,6 @@ import {
 } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
-import type { Clock } from '../../env/clock.js';
 import type {
   ApplyOutcome,
   ExpiryClock,
@@ -34,7 +33,7 @@ import type {
   Swap,
 } from '../../store/api/access.js';
 import { notJoined } from '../joined-view.js';
-import type { MetadataService, ReplicaService } from '../services.js';
+import type { ContextParts, ReplicaService } from '../services.js';
 import { assignDot, type AssigningStore } from './assign-dot.js';
 
 /** The store operations that a replica needs. Each calls `done` exactly once. */
@@ -45,13 +44,10 @@ interface RecordStore extends AssigningStore {
   readHead(query: RecordQuery, done: (outcome: ReadOutcome<RecordHead>) => void): void;
 }
 
-export interface ReplicaParts {
-  readonly ownId: NodeId;
-  readonly clock: Clock;
+export interface ReplicaParts extends ContextParts<'ownId' | 'clock' | 'metadata'> {
   readonly store: RecordStore;
   readonly hlc: HlcService;
   readonly expiry: ExpiryClock;
-  readonly metadata: MetadataService;
   /** Serves the requests of serial namespaces, which have their own fencing. */
   readonly serial?: ((request: SerialRequest, deadlineMs: number, done: Done) => void) | undefined;
   /** This node's version time; undefined until its clock is compared with a peer's. */

@@ -11,18 +11,14 @@ import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import type { RepairRequest } from '../../core/repair/repair-messages.js';
 import { repairRequestBytes } from '../../core/repair/repair-size.js';
-import type { Counter, Metrics } from '../../env/metrics.js';
+import type { Counter } from '../../env/metrics.js';
 import type { DataCall, PeerLink } from '../../env/transport.js';
 import { ByteBudget, REQUEST_OVERHEAD_BYTES } from '../admission/byte-budget.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { ContextParts } from '../services.js';
 
-export interface WriteForwarderParts {
-  readonly ownId: NodeId;
-  readonly metrics: Metrics;
-  readonly metadata: Pick<MetadataService, 'current'>;
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
-  readonly peers: PeerDirectory;
-}
+export type WriteForwarderParts = ContextParts<
+  'ownId' | 'metrics' | 'metadata' | 'liveness' | 'peers'
+>;
 
 /**
  * Passes writes from another data centre on to the replicas in this one, and returns their replies.

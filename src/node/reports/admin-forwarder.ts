@@ -2,17 +2,12 @@ import { KvError } from '../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { LIMITS } from '../../core/limits.js';
 import { ADMIN_CALLS_SINCE, type AdminCall, type Hello } from '../../core/messages.js';
-import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Member } from '../../core/metadata/cluster-metadata.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import type { PeerLink } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import { joinedView } from '../joined-view.js';
-import type {
-  HandleAdminCall,
-  LivenessService,
-  MetadataService,
-  PeerDirectory,
-} from '../services.js';
+import type { ContextParts, HandleAdminCall } from '../services.js';
 
 /** The result of forwarding an admin call to a specific node. */
 export type Forwarded =
@@ -23,11 +18,7 @@ export type Forwarded =
   | { readonly kind: 'too-old'; readonly node: string };
 
 /** The local admin handler and the services used to reach peers. */
-export interface ForwarderParts {
-  readonly ownId: NodeId;
-  readonly metadata: Pick<MetadataService, 'current'>;
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
-  readonly peers: PeerDirectory;
+export interface ForwarderParts extends ContextParts<'ownId' | 'metadata' | 'liveness' | 'peers'> {
   readonly handleAdmin: HandleAdminCall;
 }
 

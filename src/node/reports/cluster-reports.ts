@@ -4,10 +4,9 @@ import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { RequestError, LivenessState, NodeReport } from '../../core/views/node-views.js';
 import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import type { Clock } from '../../env/clock.js';
 import { nextTurn } from '../../env/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
-import type { PeerDirectory } from '../services.js';
+import type { ContextParts } from '../services.js';
 import {
   briefReport,
   membersHash,
@@ -33,10 +32,7 @@ const REQUEST_TIMEOUT_MS = 1_000;
  */
 const FRESH_MS = 100;
 
-export interface ClusterReportsOptions extends ReportReplyParts {
-  readonly clock: Clock;
-  readonly peers: PeerDirectory;
-}
+export type ClusterReportsOptions = ContextParts<'clock' | 'peers'> & ReportReplyParts;
 
 /** What a caller needs of the reports. It matters only in a large cluster. */
 export interface ReportsQuery {

@@ -3,25 +3,16 @@ import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { oversizedReply } from '../../core/siblings/oversized-set.js';
 import type { HlcService } from '../../core/version/hlc.js';
-import type { Clock } from '../../env/clock.js';
 import { mapped } from '../../stdx/filled.js';
-import type {
-  LivenessService,
-  MetadataService,
-  PeerDirectory,
-  ReplicaService,
-} from '../services.js';
+import type { ContextParts, ReplicaService } from '../services.js';
 import { ReplicaMonitor, type RequestKind } from './replica-monitor.js';
 import type { ReplicaLiveness } from './replica-outcome.js';
 import type { ReplicaPlan } from './replica-plan.js';
 
-export interface ReplicaRouterParts {
-  readonly ownId: NodeId;
-  readonly clock: Clock;
+export interface ReplicaRouterParts extends ContextParts<
+  'ownId' | 'clock' | 'metadata' | 'liveness' | 'peers'
+> {
   readonly hlc: Pick<HlcService, 'read'>;
-  readonly metadata: Pick<MetadataService, 'current'>;
-  readonly liveness: LivenessService;
-  readonly peers: PeerDirectory;
   readonly replica: ReplicaService;
 }
 

@@ -2,7 +2,7 @@ import { FORWARDING_SINCE, forwardedBytes, type DataRequest } from '../../core/m
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { oversizedError } from '../../core/siblings/oversized-set.js';
 import type { Metrics } from '../../env/metrics.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { ContextParts, PeerDirectory } from '../services.js';
 import {
   Recipient,
   sendOnce,
@@ -22,12 +22,8 @@ export interface WriteFanout {
   flush(): void;
 }
 
-export interface WriteFanoutsParts extends Pick<RemoteWriteParts, 'clock' | 'router' | 'timers'> {
-  readonly metrics: Metrics;
-  readonly metadata: Pick<MetadataService, 'current'>;
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
-  readonly peers: PeerDirectory;
-}
+export type WriteFanoutsParts = ContextParts<'metrics' | 'metadata' | 'liveness' | 'peers'> &
+  Pick<RemoteWriteParts, 'clock' | 'router' | 'timers'>;
 
 /** Makes a write cross the link to each other data centre once, however many replicas are there. */
 export class WriteFanouts {

@@ -6,20 +6,18 @@ import { matchesKey } from '../../core/scan/scan-filter.js';
 import { pageBudget, SCAN_LIMITS, type PageBudget } from '../../core/scan/scan-limits.js';
 import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
-import type { Clock } from '../../env/clock.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound, dataOfSlots, type ExpiryClock, type Store } from '../../store/api/access.js';
 import { PageRead, type LocalPage, type PageReadParts } from '../pages/page-read.js';
 import { higher, isBelow, lower } from '../pages/scan-range.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { Lane } from '../serial/lanes.js';
-import type { MetadataService } from '../services.js';
+import type { ContextParts } from '../services.js';
 
-export interface ScanReplicaParts extends Pick<PageReadParts, 'heal'> {
-  readonly clock: Clock;
+export interface ScanReplicaParts
+  extends ContextParts<'clock' | 'metadata'>, Pick<PageReadParts, 'heal'> {
   readonly expiry: ExpiryClock;
   readonly store: Store;
-  readonly metadata: MetadataService;
   readonly serial: { unsettled(): Promise<Iterable<Lane>> };
   readonly recovery: Pick<Recovery, 'hasLost'>;
   readonly clients: () => ClientLoad;

@@ -17,7 +17,6 @@ import type {
   TlsCheck,
 } from '../../core/security/security-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import type { Clock } from '../../env/clock.js';
 import { startedInBatches } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
 import type { NodeTls } from '../../env/tls.js';
@@ -25,16 +24,13 @@ import { joinedView } from '../joined-view.js';
 import { clusterWallMs } from '../metadata/cluster-time.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
 import { membersHash } from '../reports/brief-report.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { ContextParts } from '../services.js';
 import { dialTargets, missingTrust, type NodeTrust } from './sampled-checks.js';
 
-export interface SecurityAdminParts {
-  readonly ownId: NodeId;
-  readonly clock: Clock;
+export interface SecurityAdminParts extends ContextParts<
+  'ownId' | 'clock' | 'metadata' | 'liveness' | 'peers'
+> {
   readonly tls?: NodeTls | undefined;
-  readonly metadata: MetadataService;
-  readonly liveness: Pick<LivenessService, 'stateOf' | 'clockOffsetMs'>;
-  readonly peers: PeerDirectory;
   readonly stopping: AbortSignal;
 }
 

@@ -38,8 +38,6 @@ import {
 import { highestOf, type HlcService } from '../../core/version/hlc.js';
 import { isTombstoneRecord, versionOfRecord } from '../../core/version/record-codec.js';
 import type { Version } from '../../core/version/version.js';
-import type { EventSink } from '../../core/views/event-views.js';
-import type { Clock } from '../../env/clock.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
@@ -51,6 +49,7 @@ import {
   type Store,
   type SystemWrite,
 } from '../../store/api/access.js';
+import type { ContextParts } from '../services.js';
 import type { BallotGate } from './ballot-gate.js';
 import type { Lane, Lanes } from './lanes.js';
 import type { ReceiptFilter } from './receipt-filter.js';
@@ -58,12 +57,10 @@ import { isDamaged } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { verified, type StateStore } from './state-store.js';
 
-export interface AcceptorParts {
-  readonly clock: Clock;
+export interface AcceptorParts extends ContextParts<'clock' | 'events'> {
   readonly hlc: HlcService;
   readonly store: Pick<Store, 'scan' | 'sequence'>;
   readonly reserve: Pick<DiskReserve, 'refuse'>;
-  readonly events: EventSink;
   readonly state: StateStore;
   readonly lanes: Lanes;
   readonly gate: BallotGate;

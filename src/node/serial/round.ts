@@ -14,7 +14,6 @@ import {
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { versionOfRecord } from '../../core/version/record-codec.js';
 import type { Version } from '../../core/version/version.js';
-import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 
 import {
@@ -31,7 +30,7 @@ import type { OnWriteReply } from '../routing/forwarded-write.js';
 import { noteWithPath, observeReply, type OperationContext } from '../routing/operation-context.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import type { WriteFanout } from '../routing/write-fanout.js';
-import type { HintSink, PeerDirectory } from '../services.js';
+import type { ContextParts, HintSink } from '../services.js';
 import type { CommitQueue } from './commit-queue.js';
 import type { ContendedPartitions } from './contended-partitions.js';
 import type { Draft, DraftBasis, Fallback } from './draft.js';
@@ -40,12 +39,10 @@ import type { SerialMetrics } from './serial-metrics.js';
 import { surviving, unanimous, votersOf, type Voters } from './voters.js';
 
 /** The dependencies shared by all proposers of a node. */
-export interface ProposerParts {
+export interface ProposerParts extends ContextParts<'random' | 'peers'> {
   readonly context: OperationContext;
-  readonly random: Random;
   readonly hlc: Pick<DurableHlc, 'issueMany' | 'isCeilingLate'>;
   readonly hints: HintSink;
-  readonly peers: Pick<PeerDirectory, 'linkTo'>;
   readonly counters: SerialMetrics;
   readonly commits: CommitQueue;
   readonly contended: ContendedPartitions;

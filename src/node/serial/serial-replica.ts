@@ -9,16 +9,13 @@ import type {
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { HlcService } from '../../core/version/hlc.js';
-import type { Clock } from '../../env/clock.js';
-import type { MetadataService } from '../services.js';
+import type { ContextParts } from '../services.js';
 import type { Acceptor, OnReply } from './acceptor.js';
 import type { Lane, Lanes } from './lanes.js';
 import type { RangeState } from './range-state.js';
 
-export interface SerialReplicaParts {
-  readonly clock: Clock;
+export interface SerialReplicaParts extends ContextParts<'clock' | 'metadata'> {
   readonly hlc: HlcService;
-  readonly metadata: MetadataService;
   readonly readiness: { failure(): KvError | undefined };
   readonly recovery: { hasLostKey(namespace: number, token: number): boolean };
   readonly isOwned: (address: PartitionAddress) => boolean;

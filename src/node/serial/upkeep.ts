@@ -8,23 +8,17 @@ import {
   STATE_KIND,
   type StateKey,
 } from '../../core/serial/state-format.js';
-import type { Clock } from '../../env/clock.js';
-import type { Logger } from '../../env/log.js';
 import { Pacer } from '../../env/pacer.js';
-import type { Random } from '../../env/random.js';
-import type { TaskGroup } from '../../env/task-group.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
+import type { ContextParts } from '../services.js';
 import { RECEIPT_KEYS, ReceiptSweep, type ReceiptSweepParts } from './receipt-sweep.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import type { KeyRange } from '../../env/storage.js';
 
-export interface UpkeepParts extends ReceiptSweepParts {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
+export interface UpkeepParts
+  extends ContextParts<'clock' | 'random' | 'log' | 'tasks'>, ReceiptSweepParts {
   readonly coordinator: Pick<SerialCoordinator, 'settle'>;
-  readonly tasks: TaskGroup;
 }
 
 interface Sweep {

@@ -1,27 +1,20 @@
 import type { KvError } from '../../core/errors.js';
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
 import type { HintReport } from '../../core/views/hint-views.js';
 import type { ClientReport, NodeReport, OperationView } from '../../core/views/node-views.js';
 import type { AuditSink } from '../../env/audit.js';
-import type { Clock } from '../../env/clock.js';
-import type { ProcessFacts } from '../../env/process-facts.js';
 import type { Store, StoreEngine } from '../../store/api/access.js';
 import type { NameClaims } from '../metadata/name-claims.js';
 import { localUsage } from '../reports/usage-view.js';
-import type { LivenessService, MetadataService } from '../services.js';
+import type { ContextParts, MetadataService } from '../services.js';
 import type { NodeReadiness } from '../readiness/node-readiness.js';
 
-export interface ReportParts {
-  readonly ownId: NodeId;
+export interface ReportParts extends ContextParts<'ownId' | 'clock' | 'facts' | 'liveness'> {
   readonly name: string;
   readonly boot: number;
-  readonly clock: Clock;
-  readonly facts: ProcessFacts;
   readonly metadata: MetadataService & { readonly claims: NameClaims };
-  readonly liveness: LivenessService;
   readonly readiness: Pick<NodeReadiness, 'notInUse' | 'isDrained' | 'isStalled'>;
   readonly store: Pick<
     Store,

@@ -9,7 +9,6 @@ import type {
   NamespaceTombstones,
   TombstonesView,
 } from '../../core/views/storage-views.js';
-import type { Clock } from '../../env/clock.js';
 import { Pacer } from '../../env/pacer.js';
 import {
   countTombstones,
@@ -17,14 +16,11 @@ import {
   type PurgeWatermarks,
 } from '../../store/api/access.js';
 import { repairGroups, type RepairGroup } from '../repair/repair-groups.js';
-import type { LivenessService } from '../services.js';
+import type { ContextParts } from '../services.js';
 
-export interface TombstonesViewParts {
+export interface TombstonesViewParts extends ContextParts<'ownId' | 'clock' | 'liveness'> {
   readonly node: string;
-  readonly ownId: NodeId;
-  readonly clock: Clock;
   readonly store: Pick<BackgroundStore, 'scan'> & { readonly watermarks: PurgeWatermarks };
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
   readonly nameOf: (nodeId: NodeId) => string;
   /**
    * Unix time in ms at which a range's slots last matched on all owners, or were first tracked.

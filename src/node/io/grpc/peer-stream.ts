@@ -10,7 +10,7 @@ import type { Connection, FrameCall } from '../../../rpc/connection.js';
 import { FrameSender } from '../../../rpc/frame-sender.js';
 import { PendingTable, type Awaited } from '../../../rpc/pending-table.js';
 import type { StaleWatch } from '../../../rpc/stale-watch.js';
-import { StreamLink } from '../../../rpc/stream-link.js';
+import { StreamLink, type StreamOwner } from '../../../rpc/stream-link.js';
 import { BadFrame } from '../../../rpc/wire/bad-frame.js';
 import { ChunkAssembly } from '../../../rpc/wire/chunk.js';
 import {
@@ -218,7 +218,7 @@ export class PeerStream<Q, R, F> {
     this.#kind.codec.writeRequest(writer, { id, remainingMs, request, targets });
   }
 
-  #owner(): ConstructorParameters<typeof StreamLink>[1] {
+  #owner(): StreamOwner {
     return {
       path: this.#kind.path,
       opened: (call: FrameCall) => {
