@@ -16,7 +16,7 @@ import { MIXES } from '../cli/bench/workload.js';
 import { onReaderGone, type ConnectionFlags } from '../cli/client-command.js';
 import { onStopSignals } from '../cli/dev/until-stopped.js';
 import { EXIT, Interrupted } from '../cli/errors/exit-codes.js';
-import { NamespaceCommand } from '../cli/namespace/namespace-command.js';
+import { NamespaceCommand } from '../cli/namespace/change-namespace.js';
 import { replicationIn } from '../cli/namespace/namespace-flags.js';
 import { timeText } from '../cli/output/lines.js';
 import { LiveText } from '../cli/output/live-text.js';

@@ -9,7 +9,7 @@ import type { GivenFlags } from '../errors/advice.js';
 import { plainPaint } from '../output/colour.js';
 import { Output, type Sink } from '../output/output.js';
 import type { RenderOptions } from '../output/render-options.js';
-import type { Described, PlanRequest, TopologyCommand } from '../rebalance/topology-command.js';
+import type { Described, PlanRequest, TopologyCommand } from '../rebalance/plan-workflow.js';
 
 /** Only a topology command has `carryOut`, and no other command calls it. */
 type CommandClass = new (

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { changesText, discardedText } from '../../cli/rebalance/plan-text.js';
-import { TopologyCommand, topologyResult } from '../../cli/rebalance/topology-command.js';
+import { TopologyCommand, topologyResult } from '../../cli/rebalance/plan-workflow.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';

@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core';
 import { durationFlag } from '../../cli/flags.js';
 import { document } from '../../cli/output/lines.js';
 import { healingLines } from '../../cli/rebalance/render-plan-change.js';
-import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
 import { LIMITS } from '../../core/limits.js';
 import { checkHealAfter } from '../../core/rebalance/healing.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';

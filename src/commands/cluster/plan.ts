@@ -1,6 +1,6 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { renderPlan } from '../../cli/rebalance/render-plan.js';
-import { topologyResult, withWarnings } from '../../cli/rebalance/topology-command.js';
+import { topologyResult, withWarnings } from '../../cli/rebalance/plan-workflow.js';
 import { CHECKS_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { planCommands, stagedCommands } from '../../wording/plan-text.js';

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { fetchRing } from '../../cli/ring/fetch-ring.js';
 import { rebalanceOf } from '../../cli/ring/rebalance-view.js';

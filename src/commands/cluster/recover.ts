@@ -3,7 +3,7 @@ import { confirmByName } from '../../cli/confirm.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import type { RenderOptions } from '../../cli/output/render-options.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
 import { NO_INPUT_FLAG } from '../../cli/rebalance/topology-flags.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { namesText } from '../../stdx/wording.js';

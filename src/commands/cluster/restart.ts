@@ -12,7 +12,7 @@ import {
   type RestartView,
 } from '../../cli/restart/rolling-restart.js';
 import { problemsText } from '../../cli/restart/stop-safety.js';
-import { OUTAGE_FLAG, SurveyCommand } from '../../cli/restart/survey-command.js';
+import { OUTAGE_FLAG, SurveyCommand } from '../../cli/restart/with-cluster.js';
 import { takeSurvey } from '../../cli/restart/survey.js';
 import { KvError } from '../../core/errors.js';
 import { countOf, namesText } from '../../stdx/wording.js';

@@ -1,4 +1,4 @@
-import { DC_ARG, DC_REMOVAL_FLAGS, DcRemovalCommand } from '../../cli/dc/dc-removal-command.js';
+import { DC_ARG, DC_REMOVAL_FLAGS, DcRemovalCommand } from '../../cli/dc/remove-dc.js';
 import { namespacesFlag } from '../../cli/dc/decision-flags.js';
 
 /** Continues without a data centre that is permanently lost. */

@@ -1,6 +1,6 @@
-import { DC_ARG } from '../../cli/dc/dc-removal-command.js';
+import { DC_ARG } from '../../cli/dc/remove-dc.js';
 import { DECISION_FLAGS, DECISION_HINTS, decisionsIn } from '../../cli/dc/decision-flags.js';
-import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 
 /** Adds the waiting nodes of a data centre, and decides which namespaces it stores. */

@@ -1,4 +1,4 @@
-import { DC_ARG, DC_REMOVAL_FLAGS, DcRemovalCommand } from '../../cli/dc/dc-removal-command.js';
+import { DC_ARG, DC_REMOVAL_FLAGS, DcRemovalCommand } from '../../cli/dc/remove-dc.js';
 
 /** Takes a live data centre out of the cluster. */
 export default class DcRetire extends DcRemovalCommand {

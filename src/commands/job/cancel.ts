@@ -1,4 +1,4 @@
-import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-command.js';
+import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-actions.js';
 import { endedOfJob, interruptedOfJob, planOfJob } from '../../cli/rebalance/plan-job.js';
 import { changesText } from '../../cli/rebalance/plan-text.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/rebalance/topology-flags.js';

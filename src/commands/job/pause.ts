@@ -1,4 +1,4 @@
-import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-command.js';
+import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-actions.js';
 
 /** Pauses a plan. */
 export default class JobPause extends JobCommand {

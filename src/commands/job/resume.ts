@@ -1,4 +1,4 @@
-import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-command.js';
+import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-actions.js';
 
 /** Resumes a plan. */
 export default class JobResume extends JobCommand {

@@ -1,7 +1,7 @@
-import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-command.js';
+import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-actions.js';
 import { interruptedOfJob, planOfJob } from '../../cli/rebalance/plan-job.js';
 import { renderPlan } from '../../cli/rebalance/render-plan.js';
-import { topologyResult } from '../../cli/rebalance/topology-command.js';
+import { topologyResult } from '../../cli/rebalance/plan-workflow.js';
 
 /** Shows one plan. */
 export default class JobShow extends JobCommand {

@@ -1,5 +1,5 @@
 import { EXIT } from '../../cli/errors/exit-codes.js';
-import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-command.js';
+import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-actions.js';
 import { interruptedOfJob, planOfJob } from '../../cli/rebalance/plan-job.js';
 
 /** Watches a plan until it finishes. */

@@ -2,7 +2,7 @@ import { Args, Flags, type Interfaces } from '@oclif/core';
 import type { ConnectionFlags } from '../../cli/client-command.js';
 import { ACCEPT_LINK_FLAG, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { describedEndpoint } from '../../cli/member-caller.js';
-import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
+import { NamespaceCommand } from '../../cli/namespace/change-namespace.js';
 import {
   COMPRESSION_FLAG,
   DEFAULT_LEVEL_FLAG,
@@ -13,7 +13,7 @@ import {
   replicationNow,
 } from '../../cli/namespace/namespace-flags.js';
 import { countsText } from '../../cli/namespace/render-namespaces.js';
-import type { Described } from '../../cli/rebalance/topology-command.js';
+import type { Described } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core';
-import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
+import { NamespaceCommand } from '../../cli/namespace/change-namespace.js';
 import {
   COMPRESSION_FLAG,
   DEFAULT_LEVEL_FLAG,

@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import { confirmByName } from '../../cli/confirm.js';
-import { NamespaceCommand } from '../../cli/namespace/namespace-command.js';
+import { NamespaceCommand } from '../../cli/namespace/change-namespace.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 
 /** Deletes a namespace and its keys. */

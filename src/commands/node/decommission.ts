@@ -1,5 +1,5 @@
 import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node/node-target.js';
-import { NodeChangeCommand } from '../../cli/rebalance/node-change-command.js';
+import { NodeChangeCommand } from '../../cli/rebalance/change-node.js';
 import { NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
 
 /** Retires a live node. */

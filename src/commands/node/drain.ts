@@ -1,4 +1,4 @@
-import { DrainCommand } from '../../cli/node/drain-command.js';
+import { DrainCommand } from '../../cli/node/drain-nodes.js';
 import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node/node-target.js';
 
 /** Moves a node's clients to other nodes. */

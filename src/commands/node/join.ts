@@ -2,7 +2,7 @@ import { Args } from '@oclif/core';
 import { DECISION_FLAGS, DECISION_HINTS, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { HOST_FLAG, namesOnHost, targetOf } from '../../cli/node/node-target.js';
 import { joinProgress } from '../../cli/rebalance/join-progress.js';
-import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { namesText } from '../../stdx/wording.js';
 

@@ -3,7 +3,7 @@ import { HOST_FLAG, hostText, namesOnHost, nodeArg, targetOf } from '../../cli/n
 import { adviceLines, document } from '../../cli/output/lines.js';
 import type { RenderOptions } from '../../cli/output/render-options.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
 import { stopWarnings } from '../../cli/restart/stop-safety.js';
 import { KvError } from '../../core/errors.js';
 

@@ -1,5 +1,5 @@
 import { Args } from '@oclif/core';
-import { TopologyCommand, topologyResult } from '../../cli/rebalance/topology-command.js';
+import { TopologyCommand, topologyResult } from '../../cli/rebalance/plan-workflow.js';
 import { KvError } from '../../core/errors.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';

@@ -1,5 +1,5 @@
 import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node/node-target.js';
-import { NodeChangeCommand } from '../../cli/rebalance/node-change-command.js';
+import { NodeChangeCommand } from '../../cli/rebalance/change-node.js';
 import { FORGET_FLAG, FORGET_TEXT, NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
 
 /** Takes a dead node out of the ring. */

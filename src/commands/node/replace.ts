@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import { DECISION_FLAGS } from '../../cli/dc/decision-flags.js';
-import { NodeChangeCommand } from '../../cli/rebalance/node-change-command.js';
+import { NodeChangeCommand } from '../../cli/rebalance/change-node.js';
 import { FORGET_FLAG, FORGET_TEXT, NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
 
 /** Replaces a dead node. */

@@ -6,7 +6,7 @@ import { document } from '../../cli/output/lines.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { namesOf } from '../../cli/restart/restart-steps.js';
 import { problemsText, stopCheck, type StopProblem } from '../../cli/restart/stop-safety.js';
-import { OUTAGE_FLAG, SurveyCommand } from '../../cli/restart/survey-command.js';
+import { OUTAGE_FLAG, SurveyCommand } from '../../cli/restart/with-cluster.js';
 import { takeSurvey, waitFor, type Survey } from '../../cli/restart/survey.js';
 import { ERRORS, KvError } from '../../core/errors.js';
 import { namesText } from '../../stdx/wording.js';

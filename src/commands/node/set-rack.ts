@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core';
-import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { streamsFacts } from '../../cli/output/results.js';
 import { limitText, streamRows } from '../../cli/rebalance/render-streams.js';
-import { TopologyCommand } from '../../cli/rebalance/topology-command.js';
+import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { formatSize, parseSize } from '../../stdx/size.js';

@@ -7,7 +7,7 @@ import type { NamespaceChange, NamespaceChanged } from '../../core/views/namespa
 import { namesText } from '../../stdx/wording.js';
 import { describedEndpoint } from '../member-caller.js';
 import type { Warning } from '../output/envelope.js';
-import { TopologyCommand } from '../rebalance/topology-command.js';
+import { TopologyCommand } from '../rebalance/plan-workflow.js';
 import { renderNamespaceChanged } from './render-namespaces.js';
 
 /** A command that changes the namespaces of a cluster. */

@@ -2,7 +2,7 @@ import { Args, Flags, type Interfaces } from '@oclif/core';
 import type { DcChange } from '../../core/rebalance/topology-views.js';
 import type { ConnectionFlags } from '../client-command.js';
 import { confirmByName } from '../confirm.js';
-import { TopologyCommand } from '../rebalance/topology-command.js';
+import { TopologyCommand } from '../rebalance/plan-workflow.js';
 import { planFlags } from '../rebalance/topology-flags.js';
 
 /** The argument of every command that changes a data centre. */

@@ -4,7 +4,7 @@ import type { ConnectionFlags } from '../client-command.js';
 import { confirmByName } from '../confirm.js';
 import { DECISION_HINTS, decisionsIn } from '../dc/decision-flags.js';
 import { hostText, namesOnHost, type NodeTarget } from '../node/node-target.js';
-import { TopologyCommand } from './topology-command.js';
+import { TopologyCommand } from './plan-workflow.js';
 import type { NODE_CHANGE_FLAGS } from './topology-flags.js';
 
 type NodeChangeFlags = ConnectionFlags & Interfaces.InferredFlags<typeof NODE_CHANGE_FLAGS>;

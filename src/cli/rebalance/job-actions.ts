@@ -10,7 +10,7 @@ import { EXIT } from '../errors/exit-codes.js';
 import { adviceLines, document } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { endedOfJob, endedText, planOfJob } from './plan-job.js';
-import { TopologyCommand, topologyResult } from './topology-command.js';
+import { TopologyCommand, topologyResult } from './plan-workflow.js';
 
 /** The job to act on. */
 export const JOB_ARG = {
