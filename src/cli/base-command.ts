@@ -2,6 +2,7 @@ import { Command, Errors, type Interfaces } from '@oclif/core';
 import { KvError } from '../core/errors.js';
 import { inertJson } from '../stdx/inert-text.js';
 import { readVariable, isSwitchedOn } from '../stdx/variables.js';
+import { hasUser } from './confirm.js';
 import { earlyFlags } from './early-flags.js';
 import {
   advised,
@@ -59,6 +60,9 @@ export type Printer = Pick<
   BaseCommand,
   | 'print'
   | 'note'
+  | 'warnOnce'
+  | 'mayPrompt'
+  | 'confirmPlan'
   | 'output'
   | 'format'
   | 'wantsJson'
@@ -228,7 +232,7 @@ export abstract class BaseCommand extends Command {
   }
 
   /** Reports a warning at once, so that it also precedes an error or a stream of results. */
-  protected warnOnce(warning: Warning): void {
+  warnOnce(warning: Warning): void {
     if (this.#warnings.has(warning.code)) return;
     this.#warnings.set(warning.code, warning);
     this.#noteWarning(warning).catch(() => {
@@ -243,6 +247,16 @@ export abstract class BaseCommand extends Command {
   /** Prints a line to standard error unless -q is set. */
   async note(text: string): Promise<void> {
     if (!this.#choice.quiet) await this.output.note(`${text}\n`);
+  }
+
+  /** Whether a person can answer a prompt, and has not asked for none. */
+  mayPrompt(flags: { readonly 'no-input'?: boolean }): boolean {
+    return hasUser() && flags['no-input'] !== true && !this.wantsJson;
+  }
+
+  /** Confirms a plan that has been shown. The dashboard asks in its own way instead. */
+  confirmPlan(ask: () => Promise<void>): Promise<void> {
+    return ask();
   }
 
   /** Maps any thrown value to an error and an exit code. */

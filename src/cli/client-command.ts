@@ -130,7 +130,7 @@ export abstract class ClientCommand extends BaseCommand {
   }
 
   /** Returns the initial endpoints. @throws KvError KV_USAGE */
-  protected endpoints(): readonly Endpoint[] {
+  endpoints(): readonly Endpoint[] {
     const choice = chooseEndpoints(this.#destination.endpoint, process.env);
     this.#endpointsNamed = choice.named;
     return this.#shared?.endpoints ?? choice.endpoints;
@@ -140,10 +140,7 @@ export abstract class ClientCommand extends BaseCommand {
    * Creates a client that the caller must close. Loads gRPC lazily so that earlier failures are
    * fast.
    */
-  protected async connect(
-    flags: ConnectionFlags,
-    endpoints: readonly Endpoint[],
-  ): Promise<KvClient> {
+  async connect(flags: ConnectionFlags, endpoints: readonly Endpoint[]): Promise<KvClient> {
     const { connect } = await import('./connect.js');
     return connect({
       endpoints,

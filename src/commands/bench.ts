@@ -13,10 +13,10 @@ import { BenchJobs, type Measured } from '../cli/bench/bench-jobs.js';
 import { benchReport, progressText } from '../cli/bench/bench-report.js';
 import { runPhases } from '../cli/bench/phases.js';
 import { MIXES } from '../cli/bench/workload.js';
-import { onReaderGone, type ConnectionFlags } from '../cli/client-command.js';
+import { ClientCommand, onReaderGone, type ConnectionFlags } from '../cli/client-command.js';
 import { onStopSignals } from '../cli/dev/until-stopped.js';
 import { EXIT, Interrupted } from '../cli/errors/exit-codes.js';
-import { NamespaceCommand } from '../cli/namespace/change-namespace.js';
+import { changeNamespace } from '../cli/namespace/change-namespace.js';
 import { replicationIn } from '../cli/namespace/namespace-flags.js';
 import { timeText } from '../cli/output/lines.js';
 import { LiveText } from '../cli/output/live-text.js';
@@ -42,7 +42,7 @@ const RECORD_BYTES = 100;
 const LOG_MS = 10_000;
 
 /** Measures a cluster under load, in a namespace that exists only for the run. */
-export default class Bench extends NamespaceCommand {
+export default class Bench extends ClientCommand {
   static override readonly summary = 'measure throughput and latency under load';
 
   static override readonly description = `Creates its own namespace, loads the keys, warms up, measures, and drops the namespace, also after Ctrl-C. It verifies what it reads. It touches no other data, but without --rate it saturates the cluster, which slows other clients. With --rate, latency counts from when an operation was due.
@@ -60,7 +60,6 @@ Exits with 1 after a wrong read, 5 if --p99 is missed, and 75 if operations fail
 
   static override readonly flags = BENCH_FLAGS;
 
-  protected override readonly writes = false;
   protected override unreadExit: number = EXIT.unread;
   readonly #stop = new AbortController();
   readonly #clock = new SystemClock();
@@ -129,7 +128,7 @@ Exits with 1 after a wrong read, 5 if --p99 is missed, and 75 if operations fail
       namespace: { name, mode, home, replication, ...defaults },
     } as const;
     this.#exists = true;
-    const created = await this.changeNamespace(client, () => change).catch((error: unknown) => {
+    const created = await changeNamespace(client, () => change).catch((error: unknown) => {
       if (!(error instanceof KvError)) throw error;
       this.#exists = error.outcome !== 'not_applied';
       const message = `cannot create the benchmark's namespace: ${error.message}`;

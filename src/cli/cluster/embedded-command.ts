@@ -5,17 +5,16 @@ import { missingRole } from '../../core/security/authorize.js';
 import { assert } from '../../stdx/assert.js';
 import type { CommandCall } from '../../tui/source.js';
 import type { CommandResult } from '../base-command.js';
+import type { ClientCommand } from '../client-command.js';
 import type { GivenFlags } from '../errors/advice.js';
 import { plainPaint } from '../output/colour.js';
 import { Output, type Sink } from '../output/output.js';
 import type { RenderOptions } from '../output/render-options.js';
-import type { Described, PlanRequest, TopologyCommand } from '../rebalance/plan-workflow.js';
 
-/** Only a topology command has `carryOut`, and no other command calls it. */
 type CommandClass = new (
   argv: string[],
   config: Config,
-) => TopologyCommand & { run(): Promise<void> };
+) => ClientCommand & { run(): Promise<void> };
 
 /**
  * Runs a command of the CLI on the dashboard's connection, with its output and its confirmation
@@ -62,8 +61,8 @@ export async function runEmbedded(
       return use(client, call.signal);
     }
 
-    protected override carryOut(described: Described, request: PlanRequest): Promise<void> {
-      return super.carryOut(described, { ...request, confirm: call.confirm }, call.signal);
+    override confirmPlan(): Promise<void> {
+      return call.confirm();
     }
 
     override print({ exit = 0, ...result }: CommandResult): Promise<void> {

@@ -5,50 +5,48 @@ import { linkWarning } from '../../core/rebalance/link-need.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../../core/views/namespace-views.js';
 import { namesText } from '../../stdx/wording.js';
+import type { Printer } from '../base-command.js';
 import { describedEndpoint } from '../member-caller.js';
 import type { Warning } from '../output/envelope.js';
-import { TopologyCommand } from '../rebalance/plan-workflow.js';
 import { renderNamespaceChanged } from './render-namespaces.js';
 
-/** A command that changes the namespaces of a cluster. */
-export abstract class NamespaceCommand extends TopologyCommand {
-  /**
-   * Sends the change to one node. Does not fail over, because an unanswered change may have been
-   * applied.
-   */
-  protected async changeNamespace(
-    client: KvClient,
-    change: (described: DescribeView) => NamespaceChange,
-  ): Promise<NamespaceChanged> {
-    const described = await client.describe();
-    const wanted = change(described);
-    try {
-      return await client.askNode(describedEndpoint(described), (node, ms) =>
-        node.changeNamespace(wanted, ms),
-      );
-    } catch (cause) {
-      const reason = cause instanceof KvError ? cause.reason : undefined;
-      const lacked = (['compression', 'limits', 'modes'] as const).find(
-        (one) => reason === `lacks-${one}`,
-      );
-      throw lacked === undefined ? cause : waitsForUpgrade([described.name], lacked);
-    }
+/**
+ * Sends the change to one node. Does not fail over, because an unanswered change may have been
+ * applied.
+ */
+export async function changeNamespace(
+  client: KvClient,
+  change: (described: DescribeView) => NamespaceChange,
+): Promise<NamespaceChanged> {
+  const described = await client.describe();
+  const wanted = change(described);
+  try {
+    return await client.askNode(describedEndpoint(described), (node, ms) =>
+      node.changeNamespace(wanted, ms),
+    );
+  } catch (cause) {
+    const reason = cause instanceof KvError ? cause.reason : undefined;
+    const lacked = (['compression', 'limits', 'modes'] as const).find(
+      (one) => reason === `lacks-${one}`,
+    );
+    throw lacked === undefined ? cause : waitsForUpgrade([described.name], lacked);
   }
+}
 
-  /** Prints the result, with warnings about the link and nodes that have not confirmed the change. */
-  protected async printChanged(
-    changed: NamespaceChanged,
-    done: keyof typeof UNTIL_THEN,
-  ): Promise<void> {
-    const { cluster, node, epoch, namespace, behind } = changed;
-    await this.print({
-      cluster,
-      viewedFrom: node,
-      result: { done, epoch, namespace, behind },
-      warnings: [...warningsOf(behind, done), ...(done === 'dropped' ? [] : linkWarnings(changed))],
-      text: (options) => (this.quiet ? '' : renderNamespaceChanged(changed, done, options)),
-    });
-  }
+/** Prints the result, with warnings about the link and nodes that have not confirmed the change. */
+export async function printChanged(
+  printer: Printer,
+  changed: NamespaceChanged,
+  done: keyof typeof UNTIL_THEN,
+): Promise<void> {
+  const { cluster, node, epoch, namespace, behind } = changed;
+  await printer.print({
+    cluster,
+    viewedFrom: node,
+    result: { done, epoch, namespace, behind },
+    warnings: [...warningsOf(behind, done), ...(done === 'dropped' ? [] : linkWarnings(changed))],
+    text: (options) => (printer.quiet ? '' : renderNamespaceChanged(changed, done, options)),
+  });
 }
 
 /** How a node behaves until it learns of the change. */

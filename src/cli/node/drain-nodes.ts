@@ -5,9 +5,9 @@ import { LIMITS } from '../../core/limits.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import type { DrainView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { ClientCommand, type ConnectionFlags } from '../client-command.js';
+import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import { queryEach, missingExit, nodesNamed, type QueriedNode } from '../each-node.js';
-import { missingWarnings, type Warning } from '../output/envelope.js';
+import { missingWarnings } from '../output/envelope.js';
 import { adviceLines, document } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
@@ -16,62 +16,24 @@ import { hostText, type NodeTarget } from './node-target.js';
 
 const POLL_MS = 100;
 
-/** A command that drains clients from a node or a machine, or lets it accept them again. */
-export abstract class DrainCommand extends ClientCommand {
-  protected override readonly writes: boolean = true;
-
-  protected async turn(
-    drained: boolean,
-    flags: ConnectionFlags,
-    target: NodeTarget,
-  ): Promise<void> {
-    if ('host' in target) {
-      await this.#turnHost(drained, flags, target.host);
-      return;
-    }
-    const name = target.node;
-    const { status, view, warnings } = await this.withClient(flags, async (client) => {
-      const before = await client.status();
-      if (drained) checkOthers(before, nodesNamed(before.nodes, name), name);
-      const { responses } = await queryEach({ among: before.nodes, name }, (node) =>
-        drainedOf(client, node, drained),
-      );
-      return {
-        status: before,
-        view: responses[0]!,
-        warnings: await drainWarnings(client, responses),
-      };
-    });
-    const { node, queuedBytes } = view;
-    const shown = cleanText(node);
-    await this.print({
-      cluster: status.cluster,
-      viewedFrom: status.viewedFrom,
-      result: { node, drained, queuedBytes },
-      warnings,
-      text: (options) =>
-        this.quiet ? '' : textOf(view, { subject: shown, words: shown }, options),
-    });
-  }
-
-  /** Nodes that do not respond are reported as missing, and do not stop the others. */
-  async #turnHost(drained: boolean, flags: ConnectionFlags, host: string): Promise<void> {
-    const { status, responses, missing, warnings } = await this.withClient(
-      flags,
-      async (client) => {
-        const before = await client.status();
-        const present = before.nodes.filter(({ membership }) => membership !== 'removed');
-        const among = membersOfHost(present, host);
-        if (drained) checkOthers(before, among, `host ${host}`);
-        const turned = await queryEach({ among, name: undefined }, (node) =>
-          drainedOf(client, node, drained),
-        );
-        return {
-          status: before,
-          ...turned,
-          warnings: await drainWarnings(client, turned.responses),
-        };
-      },
+/**
+ * Drains clients from a node or a machine, or lets it accept them again. Nodes of a machine that do
+ * not respond are reported as missing, and do not stop the others.
+ */
+export async function setDrained(
+  command: ClientCommand,
+  target: NodeTarget,
+  { drained, flags }: { readonly drained: boolean; readonly flags: ConnectionFlags },
+): Promise<void> {
+  const { node: name, host = '' }: { node?: string; host?: string } = target;
+  await command.withClient(flags, async (client) => {
+    const status = await client.status();
+    const present = status.nodes.filter(({ membership }) => membership !== 'removed');
+    const among =
+      name === undefined ? membersOfHost(present, host) : nodesNamed(status.nodes, name);
+    if (drained) checkOthers(status, among, name ?? `host ${host}`);
+    const { responses, missing } = await queryEach({ among, name }, (node) =>
+      drainedOf(client, node, drained),
     );
     if (responses.length === 0)
       throw new KvError('KV_UNREACHABLE', `no node on host ${host} responded`, {
@@ -79,21 +41,23 @@ export abstract class DrainCommand extends ClientCommand {
       });
     const nodes = responses.map(({ node, queuedBytes }) => ({ node, drained, queuedBytes }));
     const queuedBytes = nodes.reduce((sum, one) => sum + one.queuedBytes, 0);
-    const subject = hostText(
-      host,
-      nodes.map(({ node }) => node),
-    );
-    const names = { subject, words: `--host ${cleanText(host)}` };
-    await this.print({
+    const names = nodes.map(({ node }) => node);
+    const subject = name === undefined ? hostText(host, names) : cleanText(names.join());
+    const words = name === undefined ? `--host ${cleanText(host)}` : subject;
+    const ofHost = { result: { host, drained, queuedBytes, nodes }, partial: missing };
+    await command.print({
       cluster: status.cluster,
       viewedFrom: status.viewedFrom,
-      result: { host, drained, queuedBytes, nodes },
-      warnings: [...missingWarnings(missing), ...warnings],
-      partial: missing,
+      ...(name === undefined ? ofHost : { result: nodes[0]! }),
+      warnings: [
+        ...missingWarnings(missing),
+        ...(drained ? await stopWarnings(client, names) : []),
+      ],
       exit: missingExit(missing),
-      text: (options) => (this.quiet ? '' : textOf({ drained, queuedBytes }, names, options)),
+      text: (options) =>
+        command.quiet ? '' : textOf({ drained, queuedBytes }, { subject, words }, options),
     });
-  }
+  });
 }
 
 /** Drains or resumes the node. A drain waits up to the request timeout for in-flight requests. */
@@ -108,14 +72,6 @@ async function drainedOf(
     if (!drained || view.queuedBytes === 0 || performance.now() >= untilMs) return view;
     await delay(POLL_MS);
   }
-}
-
-async function drainWarnings(
-  client: KvClient,
-  views: readonly DrainView[],
-): Promise<readonly Warning[]> {
-  const names = views.flatMap(({ node, drained }) => (drained ? node : []));
-  return names.length === 0 ? [] : await stopWarnings(client, names);
 }
 
 /** @throws KvError KV_PLAN_REFUSED if no other node accepts clients */

@@ -1,16 +1,12 @@
 import { Args } from '@oclif/core';
-import type { KvClient } from '../../client/client.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
-import type {
-  PlanView,
-  TopologyChange,
-  TopologyView,
-} from '../../core/rebalance/topology-views.js';
+import type { TopologyView } from '../../core/rebalance/topology-views.js';
+import type { Printer } from '../base-command.js';
 import { EXIT } from '../errors/exit-codes.js';
 import { adviceLines, document } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { endedOfJob, endedText, planOfJob } from './plan-job.js';
-import { TopologyCommand, topologyResult } from './plan-workflow.js';
+import { changeTopology, topologyResult, type PlanSession } from './plan-workflow.js';
 
 /** The job to act on. */
 export const JOB_ARG = {
@@ -21,51 +17,44 @@ export const JOB_ARG = {
   }),
 };
 
-/** A command that acts on the running plan. */
-export abstract class JobCommand extends TopologyCommand {
-  /** Fetches the named plan. @throws KvError KV_USAGE if it is not running */
-  protected async running(
-    client: KvClient,
-    job: string,
-  ): Promise<{ readonly view: TopologyView; readonly plan: PlanView }> {
-    const view = await client.askAny((node, ms) => node.topology(ms));
-    return { view, plan: planOfJob(view, job) };
-  }
+/**
+ * Prints the outcome of the named plan if it has finished. With `exits`, the exit code reflects
+ * the outcome.
+ */
+export async function printedEnded(
+  printer: Printer,
+  view: TopologyView,
+  { job, exits = false }: { readonly job: string; readonly exits?: boolean },
+): Promise<boolean> {
+  const ended = endedOfJob(view, job);
+  if (ended === undefined) return false;
+  const { end, epoch } = ended;
+  const changes = ended.changes.map((text) => ({ text }));
+  await printer.print({
+    cluster: view.cluster,
+    viewedFrom: view.viewedFrom,
+    result: { job, end, epoch, changes },
+    exit: exits && end === 'cancelled' ? EXIT.cancelled : undefined,
+    text: () => `${endedText(ended)}\n`,
+  });
+  return true;
+}
 
-  /**
-   * Prints the outcome of the named plan if it has finished. With `exits`, the exit code reflects
-   * the outcome.
-   */
-  protected async printedEnded(view: TopologyView, job: string, exits: boolean): Promise<boolean> {
-    const ended = endedOfJob(view, job);
-    if (ended === undefined) return false;
-    const { end, epoch } = ended;
-    const changes = ended.changes.map((text) => ({ text }));
-    await this.print({
-      cluster: view.cluster,
-      viewedFrom: view.viewedFrom,
-      result: { job, end, epoch, changes },
-      exit: exits && end === 'cancelled' ? EXIT.cancelled : undefined,
-      text: () => `${endedText(ended)}\n`,
-    });
-    return true;
-  }
-
-  /** Pauses or resumes the named plan and prints the result. */
-  protected async turn(
-    client: KvClient,
-    job: string,
-    action: Extract<TopologyChange, { readonly plan: number }>['action'] & ('pause' | 'resume'),
-  ): Promise<void> {
-    const { plan } = await this.running(client, job);
-    const view = await this.change(await this.describe(client), { action, plan: plan.id });
-    await this.print({
-      cluster: view.cluster,
-      viewedFrom: view.viewedFrom,
-      result: topologyResult(view),
-      text: (options) => (this.quiet ? '' : pauseText(jobOf(plan), action, options)),
-    });
-  }
+/** Pauses or resumes the named plan and prints the result. */
+export async function pauseOrResume(
+  session: PlanSession,
+  job: string,
+  action: 'pause' | 'resume',
+): Promise<void> {
+  const { client, printer } = session;
+  const plan = planOfJob(await client.askAny((node, ms) => node.topology(ms)), job);
+  const view = await changeTopology(session, { action, plan: plan.id });
+  await printer.print({
+    cluster: view.cluster,
+    viewedFrom: view.viewedFrom,
+    result: topologyResult(view),
+    text: (options) => (printer.quiet ? '' : pauseText(jobOf(plan), action, options)),
+  });
 }
 
 function pauseText(job: string, action: 'pause' | 'resume', options: RenderOptions): string {

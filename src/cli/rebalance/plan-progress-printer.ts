@@ -1,9 +1,7 @@
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
-import type { OutputFormat } from '../flags.js';
+import type { Printer } from '../base-command.js';
 import { LiveText } from '../output/live-text.js';
-import type { Output } from '../output/output.js';
-import type { RenderOptions } from '../output/render-options.js';
 import { progressOf } from './render-plan.js';
 import { planFrame, planLine, planWaits } from './render-plan-progress.js';
 
@@ -12,36 +10,28 @@ type Running = TopologyView & { readonly plan: PlanView };
 /** Without a terminal, how often to print why a plan is making no progress. */
 const SILENT_MS = 10_000;
 
-export interface PlanProgressPrinterParts {
-  readonly format: OutputFormat;
-  readonly quiet: boolean;
-  /** Rendering options for standard error. */
-  readonly renderOptions: () => RenderOptions;
-  readonly output: Output;
-}
-
 /**
  * Prints a plan's progress. Redraws in place on a terminal, and otherwise prints a line every 5%.
  * NDJSON gets a document per update.
  */
 export class PlanProgressPrinter {
-  readonly #parts: PlanProgressPrinterParts;
+  readonly #printer: Printer;
   readonly #live: LiveText;
   #line = '';
   #printedMs = 0;
 
-  constructor(parts: PlanProgressPrinterParts) {
-    this.#parts = parts;
+  constructor(printer: Printer) {
+    this.#printer = printer;
     this.#live = new LiveText(process.stderr, async (text) => {
-      await parts.output.note(text);
+      await printer.output.note(text);
     });
   }
 
   async print(view: Running): Promise<void> {
-    const { format, quiet, renderOptions } = this.#parts;
+    const { format, quiet, noteOptions } = this.#printer;
     if (format === 'ndjson') await this.#document(view);
     else if (quiet) return;
-    else if (this.#live.paints) await this.#live.show(planFrame(view, renderOptions()));
+    else if (this.#live.paints) await this.#live.show(planFrame(view, noteOptions));
     else await this.#lineOf(view);
   }
 
@@ -52,7 +42,7 @@ export class PlanProgressPrinter {
 
   async #document({ plan, preview }: Running): Promise<void> {
     const document = { event: 'progress', job: jobOf(plan), ...plan, nodes: preview?.nodes ?? [] };
-    await this.#parts.output.data(`${JSON.stringify(document)}\n`);
+    await this.#printer.output.data(`${JSON.stringify(document)}\n`);
   }
 
   async #lineOf(view: Running): Promise<void> {
@@ -65,7 +55,7 @@ export class PlanProgressPrinter {
     this.#line = key;
     this.#printedMs = nowMs;
     const why = hasChanged ? '' : `  ${waits.join('; ')}`;
-    await this.#parts.output.note(`${planLine({ plan, preview })}${why}\n`);
+    await this.#printer.output.note(`${planLine({ plan, preview })}${why}\n`);
   }
 }
 

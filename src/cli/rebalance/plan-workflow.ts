@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Interfaces } from '@oclif/core';
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
@@ -15,34 +16,46 @@ import type {
   PlanPreview,
   PlanView,
   TopologyChange,
+  TopologyChangeRequest,
   TopologyView,
 } from '../../core/rebalance/topology-views.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
-import { ClientCommand, type ConnectionFlags } from '../client-command.js';
-import { confirmYes, hasUser } from '../confirm.js';
+import type { Printer } from '../base-command.js';
+import type { ClientCommand, ConnectionFlags } from '../client-command.js';
+import { confirmByName, confirmYes, type Confirmation } from '../confirm.js';
 import { EXIT, Interrupted } from '../errors/exit-codes.js';
 import { describedEndpoint, MemberCaller } from '../member-caller.js';
 import { adviceLines, document } from '../output/lines.js';
+import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { followPlan, type EndedPlan } from './plan-follower.js';
 import { PlanProgressPrinter } from './plan-progress-printer.js';
 import { changesText, waitingText } from './plan-text.js';
 import { renderPlan } from './render-plan.js';
+import type { planFlags } from './topology-flags.js';
 
-/** A client and a cluster description. Changes go to the node that supplied the description. */
-export interface Described {
+/** What the steps of a command that changes the ring share. */
+export interface PlanSession {
   readonly client: KvClient;
+  /** Changes go to the node that supplied this description. */
   readonly described: DescribeView;
+  readonly printer: Printer;
+  readonly signal: AbortSignal;
+  /** Id of the watched plan, which continues if the user detaches. */
+  followed?: string;
+}
+
+/** The flags that say how far a change goes, and that confirm it in advance. */
+export interface PlanFlags extends Interfaces.InferredFlags<ReturnType<typeof planFlags>> {
+  readonly stage?: boolean;
+  readonly yes?: boolean;
+  readonly confirm?: string | undefined;
 }
 
 /** A requested ring change and its options. */
 export interface PlanRequest {
   readonly change: TopologyChange;
-  readonly checks: PlanChecks;
-  /** Stage the change without starting it. */
-  readonly stage: boolean;
-  readonly dryRun: boolean;
-  readonly detach: boolean;
+  readonly flags: PlanFlags;
   readonly decisions?: DcDecisions | undefined;
   /** The flags to suggest if a decision is missing. The default is `--accept-link`. */
   readonly decisionHints?: readonly string[] | undefined;
@@ -50,302 +63,269 @@ export interface PlanRequest {
   readonly expected?: readonly string[] | undefined;
   /** What to say if an earlier command has made the change. */
   readonly already?: string | undefined;
-  /** The command line confirms the plan, as in a script. */
-  readonly isConfirmed?: boolean | undefined;
-  /** Asks the user to confirm the previewed plan. @throws KvError KV_NOT_CONFIRMED */
-  readonly confirm: () => Promise<void>;
+  /** The name that the user must type. Without one, the answer is yes or no. */
+  readonly confirmation?: Pick<Confirmation, 'name' | 'what'>;
 }
 
 /**
- * A command that previews a ring change, submits it to one node and watches the plan until it
- * finishes.
+ * Runs `use` on a described cluster. If Ctrl-C interrupts a watch, it notes that the plan continues.
+ * @throws KvError, Interrupted
  */
-export abstract class TopologyCommand extends ClientCommand {
-  protected override readonly writes: boolean = true;
-  /** Id of the watched plan, which continues if the user detaches. */
-  #followed: string | undefined;
-
-  /**
-   * Adds a note that the plan continues when Ctrl-C interrupts a watch.
-   * @throws KvError, Interrupted
-   */
-  override async withClient<T>(
-    flags: ConnectionFlags,
-    use: (client: KvClient, signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    try {
-      return await super.withClient(flags, use);
-    } catch (error) {
-      const isDetached = error instanceof Interrupted && error.outcome === undefined;
-      if (!isDetached || this.#followed === undefined) throw error;
-      const next = adviceLines([`kv job watch ${this.#followed}`], this.noteOptions);
-      await this.note(['Detached; the plan continues.', ...next].join('\n'));
-      throw new Interrupted('');
-    }
-  }
-
-  /** Whether prompting is allowed. */
-  protected interactive(flags: { readonly 'no-input': boolean }): boolean {
-    return hasUser() && !flags['no-input'] && !this.wantsJson;
-  }
-
-  /** Asks for agreement, unless `--yes` gives it. @throws KvError KV_NOT_CONFIRMED */
-  protected askYes(what: string, flags: Record<'yes' | 'no-input', boolean>): Promise<void> {
-    return confirmYes({ what, given: flags.yes, interactive: this.interactive(flags) });
-  }
-
-  protected async describe(client: KvClient): Promise<Described> {
-    return { client, described: await client.describe() };
-  }
-
-  /**
-   * Sends the change to one node. Does not fail over, because an unanswered change may have been
-   * applied.
-   */
-  protected async change(
-    { client, described }: Described,
-    change: TopologyChange,
-    how: {
-      readonly checks?: PlanChecks;
-      readonly commit?: boolean;
-      readonly dryRun?: boolean;
-      readonly expected?: readonly string[] | undefined;
-      readonly decisions?: DcDecisions | undefined;
-    } = {},
-  ): Promise<TopologyView> {
-    const request = { change, checks: 'strict', commit: false, dryRun: false, ...how } as const;
-    try {
-      return await client.askNode(describedEndpoint(described), (node, ms) =>
-        node.changeTopology(request, ms),
-      );
-    } catch (error) {
-      const reason = error instanceof KvError ? error.reason : undefined;
-      const isOlder =
-        ('host' in change && reason === 'lacks-hosts') ||
-        (isInPlace(change) && reason === 'lacks-in-place') ||
-        reason === 'unknown-action';
-      throw isOlder ? waitsForUpgrade([described.name]) : error;
-    }
-  }
-
-  /**
-   * Previews, confirms, starts and watches a change. `dryRun`, `stage` and `detach` stop earlier.
-   */
-  protected async carryOut(
-    described: Described,
-    request: PlanRequest,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { change, checks, stage, dryRun, decisions } = request;
-    const asks =
-      decisions !== undefined ||
-      change.action === 'add-dc' ||
-      !(dryRun || request.isConfirmed === true);
-    const how = { checks, commit: !stage, decisions: asks ? (decisions ?? {}) : undefined };
-    const preview = (): Promise<TopologyView> =>
-      this.change(described, change, { ...how, dryRun: true });
-    const tried = await (isInPlace(change) ? settled(preview, fails('dead'), signal) : preview());
-    const shown = asks ? tried : withWarnings(tried);
-    if (shown.repeats !== undefined) {
-      await this.repeat(described, { view: shown, request }, signal);
-      return;
-    }
-    // An older node would ignore the decisions, and copy a namespace that is to be kept.
-    if (decisions !== undefined && shown.preview?.namespaces === undefined)
-      throw waitsForUpgrade([described.described.name]);
-    const found = shown.preview?.checks ?? [];
-    const blockers = blockersOf(found, checks);
-    const hints = blockers.length === 0 ? [] : workarounds(found, request);
-    this.#repeatWarnings(found);
-    if (dryRun) {
-      await this.#printDryRun(shown, { checks, isBlocked: blockers.length > 0, next: hints });
-      return;
-    }
-    if (!this.wantsJson)
-      await this.note(
-        renderPlan(shown, { checks, next: [], isTried: true }, this.noteOptions).trimEnd(),
-      );
-    if (blockers.length > 0 && !stage) throw refusal(blockers, hints);
-    await request.confirm();
-    if (isInPlace(change) && !stage) {
-      // The new node becomes a member first, so that the checks cover its disk and its release.
-      await this.change(described, change, { checks });
-      await settled(preview, fails('dead', 'up'), signal);
-    }
-    const expected = stage
-      ? undefined
-      : (request.expected ?? shown.plan?.changes.map(({ text }) => text));
-    const view = await this.change(described, change, { ...how, expected });
-    // A commit that follows at once must find the new node up.
-    if (change.action === 'replace' && isInPlace(change) && stage && view.plan === undefined)
-      await settled(preview, joinerIsSilent(change), signal);
-    if (view.repeats !== undefined) await this.repeat(described, { view, request }, signal);
-    else if (stage) await this.#printStaged(view, checks);
-    else if (request.detach) await this.#printDetached(view);
-    else await this.#attach(described, view, signal);
-  }
-
-  /**
-   * Watches a plan until it finishes, printing progress to standard error. Ctrl-C detaches.
-   * @throws KvError, Interrupted
-   */
-  protected async follow(
-    described: Described,
-    plan: PlanSummary,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const caller = new MemberCaller(described.client, described.described);
-    const printer = new PlanProgressPrinter({
-      format: this.format,
-      quiet: this.quiet,
-      renderOptions: () => this.noteOptions,
-      output: this.output,
+export async function withPlan<T>(
+  command: ClientCommand,
+  flags: ConnectionFlags,
+  use: (session: PlanSession) => Promise<T>,
+): Promise<T> {
+  let session: PlanSession | undefined;
+  try {
+    return await command.withClient(flags, async (client, signal) => {
+      session = { client, signal, printer: command, described: await client.describe() };
+      return await use(session);
     });
-    this.#followed = jobOf(plan);
-    try {
-      const end = await followPlan(caller, plan, {
-        seen: (view) => printer.print(view),
-        interrupted: async (by) => {
-          await printer.end();
-          await this.note(
-            `Plan ${jobOf(plan)} is interrupted by ${jobOf(by)} (${changesText(by.changes)}), and resumes afterwards.`,
-          );
-        },
-        lost: async (error) => {
-          // Clear the progress first, or the next redraw would erase this note.
-          await printer.end();
-          await this.note(`${error.message}; retrying while the plan continues`);
-        },
-        signal,
-      });
-      await printer.end();
-      await this.printEnd(end);
-    } catch (error) {
-      // Leave the last frame on screen after a detach.
-      if (!signal.aborted) await printer.end();
-      throw error;
-    }
+  } catch (error) {
+    const isDetached = error instanceof Interrupted && error.outcome === undefined;
+    if (!isDetached || session?.followed === undefined) throw error;
+    const next = adviceLines([`kv job watch ${session.followed}`], command.noteOptions);
+    await command.note(['Detached; the plan continues.', ...next].join('\n'));
+    throw new Interrupted('');
   }
+}
 
-  /** Prints a plan's outcome. A cancelled plan exits with 1 unless this command cancelled it. */
-  protected async printEnd(
-    { end, job, changes, cluster, ...at }: EndedPlan,
-    cancelledExit: number = EXIT.cancelled,
-  ): Promise<void> {
-    const joiners = changes.filter(({ kind }) => kind === 'join' || kind === 'replace');
-    const names = joiners.map(({ node }) => node).join(' ');
-    await this.print({
-      cluster,
-      viewedFrom: at.viewedFrom,
-      result: { dryRun: false, job, end, epoch: at.epoch, changes },
-      exit: end === 'done' ? undefined : cancelledExit,
-      text: ({ paint }) => {
-        if (end === 'done') return `${paint('ok', 'Done')} ${job}: ${changesText(changes)}\n`;
-        const again =
-          names === '' ? '' : `  to retry, start ${names} with --join and an empty directory\n`;
-        return `${paint('warn', 'Cancelled')} ${job}: the ring is unchanged\n${again}`;
-      },
-    });
-  }
+/** Asks for agreement, unless `--yes` gives it. @throws KvError KV_NOT_CONFIRMED */
+export function askYes(
+  printer: Printer,
+  what: string,
+  flags: Pick<PlanFlags, 'yes' | 'no-input'>,
+): Promise<void> {
+  return confirmYes({ what, given: flags.yes === true, interactive: printer.mayPrompt(flags) });
+}
 
-  /** The printed plan has these warnings, but JSON and --quiet do not show it. */
-  #repeatWarnings(checks: readonly PlanCheck[]): void {
-    for (const { code } of this.wantsJson || this.quiet ? checks : []) {
-      const messages = checks.filter((one) => one.code === code).map(({ message }) => message);
-      if (code !== undefined) this.warnOnce({ code, message: messages.join('; ') });
-    }
-  }
+/** @throws KvError KV_NOT_CONFIRMED */
+function confirm(printer: Printer, { flags, confirmation }: PlanRequest): Promise<void> {
+  if (confirmation === undefined)
+    return askYes(printer, flags.stage ? 'Stage this change' : 'Start this plan', flags);
+  const interactive = printer.mayPrompt(flags);
+  return confirmByName({ ...confirmation, given: flags.confirm, interactive });
+}
 
-  /** Continues a command that an earlier one has started or finished. */
-  protected async repeat(
-    described: Described,
-    { view, request }: { readonly view: TopologyView; readonly request: PlanRequest },
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { change, checks, dryRun, detach, already = 'done' } = request;
-    const plan = view.repeats === 'running' ? view.plan : undefined;
-    if (plan !== undefined && !dryRun && !detach) {
-      await this.note(
-        `Plan ${jobOf(plan)} is already running. Ctrl-C detaches; the plan continues.`,
-      );
-      await this.follow(described, plan, signal);
-      return;
-    }
-    const done = cleanText('dc' in change ? `${change.dc} ${ALREADY[change.action]}` : already);
-    await this.print({
-      cluster: view.cluster,
-      viewedFrom: view.viewedFrom,
-      result: { dryRun, ...(dryRun && { ready: true }), changed: false, ...topologyResult(view) },
-      text: (options) =>
-        plan === undefined
-          ? `${done}: nothing was changed\n`
-          : renderPlan(view, { checks, next: [`kv job watch ${jobOf(plan)}`] }, options),
-    });
-  }
-
-  async #printDryRun(
-    view: TopologyView,
-    {
-      checks,
-      isBlocked,
-      next,
-    }: {
-      readonly checks: PlanChecks;
-      readonly isBlocked: boolean;
-      readonly next: readonly string[];
-    },
-  ): Promise<void> {
-    const verdict = isBlocked
-      ? 'Not ready: the plan would be refused (exit 6).'
-      : 'Ready: nothing was changed.';
-    await this.print({
-      cluster: view.cluster,
-      viewedFrom: view.viewedFrom,
-      result: { dryRun: true, ready: !isBlocked, ...triedResult(view) },
-      exit: isBlocked ? REFUSED_EXIT : undefined,
-      text: (options) =>
-        `${renderPlan(view, { checks, next, isTried: true }, options)}${verdict}\n`,
-    });
-  }
-
-  async #printStaged(view: TopologyView, checks: PlanChecks): Promise<void> {
-    const commit = commitCommand(view.preview?.checks ?? [], checks);
-    const next = ['kv cluster plan', ...(commit === undefined ? [] : [commit])];
-    await this.print({
-      cluster: view.cluster,
-      viewedFrom: view.viewedFrom,
-      result: { dryRun: false, ...topologyResult(view) },
-      text: (options) =>
-        this.quiet ? '' : document([`${waitingText(view.staged)}.`, ...adviceLines(next, options)]),
-    });
-  }
-
-  async #printDetached(view: TopologyView): Promise<void> {
-    const { plan } = view;
-    await this.print({
-      cluster: view.cluster,
-      viewedFrom: view.viewedFrom,
-      result: { dryRun: false, ...topologyResult(view) },
-      text: (options) => {
-        if (plan === undefined) return 'The plan started and has already ended.\n';
-        return document([
-          `Plan ${jobOf(plan)} ${startedText(plan)}: ${changesText(plan.changes)}.`,
-          ...adviceLines([`kv job watch ${jobOf(plan)}`], options),
-        ]);
-      },
-    });
-  }
-
-  async #attach(described: Described, { plan }: TopologyView, signal: AbortSignal): Promise<void> {
-    if (plan === undefined)
-      throw new KvError('KV_NOT_A_KV_NODE', 'the node did not start a plan', {
-        hints: ['kv cluster plan', 'kv job list'],
-      });
-    await this.note(
-      `Plan ${jobOf(plan)} ${startedText(plan)}. Ctrl-C detaches; the plan continues.`,
+/**
+ * Sends the change to one node. Does not fail over, because an unanswered change may have been
+ * applied.
+ */
+export async function changeTopology(
+  { client, described: known }: { readonly client: KvClient; readonly described?: DescribeView },
+  change: TopologyChange,
+  how: Partial<Omit<TopologyChangeRequest, 'change'>> = {},
+): Promise<TopologyView> {
+  const described = known ?? (await client.describe());
+  const request = { change, checks: 'strict', commit: false, dryRun: false, ...how } as const;
+  try {
+    return await client.askNode(describedEndpoint(described), (node, ms) =>
+      node.changeTopology(request, ms),
     );
-    await this.follow(described, plan, signal);
+  } catch (error) {
+    const reason = error instanceof KvError ? error.reason : undefined;
+    const isOlder =
+      ('host' in change && reason === 'lacks-hosts') ||
+      (isInPlace(change) && reason === 'lacks-in-place') ||
+      reason === 'unknown-action';
+    throw isOlder ? waitsForUpgrade([described.name]) : error;
   }
+}
+
+/** Previews, confirms, starts and watches a change. `--dry-run`, `--stage` and `--detach` stop earlier. */
+export async function carryOut(session: PlanSession, request: PlanRequest): Promise<void> {
+  const { printer, signal } = session;
+  const { change, flags, decisions } = request;
+  const { checks, stage = false, 'dry-run': dryRun } = flags;
+  const isConfirmed = flags.yes === true || flags.confirm !== undefined;
+  const asks = decisions !== undefined || change.action === 'add-dc' || !(dryRun || isConfirmed);
+  const how = { checks, commit: !stage, decisions: asks ? (decisions ?? {}) : undefined };
+  const preview = (): Promise<TopologyView> =>
+    changeTopology(session, change, { ...how, dryRun: true });
+  const tried = await (isInPlace(change) ? settled(preview, fails('dead'), signal) : preview());
+  const shown = asks ? tried : withWarnings(tried);
+  if (shown.repeats !== undefined) {
+    await repeatPlan(session, shown, request);
+    return;
+  }
+  // An older node would ignore the decisions, and copy a namespace that is to be kept.
+  if (decisions !== undefined && shown.preview?.namespaces === undefined)
+    throw waitsForUpgrade([session.described.name]);
+  const found = shown.preview?.checks ?? [];
+  const blockers = blockersOf(found, checks);
+  const hints = blockers.length === 0 ? [] : workarounds(found, request);
+  repeatWarnings(printer, found);
+  if (dryRun) {
+    await printDryRun(printer, shown, { checks, next: hints });
+    return;
+  }
+  if (!printer.wantsJson)
+    await printer.note(
+      renderPlan(shown, { checks, next: [], isTried: true }, printer.noteOptions).trimEnd(),
+    );
+  if (blockers.length > 0 && !stage) throw refusal(blockers, hints);
+  await printer.confirmPlan(() => confirm(printer, request));
+  if (isInPlace(change) && !stage) {
+    // The new node becomes a member first, so that the checks cover its disk and its release.
+    await changeTopology(session, change, { checks });
+    await settled(preview, fails('dead', 'up'), signal);
+  }
+  const expected = stage
+    ? undefined
+    : (request.expected ?? shown.plan?.changes.map(({ text }) => text));
+  const view = await changeTopology(session, change, { ...how, expected });
+  // A commit that follows at once must find the new node up.
+  if (change.action === 'replace' && isInPlace(change) && stage && view.plan === undefined)
+    await settled(preview, joinerIsSilent(change), signal);
+  if (view.repeats !== undefined) await repeatPlan(session, view, request);
+  else if (stage || flags.detach) await printUnwatched(printer, view, flags);
+  else await attach(session, view);
+}
+
+/**
+ * Watches a plan until it finishes, printing progress to standard error. Ctrl-C detaches.
+ * @throws KvError, Interrupted
+ */
+export async function watchPlan(session: PlanSession, plan: PlanSummary): Promise<void> {
+  const { client, described, printer, signal } = session;
+  const caller = new MemberCaller(client, described);
+  const progress = new PlanProgressPrinter(printer);
+  session.followed = jobOf(plan);
+  try {
+    const end = await followPlan(caller, plan, {
+      seen: (view) => progress.print(view),
+      interrupted: async (by) => {
+        await progress.end();
+        await printer.note(
+          `Plan ${jobOf(plan)} is interrupted by ${jobOf(by)} (${changesText(by.changes)}), and resumes afterwards.`,
+        );
+      },
+      lost: async (error) => {
+        // Clear the progress first, or the next redraw would erase this note.
+        await progress.end();
+        await printer.note(`${error.message}; retrying while the plan continues`);
+      },
+      signal,
+    });
+    await progress.end();
+    await printEnd(printer, end);
+  } catch (error) {
+    // Leave the last frame on screen after a detach.
+    if (!signal.aborted) await progress.end();
+    throw error;
+  }
+}
+
+/** Prints a plan's outcome. A cancelled plan exits with 1 unless this command cancelled it. */
+export async function printEnd(
+  printer: Printer,
+  { end, job, changes, cluster, ...at }: EndedPlan,
+  cancelledExit: number = EXIT.cancelled,
+): Promise<void> {
+  const joiners = changes.filter(({ kind }) => kind === 'join' || kind === 'replace');
+  const names = joiners.map(({ node }) => node).join(' ');
+  await printer.print({
+    cluster,
+    viewedFrom: at.viewedFrom,
+    result: { dryRun: false, job, end, epoch: at.epoch, changes },
+    exit: end === 'done' ? undefined : cancelledExit,
+    text: ({ paint }) => {
+      if (end === 'done') return `${paint('ok', 'Done')} ${job}: ${changesText(changes)}\n`;
+      const again =
+        names === '' ? '' : `  to retry, start ${names} with --join and an empty directory\n`;
+      return `${paint('warn', 'Cancelled')} ${job}: the ring is unchanged\n${again}`;
+    },
+  });
+}
+
+/** The printed plan has these warnings, but JSON and --quiet do not show it. */
+function repeatWarnings(printer: Printer, checks: readonly PlanCheck[]): void {
+  for (const { code } of printer.wantsJson || printer.quiet ? checks : []) {
+    const messages = checks.filter((one) => one.code === code).map(({ message }) => message);
+    if (code !== undefined) printer.warnOnce({ code, message: messages.join('; ') });
+  }
+}
+
+/** Continues a command that an earlier one has started or finished. */
+export async function repeatPlan(
+  session: PlanSession,
+  view: TopologyView,
+  { change, flags, already = 'done' }: PlanRequest,
+): Promise<void> {
+  const { printer } = session;
+  const { checks, detach, 'dry-run': dryRun } = flags;
+  const plan = view.repeats === 'running' ? view.plan : undefined;
+  if (plan !== undefined && !dryRun && !detach) {
+    await printer.note(
+      `Plan ${jobOf(plan)} is already running. Ctrl-C detaches; the plan continues.`,
+    );
+    await watchPlan(session, plan);
+    return;
+  }
+  const done = cleanText('dc' in change ? `${change.dc} ${ALREADY[change.action]}` : already);
+  await printer.print({
+    cluster: view.cluster,
+    viewedFrom: view.viewedFrom,
+    result: { dryRun, ...(dryRun && { ready: true }), changed: false, ...topologyResult(view) },
+    text: (options) =>
+      plan === undefined
+        ? `${done}: nothing was changed\n`
+        : renderPlan(view, { checks, next: [`kv job watch ${jobOf(plan)}`] }, options),
+  });
+}
+
+async function printDryRun(
+  printer: Printer,
+  view: TopologyView,
+  { checks, next }: { readonly checks: PlanChecks; readonly next: readonly string[] },
+): Promise<void> {
+  const isBlocked = blockersOf(view.preview?.checks ?? [], checks).length > 0;
+  const verdict = isBlocked
+    ? 'Not ready: the plan would be refused (exit 6).'
+    : 'Ready: nothing was changed.';
+  await printer.print({
+    cluster: view.cluster,
+    viewedFrom: view.viewedFrom,
+    result: { dryRun: true, ready: !isBlocked, ...triedResult(view) },
+    exit: isBlocked ? REFUSED_EXIT : undefined,
+    text: (options) => `${renderPlan(view, { checks, next, isTried: true }, options)}${verdict}\n`,
+  });
+}
+
+/** Prints the state after a change that is only staged, or whose plan is not watched. */
+async function printUnwatched(
+  printer: Printer,
+  view: TopologyView,
+  { stage, checks }: PlanFlags,
+): Promise<void> {
+  const { cluster, viewedFrom, plan, staged, preview } = view;
+  const text = (options: RenderOptions): string => {
+    if (stage) {
+      const next = ['kv cluster plan', commitCommand(preview?.checks ?? [], checks) ?? []].flat();
+      return printer.quiet
+        ? ''
+        : document([`${waitingText(staged)}.`, ...adviceLines(next, options)]);
+    }
+    if (plan === undefined) return 'The plan started and has already ended.\n';
+    return document([
+      `Plan ${jobOf(plan)} ${startedText(plan)}: ${changesText(plan.changes)}.`,
+      ...adviceLines([`kv job watch ${jobOf(plan)}`], options),
+    ]);
+  };
+  const result = { dryRun: false, ...topologyResult(view) };
+  await printer.print({ cluster, viewedFrom, result, text });
+}
+
+async function attach(session: PlanSession, { plan }: TopologyView): Promise<void> {
+  if (plan === undefined)
+    throw new KvError('KV_NOT_A_KV_NODE', 'the node did not start a plan', {
+      hints: ['kv cluster plan', 'kv job list'],
+    });
+  await session.printer.note(
+    `Plan ${jobOf(plan)} ${startedText(plan)}. Ctrl-C detaches; the plan continues.`,
+  );
+  await watchPlan(session, plan);
 }
 
 /** Long enough for gossip to notice that a node has gone or come. */

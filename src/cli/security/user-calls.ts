@@ -10,7 +10,7 @@ import { assert } from '../../stdx/assert.js';
 import { namesText } from '../../stdx/wording.js';
 import type { Printer } from '../base-command.js';
 import type { ClientCommand, ConnectionFlags } from '../client-command.js';
-import { confirmByName, hasUser } from '../confirm.js';
+import { confirmByName } from '../confirm.js';
 import type { Warning } from '../output/envelope.js';
 import { document } from '../output/lines.js';
 import { renderUser } from './render-users.js';
@@ -76,7 +76,7 @@ export async function confirmUser(
   { name, what }: { readonly name: string; readonly what: string },
 ): Promise<void> {
   userNamed(await callUsers(command, flags, (users, ms) => users.list(ms)), name);
-  const interactive = hasUser() && !flags['no-input'] && !command.wantsJson;
+  const interactive = command.mayPrompt(flags);
   await confirmByName({ name, what, given: flags.confirm, interactive });
 }
 

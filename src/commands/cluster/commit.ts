@@ -1,9 +1,10 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { DECISION_FLAGS, DECISION_HINTS, decisionsIn } from '../../cli/dc/decision-flags.js';
-import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
+import { carryOut, withPlan } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 
 /** Starts the staged changes. */
-export default class ClusterCommit extends TopologyCommand {
+export default class ClusterCommit extends ClientCommand {
   static override readonly summary = 'start all staged changes as one plan';
 
   static override readonly description =
@@ -18,21 +19,17 @@ export default class ClusterCommit extends TopologyCommand {
 
   static override readonly flags = { ...planFlags(), ...YES_FLAG, ...DECISION_FLAGS };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterCommit);
-    await this.withClient(flags, async (client, signal) => {
-      const request = {
+    await withPlan(this, flags, (session) =>
+      carryOut(session, {
         change: { action: 'commit' },
-        checks: flags.checks,
-        stage: false,
-        dryRun: flags['dry-run'],
-        detach: flags.detach,
+        flags,
         decisions: decisionsIn(flags),
         decisionHints: DECISION_HINTS,
-        isConfirmed: flags.yes,
-        confirm: () => this.askYes('Start this plan', flags),
-      } as const;
-      await this.carryOut(await this.describe(client), request, signal);
-    });
+      }),
+    );
   }
 }

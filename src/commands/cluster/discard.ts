@@ -1,12 +1,13 @@
 import { Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { changesText, discardedText } from '../../cli/rebalance/plan-text.js';
-import { TopologyCommand, topologyResult } from '../../cli/rebalance/plan-workflow.js';
+import { askYes, changeTopology, topologyResult } from '../../cli/rebalance/plan-workflow.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';
 
 /** Discards staged changes. */
-export default class ClusterDiscard extends TopologyCommand {
+export default class ClusterDiscard extends ClientCommand {
   static override readonly summary = 'discard staged changes';
 
   static override readonly description =
@@ -23,15 +24,16 @@ export default class ClusterDiscard extends TopologyCommand {
     ...YES_FLAG,
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterDiscard);
     const { node } = flags;
     await this.withClient(flags, async (client) => {
-      const described = await this.describe(client);
       const dropped = droppedOf(await client.askAny((one, ms) => one.topology(ms)), node);
-      await this.askYes(`Discard staged changes (${changesText(dropped)})`, flags);
+      await askYes(this, `Discard staged changes (${changesText(dropped)})`, flags);
       const expected = dropped.map(({ text }) => text);
-      const view = await this.change(described, { action: 'discard', node }, { expected });
+      const view = await changeTopology({ client }, { action: 'discard', node }, { expected });
       await this.print({
         cluster: view.cluster,
         viewedFrom: view.viewedFrom,

@@ -1,8 +1,9 @@
 import { Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { durationFlag } from '../../cli/flags.js';
 import { document } from '../../cli/output/lines.js';
+import { changeTopology } from '../../cli/rebalance/plan-workflow.js';
 import { healingLines } from '../../cli/rebalance/render-plan-change.js';
-import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
 import { LIMITS } from '../../core/limits.js';
 import { checkHealAfter } from '../../core/rebalance/healing.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
@@ -10,7 +11,7 @@ import { jobOf } from '../../core/rebalance/topology-plan.js';
 const OFF = 'healing is off: a dead machine stays until an operator removes it';
 
 /** Shows or sets the automatic removal of dead machines. */
-export default class ClusterHeal extends TopologyCommand {
+export default class ClusterHeal extends ClientCommand {
   static override readonly summary = 'show or set the automatic removal of a dead machine';
 
   static override readonly description = `With --after, the cluster removes a machine whose nodes have all been down that long, and rebuilds their replicas by an ordinary plan. If the machine returns while data moves, the plan is cancelled. Afterwards, it can join only with empty data directories.
@@ -33,13 +34,15 @@ Healing is off until set. Without flags, the command says when it will act, or w
     }),
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterHeal);
     const afterMs = flags.after === undefined ? undefined : Math.ceil(flags.after);
     if (afterMs !== undefined) checkHealAfter(afterMs);
     const sets = flags.off || afterMs !== undefined;
     const { cluster, viewedFrom, healing, plan } = await this.withClient(flags, async (client) => {
-      if (sets) await this.change(await this.describe(client), { action: 'heal', afterMs });
+      if (sets) await changeTopology({ client }, { action: 'heal', afterMs });
       return await client.status();
     });
     if (afterMs !== undefined && afterMs < LIMITS.healSettleMs)

@@ -1,5 +1,6 @@
 import { Flags } from '@oclif/core';
-import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { carryOut, withPlan } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { fetchRing } from '../../cli/ring/fetch-ring.js';
 import { rebalanceOf } from '../../cli/ring/rebalance-view.js';
@@ -12,7 +13,7 @@ const DEFAULT_PERCENT = 5;
 const MAX_PERCENT = 100;
 
 /** Evens out ownership by moving vnodes. */
-export default class ClusterRebalance extends TopologyCommand {
+export default class ClusterRebalance extends ClientCommand {
   static override readonly summary = 'move vnodes to even out ownership';
 
   static override readonly description = `Adding and removing nodes can leave the ring uneven (see \`kv ring balance\`). This command reassigns as few vnodes as needed from the most loaded to the least loaded nodes in each rack. Tokens keep their positions, so little data moves. It does not even out racks of different sizes.
@@ -36,11 +37,13 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
     ...YES_FLAG,
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterRebalance);
     const within = percentOf(flags.within);
-    await this.withClient(flags, async (client, signal) => {
-      const snapshot = ringSnapshot(await fetchRing(client));
+    await withPlan(this, flags, async (session) => {
+      const snapshot = ringSnapshot(await fetchRing(session.client));
       if (snapshot.pending !== undefined)
         throw new KvError(
           'KV_PLAN_REFUSED',
@@ -57,16 +60,7 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
         });
         return;
       }
-      const request = {
-        change: { action: 'rebalance', moves } as const,
-        checks: flags.checks,
-        stage: flags.stage,
-        dryRun: flags['dry-run'],
-        detach: flags.detach,
-        isConfirmed: flags.yes,
-        confirm: () => this.askYes(flags.stage ? 'Stage this change' : 'Start this plan', flags),
-      };
-      await this.carryOut(await this.describe(client), request, signal);
+      await carryOut(session, { change: { action: 'rebalance', moves }, flags });
     });
   }
 }

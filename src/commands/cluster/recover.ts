@@ -1,15 +1,16 @@
 import { Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { confirmByName } from '../../cli/confirm.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import type { RenderOptions } from '../../cli/output/render-options.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
+import { changeTopology, withPlan } from '../../cli/rebalance/plan-workflow.js';
 import { NO_INPUT_FLAG } from '../../cli/rebalance/topology-flags.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { namesText } from '../../stdx/wording.js';
 
 /** Replaces the voters after a majority of them is permanently lost. */
-export default class ClusterRecover extends TopologyCommand {
+export default class ClusterRecover extends ClientCommand {
   static override readonly summary = 'choose new voters after permanently losing a majority';
 
   static override readonly description = `Without a voter majority, a cluster still serves data but cannot run plans or change namespaces. If you can restart the lost voters, do that instead.
@@ -40,23 +41,25 @@ Recovery is refused (exit 6) if a voter majority may still be alive. It is also 
     }),
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterRecover);
-    await this.withClient(flags, async (client) => {
-      const described = await this.describe(client);
+    await withPlan(this, flags, async (session) => {
+      const { client, described } = session;
       const change = { action: 'recover', isMinorityMeant: flags.minority } as const;
-      await this.change(described, change, { dryRun: true });
+      await changeTopology(session, change, { dryRun: true });
       const before = await client.status();
       const lost = lostVoters(before);
       const dryRun = flags['dry-run'];
       if (!dryRun) {
         await confirmByName({
-          name: described.described.cluster,
+          name: described.cluster,
           what: `This abandons ${lostText(before)}: metadata changes known only to them will be permanently lost.`,
           given: flags.confirm,
-          interactive: this.interactive(flags),
+          interactive: this.mayPrompt(flags),
         });
-        await this.change(described, change);
+        await changeTopology(session, change);
       }
       const after = dryRun ? before : await client.status();
       const voters = after.nodes.filter(({ voter }) => voter).map(({ name }) => name);

@@ -1,4 +1,6 @@
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
+import { EXIT } from '../../cli/errors/exit-codes.js';
 import { durationFlag } from '../../cli/flags.js';
 import { document } from '../../cli/output/lines.js';
 import { fewOf } from '../../cli/output/many-rows.js';
@@ -12,15 +14,15 @@ import {
   type RestartView,
 } from '../../cli/restart/rolling-restart.js';
 import { problemsText } from '../../cli/restart/stop-safety.js';
-import { OUTAGE_FLAG, SurveyCommand } from '../../cli/restart/with-cluster.js';
 import { takeSurvey } from '../../cli/restart/survey.js';
+import { OUTAGE_FLAG, withCluster } from '../../cli/restart/with-cluster.js';
 import { KvError } from '../../core/errors.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 
 const STEP_MS = { usual: 10 * 60_000, max: 24 * 3_600_000 };
 
 /** Restarts every node with the operator's command. */
-export default class ClusterRestart extends SurveyCommand {
+export default class ClusterRestart extends ClientCommand {
   static override readonly summary = 'restart all nodes with your command, keeping every quorum';
 
   static override readonly description = `For each node, host or rack, it waits until stopping is safe, runs COMMAND, and waits until the nodes are back and have received their hints. Safe steps go first. Nodes that are down are left out, with a warning.
@@ -62,7 +64,7 @@ The run stops at the first failure (exit 75) or timeout (124). Run it again, on 
     }),
   };
 
-  protected override readonly interrupted = 'run the command again to continue';
+  protected override unreadExit: number = EXIT.unread;
 
   async run(): Promise<void> {
     const command = this.argv.includes('--') ? this.argv.slice(this.argv.indexOf('--') + 1) : [];
@@ -72,7 +74,8 @@ The run stops at the first failure (exit 75) or timeout (124). Run it again, on 
     if (argv.length > 0 || (!dryRun && (command[0] ?? '') === ''))
       throw new KvError('KV_USAGE', 'give the command that restarts the nodes after --');
     if (timeoutMs > STEP_MS.max) throw new KvError('KV_USAGE', '--step-timeout: use at most 24h');
-    await this.withCluster(flags, timeoutMs, async (base) => {
+    const interrupted = 'run the command again to continue';
+    await withCluster(this, { flags, timeoutMs, interrupted }, async (base) => {
       const parts: RestartParts = {
         ...base,
         ...processHolder(),

@@ -1,8 +1,10 @@
-import { DC_ARG, DC_REMOVAL_FLAGS, DcRemovalCommand } from '../../cli/dc/remove-dc.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { DC_ARG, DC_REMOVAL_FLAGS } from '../../cli/dc/dc-flags.js';
 import { namespacesFlag } from '../../cli/dc/decision-flags.js';
+import { carryOut, withPlan } from '../../cli/rebalance/plan-workflow.js';
 
 /** Continues without a data centre that is permanently lost. */
-export default class DcAbandon extends DcRemovalCommand {
+export default class DcAbandon extends ClientCommand {
   static override readonly summary = 'continue without a data centre that is permanently lost';
 
   static override readonly description = `A partition looks the same as a loss. Confirm by other means that the data centre is off: if it still runs, it keeps accepting writes, and all of them are lost. The command is refused while any node sees one of its nodes alive; use \`kv dc retire\` then.
@@ -26,13 +28,15 @@ Once data moves, the plan cannot be cancelled, and the cluster refuses the aband
     ...DC_REMOVAL_FLAGS,
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(DcAbandon);
     const { dc } = args;
-    await this.removeDc(
-      flags,
-      { action: 'abandon-dc', dc, to: flags.to, lose: flags.lose },
-      `This abandons ${dc} for good, also if it is only cut off: data stored only there will be permanently lost.`,
+    const change = { action: 'abandon-dc', dc, to: flags.to, lose: flags.lose } as const;
+    const what = `This abandons ${dc} for good, also if it is only cut off: data stored only there will be permanently lost.`;
+    await withPlan(this, flags, (session) =>
+      carryOut(session, { change, flags, confirmation: { name: dc, what } }),
     );
   }
 }

@@ -1,10 +1,11 @@
-import { DC_ARG } from '../../cli/dc/remove-dc.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { DC_ARG } from '../../cli/dc/dc-flags.js';
 import { DECISION_FLAGS, DECISION_HINTS, decisionsIn } from '../../cli/dc/decision-flags.js';
-import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
+import { carryOut, withPlan } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 
 /** Adds the waiting nodes of a data centre, and decides which namespaces it stores. */
-export default class DcAdd extends TopologyCommand {
+export default class DcAdd extends ClientCommand {
   static override readonly summary = 'add a data centre, and choose the namespaces that it stores';
 
   static override readonly description = `First start all its nodes with --dc and --join, so that they are waiting to join. They join in one plan.
@@ -23,20 +24,17 @@ The command is safe to repeat: it watches its plan if that is still running. Run
 
   static override readonly flags = { ...DECISION_FLAGS, ...planFlags(), ...YES_FLAG };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(DcAdd);
-    await this.withClient(flags, async (client, signal) => {
-      const request = {
+    await withPlan(this, flags, (session) =>
+      carryOut(session, {
         change: { action: 'add-dc', dc: args.dc },
-        checks: flags.checks,
-        stage: false,
-        dryRun: flags['dry-run'],
-        detach: flags.detach,
+        flags,
         decisions: decisionsIn(flags),
         decisionHints: DECISION_HINTS,
-        confirm: () => this.askYes('Start this plan', flags),
-      } as const;
-      await this.carryOut(await this.describe(client), request, signal);
-    });
+      }),
+    );
   }
 }

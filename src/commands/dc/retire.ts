@@ -1,7 +1,9 @@
-import { DC_ARG, DC_REMOVAL_FLAGS, DcRemovalCommand } from '../../cli/dc/remove-dc.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { DC_ARG, DC_REMOVAL_FLAGS } from '../../cli/dc/dc-flags.js';
+import { carryOut, withPlan } from '../../cli/rebalance/plan-workflow.js';
 
 /** Takes a live data centre out of the cluster. */
-export default class DcRetire extends DcRemovalCommand {
+export default class DcRetire extends ClientCommand {
   static override readonly summary = 'retire a live data centre without losing a write';
 
   static override readonly description = `Move its clients first: local levels fail there once data moves. One plan then copies the writes that only this data centre has, moves its serial homes and votes, and takes it out of every namespace's replication. Its nodes exit, and you can delete their directories.
@@ -19,13 +21,15 @@ The command is safe to repeat: it watches its plan if that is still running. Ctr
 
   static override readonly flags = DC_REMOVAL_FLAGS;
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(DcRetire);
     const { dc } = args;
-    await this.removeDc(
-      flags,
-      { action: 'retire-dc', dc, to: flags.to },
-      `All nodes of ${dc} will hand over their data and leave. They cannot rejoin as the same nodes.`,
+    const change = { action: 'retire-dc', dc, to: flags.to } as const;
+    const what = `All nodes of ${dc} will hand over their data and leave. They cannot rejoin as the same nodes.`;
+    await withPlan(this, flags, (session) =>
+      carryOut(session, { change, flags, confirmation: { name: dc, what } }),
     );
   }
 }

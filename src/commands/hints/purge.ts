@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { confirmByName, hasUser } from '../../cli/confirm.js';
+import { confirmByName } from '../../cli/confirm.js';
 import { actOnHints, hintsFor, HOLDER_FLAG } from '../../cli/hints/hint-actions.js';
 import { formatSize } from '../../stdx/size.js';
 
@@ -45,7 +45,7 @@ export default class HintsPurge extends ClientCommand {
         `${count === 1 ? '1 hint' : `${count} hints`}${size}${where} for ${args.node} will be deleted: the node will lack these writes until it is repaired. ` +
         'Writes acknowledged only by a hint (level any) will be permanently lost.',
       given: flags.confirm,
-      interactive: hasUser() && !flags['no-input'] && !this.wantsJson,
+      interactive: this.mayPrompt(flags),
     });
     await actOnHints(this, 'purge', { flags, target: args.node });
   }

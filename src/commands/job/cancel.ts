@@ -1,12 +1,14 @@
-import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-actions.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { JOB_ARG, printedEnded } from '../../cli/rebalance/job-actions.js';
 import { endedOfJob, interruptedOfJob, planOfJob } from '../../cli/rebalance/plan-job.js';
 import { changesText } from '../../cli/rebalance/plan-text.js';
+import { askYes, changeTopology, printEnd } from '../../cli/rebalance/plan-workflow.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import type { KvClient } from '../../client/client.js';
 import type { PlanSummary, PlanView } from '../../core/rebalance/topology-views.js';
 
 /** Cancels a plan. */
-export default class JobCancel extends JobCommand {
+export default class JobCancel extends ClientCommand {
   static override readonly summary = 'cancel a plan and leave the ring unchanged';
 
   static override readonly description = `Leaving nodes stay in the cluster. Joining nodes must start again with an empty directory, because the records they have received may be stale by then.
@@ -26,6 +28,8 @@ A plan that forgets nodes can be cancelled only in step prepare, because later w
 
   static override readonly flags = { ...NO_INPUT_FLAG, ...YES_FLAG };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(JobCancel);
     await this.withClient(flags, async (client) => {
@@ -33,20 +37,15 @@ A plan that forgets nodes can be cancelled only in step prepare, because later w
       if (shown === undefined) return;
       // Do not ask for a confirmation that would then be refused.
       if (shown.isFinal === true)
-        await this.change(
-          await this.describe(client),
-          { action: 'cancel', plan: shown.id },
-          { dryRun: true },
-        );
-      await this.askYes(`Cancel ${args.job} (${changesText(shown.changes)})`, flags);
+        await changeTopology({ client }, { action: 'cancel', plan: shown.id }, { dryRun: true });
+      await askYes(this, `Cancel ${args.job} (${changesText(shown.changes)})`, flags);
       // The plan may have finished during the prompt.
       const plan = await this.#toCancel(client, args.job);
       if (plan === undefined) return;
-      const described = await this.describe(client);
-      const view = await this.change(described, { action: 'cancel', plan: plan.id });
+      const view = await changeTopology({ client }, { action: 'cancel', plan: plan.id });
       const { cluster, viewedFrom, epoch } = view;
       const ended = { job: args.job, changes: plan.changes, cluster, viewedFrom, epoch };
-      await this.printEnd({ ...ended, end: 'cancelled' }, 0);
+      await printEnd(this, { ...ended, end: 'cancelled' }, 0);
     });
   }
 
@@ -62,7 +61,7 @@ A plan that forgets nodes can be cancelled only in step prepare, because later w
     const view = await client.askAny((node, ms) => node.topology(ms));
     if (endedOfJob(view, job)?.end !== 'cancelled')
       return interruptedOfJob(view, job) ?? planOfJob(view, job);
-    await this.printedEnded(view, job, false);
+    await printedEnded(this, view, { job });
     return undefined;
   }
 }

@@ -1,7 +1,9 @@
-import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-actions.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { JOB_ARG, pauseOrResume } from '../../cli/rebalance/job-actions.js';
+import { withPlan } from '../../cli/rebalance/plan-workflow.js';
 
 /** Pauses a plan. */
-export default class JobPause extends JobCommand {
+export default class JobPause extends ClientCommand {
   static override readonly summary = 'pause a plan; no data moves until you resume it';
 
   static override readonly description =
@@ -11,8 +13,10 @@ export default class JobPause extends JobCommand {
 
   static override readonly args = JOB_ARG;
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(JobPause);
-    await this.withClient(flags, (client) => this.turn(client, args.job, 'pause'));
+    await withPlan(this, flags, (session) => pauseOrResume(session, args.job, 'pause'));
   }
 }

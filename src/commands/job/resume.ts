@@ -1,7 +1,9 @@
-import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-actions.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { JOB_ARG, pauseOrResume } from '../../cli/rebalance/job-actions.js';
+import { withPlan } from '../../cli/rebalance/plan-workflow.js';
 
 /** Resumes a plan. */
-export default class JobResume extends JobCommand {
+export default class JobResume extends ClientCommand {
   static override readonly summary = 'resume a paused plan';
 
   static override readonly description = 'The plan continues from where it was paused.';
@@ -10,8 +12,10 @@ export default class JobResume extends JobCommand {
 
   static override readonly args = JOB_ARG;
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(JobResume);
-    await this.withClient(flags, (client) => this.turn(client, args.job, 'resume'));
+    await withPlan(this, flags, (session) => pauseOrResume(session, args.job, 'resume'));
   }
 }

@@ -1,10 +1,11 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { EXIT } from '../../cli/errors/exit-codes.js';
-import { JOB_ARG, JobCommand } from '../../cli/rebalance/job-actions.js';
+import { JOB_ARG, printedEnded } from '../../cli/rebalance/job-actions.js';
 import { interruptedOfJob, planOfJob } from '../../cli/rebalance/plan-job.js';
+import { watchPlan, withPlan } from '../../cli/rebalance/plan-workflow.js';
 
 /** Watches a plan until it finishes. */
-export default class JobWatch extends JobCommand {
-  protected override readonly writes = false;
+export default class JobWatch extends ClientCommand {
   protected override readonly follows = true;
   protected override unreadExit = EXIT.unread;
 
@@ -22,11 +23,11 @@ export default class JobWatch extends JobCommand {
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(JobWatch);
-    await this.withClient(flags, async (client, signal) => {
-      const view = await client.askAny((node, ms) => node.topology(ms));
-      if (await this.printedEnded(view, args.job, true)) return;
+    await withPlan(this, flags, async (session) => {
+      const view = await session.client.askAny((node, ms) => node.topology(ms));
+      if (await printedEnded(this, view, { job: args.job, exits: true })) return;
       const plan = interruptedOfJob(view, args.job) ?? planOfJob(view, args.job);
-      await this.follow(await this.describe(client), plan, signal);
+      await watchPlan(session, plan);
     });
   }
 }

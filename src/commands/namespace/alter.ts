@@ -1,8 +1,8 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
-import type { ConnectionFlags } from '../../cli/client-command.js';
+import { ClientCommand, type ConnectionFlags } from '../../cli/client-command.js';
 import { ACCEPT_LINK_FLAG, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { describedEndpoint } from '../../cli/member-caller.js';
-import { NamespaceCommand } from '../../cli/namespace/change-namespace.js';
+import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
 import {
   COMPRESSION_FLAG,
   DEFAULT_LEVEL_FLAG,
@@ -13,7 +13,7 @@ import {
   replicationNow,
 } from '../../cli/namespace/namespace-flags.js';
 import { countsText } from '../../cli/namespace/render-namespaces.js';
-import type { Described } from '../../cli/rebalance/plan-workflow.js';
+import { carryOut, withPlan, type PlanSession } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
@@ -57,7 +57,7 @@ const REPLICATION_FLAGS = {
 type ReplicationFlags = ConnectionFlags & Interfaces.InferredFlags<typeof REPLICATION_FLAGS>;
 
 /** Changes the defaults, the limits or the replication of a namespace. */
-export default class NamespaceAlter extends NamespaceCommand {
+export default class NamespaceAlter extends ClientCommand {
   static override readonly summary = "change a namespace's defaults, limits or replication";
 
   static override readonly description = `Existing values keep the TTL they were written with. They follow a change of compression when garbage collection or \`kv compact\` moves them.
@@ -93,6 +93,8 @@ If the default level would come to depend on the link between data centres, add 
     ...REPLICATION_FLAGS,
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NamespaceAlter);
     if ((flags.replication ?? flags.home) !== undefined) {
@@ -112,7 +114,7 @@ If the default level would come to depend on the link between data centres, add 
         hints: ['kv help namespace alter'],
       });
     const changed = await this.withClient(flags, (client) =>
-      this.changeNamespace(client, () => ({
+      changeNamespace(client, () => ({
         action: 'alter',
         name: args.name,
         defaultTtlMs,
@@ -122,38 +124,31 @@ If the default level would come to depend on the link between data centres, add 
         compression,
       })),
     );
-    await this.printChanged(changed, 'altered');
+    await printChanged(this, changed, 'altered');
   }
 
   async #replicate(namespace: string, flags: ReplicationFlags): Promise<void> {
-    await this.withClient(flags, async (client, signal) => {
-      const described = await this.describe(client);
+    await withPlan(this, flags, async (session) => {
       const { home } = flags;
-      const { replication, isUnchanged } = await this.#target(described, namespace, flags);
+      const { replication, isUnchanged } = await this.#target(session, namespace, flags);
       const copyLocal = flags['local-level'] ? [namespace] : undefined;
       if (isUnchanged && copyLocal === undefined) {
         const andHome = home === undefined ? '' : ` and home ${home}`;
         await this.print({
-          cluster: described.described.cluster,
-          viewedFrom: described.described.name,
+          cluster: session.described.cluster,
+          viewedFrom: session.described.name,
           result: { changed: false, namespace, replication, home },
           text: () =>
             `${namespace} already has replication ${countsText(replication)}${andHome}: nothing was changed\n`,
         });
         return;
       }
-      const request = {
+      await carryOut(session, {
         change: { action: 'replicate', namespace, replication, home },
-        checks: flags.checks,
-        stage: flags.stage,
-        dryRun: flags['dry-run'],
-        detach: flags.detach,
+        flags,
         decisions: decisionsIn({ 'accept-link': flags['accept-link'], 'copy-local': copyLocal }),
         decisionHints: ['--local-level', '--accept-link'],
-        isConfirmed: flags.yes,
-        confirm: () => this.askYes(flags.stage ? 'Stage this change' : 'Start this plan', flags),
-      } as const;
-      await this.carryOut(described, request, signal);
+      });
     });
   }
 
@@ -162,7 +157,7 @@ If the default level would come to depend on the link between data centres, add 
    * @throws KvError KV_NAMESPACE_UNKNOWN, KV_WRONG_MODE, KV_PLAN_REFUSED
    */
   async #target(
-    { client, described }: Described,
+    { client, described }: PlanSession,
     name: string,
     { replication: choice, home, yes, 'dry-run': isDryRun }: ReplicationFlags,
   ): Promise<{

@@ -1,5 +1,6 @@
 import { Args, Flags } from '@oclif/core';
-import { NamespaceCommand } from '../../cli/namespace/change-namespace.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
 import {
   COMPRESSION_FLAG,
   DEFAULT_LEVEL_FLAG,
@@ -12,7 +13,7 @@ import { KvError } from '../../core/errors.js';
 import { defaultLevelOf, parseMode } from '../../core/mode-rules.js';
 
 /** Creates a namespace. */
-export default class NamespaceCreate extends NamespaceCommand {
+export default class NamespaceCreate extends ClientCommand {
   static override readonly summary = 'create a namespace: a set of keys with its own replication';
 
   static override readonly description = `You can use the namespace immediately with -n NAME. The same key has a separate value in each namespace. To change replication, defaults or limits later, use \`kv namespace alter\`.
@@ -52,6 +53,8 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
     ...COMPRESSION_FLAG,
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NamespaceCreate);
     const { replication: choice, home } = flags;
@@ -59,7 +62,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
     if (home !== undefined && mode !== 'serial')
       throw new KvError('KV_USAGE', '--home needs --mode serial');
     const changed = await this.withClient(flags, (client) =>
-      this.changeNamespace(client, (described) => ({
+      changeNamespace(client, (described) => ({
         action: 'create',
         namespace: {
           name: args.name,
@@ -74,6 +77,6 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
         },
       })),
     );
-    await this.printChanged(changed, 'created');
+    await printChanged(this, changed, 'created');
   }
 }

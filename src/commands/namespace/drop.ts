@@ -1,10 +1,11 @@
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { confirmByName } from '../../cli/confirm.js';
-import { NamespaceCommand } from '../../cli/namespace/change-namespace.js';
+import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 
 /** Deletes a namespace and its keys. */
-export default class NamespaceDrop extends NamespaceCommand {
+export default class NamespaceDrop extends ClientCommand {
   static override readonly summary = 'delete a namespace and all its keys';
 
   static override readonly description = `The keys disappear immediately, and nodes reclaim the space in the background. This cannot be undone: a new namespace with the same name starts empty.`;
@@ -26,6 +27,8 @@ export default class NamespaceDrop extends NamespaceCommand {
     'no-input': Flags.boolean({ summary: 'never prompt' }),
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NamespaceDrop);
     const { name } = args;
@@ -39,11 +42,11 @@ export default class NamespaceDrop extends NamespaceCommand {
       name,
       what: `This permanently deletes all keys in namespace ${name} from all nodes.`,
       given: flags.confirm,
-      interactive: this.interactive(flags),
+      interactive: this.mayPrompt(flags),
     });
     const changed = await this.withClient(flags, (client) =>
-      this.changeNamespace(client, () => ({ action: 'drop', name })),
+      changeNamespace(client, () => ({ action: 'drop', name })),
     );
-    await this.printChanged(changed, 'dropped');
+    await printChanged(this, changed, 'dropped');
   }
 }

@@ -1,8 +1,9 @@
-import { DrainCommand } from '../../cli/node/drain-nodes.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { setDrained } from '../../cli/node/drain-nodes.js';
 import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node/node-target.js';
 
 /** Moves a node's clients to other nodes. */
-export default class NodeDrain extends DrainCommand {
+export default class NodeDrain extends ClientCommand {
   static override readonly summary = 'move clients off a node before you stop it';
 
   static override readonly description =
@@ -17,8 +18,10 @@ export default class NodeDrain extends DrainCommand {
 
   static override readonly flags = HOST_FLAG;
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeDrain);
-    await this.turn(true, flags, targetOf(args.node, flags.host));
+    await setDrained(this, targetOf(args.node, flags.host), { drained: true, flags });
   }
 }

@@ -1,13 +1,14 @@
 import { Args } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { DECISION_FLAGS, DECISION_HINTS, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { HOST_FLAG, namesOnHost, targetOf } from '../../cli/node/node-target.js';
 import { joinProgress } from '../../cli/rebalance/join-progress.js';
-import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
+import { carryOut, repeatPlan, withPlan } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { namesText } from '../../stdx/wording.js';
 
 /** Admits the nodes that are waiting to join. */
-export default class NodeJoin extends TopologyCommand {
+export default class NodeJoin extends ClientCommand {
   static override readonly summary = 'admit waiting nodes and move their share of the data to them';
 
   static override readonly description = `First start each node with \`kv node start --join HOST:PORT\`. This command shows what would move, asks for confirmation, then starts and watches the plan. It is safe to repeat.
@@ -32,30 +33,27 @@ Ctrl-C detaches; the plan continues.`;
 
   static override readonly flags = { ...HOST_FLAG, ...planFlags(), ...YES_FLAG, ...DECISION_FLAGS };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeJoin);
     const target = targetOf(args.node?.[0], flags.host);
-    await this.withClient(flags, async (client, signal) => {
+    await withPlan(this, flags, async (session) => {
+      const { client, described } = session;
       const view = await client.askAny((node, ms) => node.topology(ms));
-      const cluster = await this.describe(client);
       const names =
-        'host' in target ? namesOnHost(cluster.described, target.host) : [...new Set(args.node)];
-      const repeats = joinProgress(names, view, cluster.described);
+        'host' in target ? namesOnHost(described, target.host) : [...new Set(args.node)];
+      const repeats = joinProgress(names, view, described);
       const request = {
         change: { action: 'commit' },
-        checks: flags.checks,
-        stage: false,
-        dryRun: flags['dry-run'],
-        detach: flags.detach,
+        flags,
         decisions: decisionsIn(flags),
         decisionHints: DECISION_HINTS,
         expected: view.staged.map(({ text }) => text),
         already: `${namesText(names)} ${names.length === 1 ? 'has' : 'have'} already joined`,
-        isConfirmed: flags.yes,
-        confirm: () => this.askYes('Start this plan', flags),
       } as const;
-      if (repeats === undefined) await this.carryOut(cluster, request, signal);
-      else await this.repeat(cluster, { view: { ...view, repeats }, request }, signal);
+      if (repeats === undefined) await carryOut(session, request);
+      else await repeatPlan(session, { ...view, repeats }, request);
     });
   }
 }

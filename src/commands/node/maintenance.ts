@@ -1,16 +1,17 @@
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { HOST_FLAG, hostText, namesOnHost, nodeArg, targetOf } from '../../cli/node/node-target.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import type { RenderOptions } from '../../cli/output/render-options.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
+import { changeTopology, withPlan } from '../../cli/rebalance/plan-workflow.js';
 import { stopWarnings } from '../../cli/restart/stop-safety.js';
 import { KvError } from '../../core/errors.js';
 
 const STATES = ['on', 'off'];
 
 /** Turns a node's maintenance mode on or off. */
-export default class NodeMaintenance extends TopologyCommand {
+export default class NodeMaintenance extends ClientCommand {
   static override readonly summary = 'turn maintenance mode on or off for a node or a machine';
 
   static override readonly description = `A node in maintenance accepts no clients, even after a restart. Its downtime raises no alarm: the status shows KV_NODE_MAINTENANCE instead of KV_NODE_DOWN. It serves as a replica while it is up, and catches up on missed writes as usual. The mode persists until you set it to \`off\`.
@@ -42,6 +43,8 @@ The command is refused (exit 6) if any range would lose quorum without the node,
     })(),
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeMaintenance);
     // Without a node name, the parser takes the state for one.
@@ -53,12 +56,11 @@ The command is refused (exit 6) if any range would lose quorum without the node,
       });
     const target = targetOf(node, flags.host);
     const on = state === 'on';
-    const { view, nodes, warnings } = await this.withClient(flags, async (client) => {
-      const described = await this.describe(client);
-      const names =
-        'host' in target ? namesOnHost(described.described, target.host) : [target.node];
+    const { view, nodes, warnings } = await withPlan(this, flags, async (session) => {
+      const { client, described } = session;
+      const names = 'host' in target ? namesOnHost(described, target.host) : [target.node];
       const change = { action: on ? 'maintain' : 'serve', ...target } as const;
-      const changed = await this.change(described, change, { checks: flags.checks });
+      const changed = await changeTopology(session, change, { checks: flags.checks });
       return { nodes: names, view: changed, warnings: on ? await stopWarnings(client, names) : [] };
     });
     const [subject, words] =

@@ -1,11 +1,12 @@
 import { Args } from '@oclif/core';
-import { TopologyCommand, topologyResult } from '../../cli/rebalance/plan-workflow.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { changeTopology, topologyResult } from '../../cli/rebalance/plan-workflow.js';
 import { KvError } from '../../core/errors.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';
 
 /** Cancels a node's staged departure. */
-export default class NodeRecommission extends TopologyCommand {
+export default class NodeRecommission extends ClientCommand {
   static override readonly summary = 'keep a node that is staged to leave';
 
   static override readonly description =
@@ -17,13 +18,14 @@ export default class NodeRecommission extends TopologyCommand {
     node: Args.string({ description: 'node name', ignoreStdin: true, required: true }),
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeRecommission);
     const { node } = args;
     await this.withClient(flags, async (client) => {
-      const described = await this.describe(client);
       checkStaged(await client.askAny((one, ms) => one.topology(ms)), node);
-      const view = await this.change(described, { action: 'discard', node });
+      const view = await changeTopology({ client }, { action: 'discard', node });
       await this.print({
         cluster: view.cluster,
         viewedFrom: view.viewedFrom,

@@ -1,9 +1,10 @@
+import { ClientCommand } from '../../cli/client-command.js';
 import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node/node-target.js';
-import { NodeChangeCommand } from '../../cli/rebalance/change-node.js';
+import { changeNode } from '../../cli/rebalance/change-node.js';
 import { FORGET_FLAG, FORGET_TEXT, NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
 
 /** Takes a dead node out of the ring. */
-export default class NodeRemove extends NodeChangeCommand {
+export default class NodeRemove extends ClientCommand {
   static override readonly summary = 'remove a dead node and rebuild its replicas elsewhere';
 
   static override readonly description = `Streams the node's ranges from their remaining owners. The command is refused if the node is alive; use \`kv node decommission\` instead. With --host, all nodes of a dead machine are removed in one plan.
@@ -31,20 +32,17 @@ A removed node can never rejoin: its peers reject it. To give its ranges to a ne
     ...FORGET_FLAG,
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeRemove);
     const target = targetOf(args.node, flags.host);
-    if (flags.forget) {
-      await this.changeNode(flags, {
-        change: { action: 'forget', ...target },
-        what: (subject) => `This forgets ${subject}: data stored only on it${FORGET_TEXT}`,
-      });
-      return;
-    }
-    await this.changeNode(flags, {
-      change: { action: 'remove', ...target },
+    await changeNode(this, flags, {
+      change: { action: flags.forget ? 'forget' : 'remove', ...target },
       what: (subject) =>
-        `This permanently removes ${subject}: data stored only on it will be lost.`,
+        flags.forget
+          ? `This forgets ${subject}: data stored only on it${FORGET_TEXT}`
+          : `This permanently removes ${subject}: data stored only on it will be lost.`,
     });
   }
 }

@@ -1,10 +1,11 @@
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { DECISION_FLAGS } from '../../cli/dc/decision-flags.js';
-import { NodeChangeCommand } from '../../cli/rebalance/change-node.js';
+import { changeNode } from '../../cli/rebalance/change-node.js';
 import { FORGET_FLAG, FORGET_TEXT, NODE_CHANGE_FLAGS } from '../../cli/rebalance/topology-flags.js';
 
 /** Replaces a dead node. */
-export default class NodeReplace extends NodeChangeCommand {
+export default class NodeReplace extends ClientCommand {
   static override readonly summary = 'replace a dead node with a new one';
 
   static override readonly description = `First start the new node with --join, so that it is waiting to join. It takes over exactly the dead node's ranges and streams them from their other owners.
@@ -43,13 +44,15 @@ The dead node can never rejoin: its peers reject it.`;
     ...DECISION_FLAGS,
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeReplace);
     const { node } = args;
     const by = flags.with;
     const [fresh, old, there] =
       by === node ? [`The new ${by}`, 'the old one', 'there'] : [by, node, `on ${node}`];
-    await this.changeNode(flags, {
+    await changeNode(this, flags, {
       change: { action: 'replace', node, by, ...(flags.forget && { isForgotten: true }) },
       what: () =>
         `${fresh} will permanently replace ${old}: data stored only ${there}${flags.forget ? FORGET_TEXT : ' will be lost.'}`,

@@ -1,8 +1,9 @@
-import { DrainCommand } from '../../cli/node/drain-nodes.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { setDrained } from '../../cli/node/drain-nodes.js';
 import { HOST_FLAG, nodeArg, targetOf } from '../../cli/node/node-target.js';
 
 /** Lets a drained node accept clients again. */
-export default class NodeResume extends DrainCommand {
+export default class NodeResume extends ClientCommand {
   static override readonly summary = 'let a drained node accept clients again';
 
   static override readonly examples = [
@@ -14,8 +15,10 @@ export default class NodeResume extends DrainCommand {
 
   static override readonly flags = HOST_FLAG;
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeResume);
-    await this.turn(false, flags, targetOf(args.node, flags.host));
+    await setDrained(this, targetOf(args.node, flags.host), { drained: false, flags });
   }
 }

@@ -1,4 +1,5 @@
 import { Args, Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { nodesNamed } from '../../cli/each-node.js';
 import { EXIT, ExitWith } from '../../cli/errors/exit-codes.js';
 import { FILTER_FLAGS, filteredStatus } from '../../cli/node/node-filter.js';
@@ -6,8 +7,8 @@ import { document } from '../../cli/output/lines.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { namesOf } from '../../cli/restart/restart-steps.js';
 import { problemsText, stopCheck, type StopProblem } from '../../cli/restart/stop-safety.js';
-import { OUTAGE_FLAG, SurveyCommand } from '../../cli/restart/with-cluster.js';
 import { takeSurvey, waitFor, type Survey } from '../../cli/restart/survey.js';
+import { OUTAGE_FLAG, withCluster } from '../../cli/restart/with-cluster.js';
 import { ERRORS, KvError } from '../../core/errors.js';
 import { namesText } from '../../stdx/wording.js';
 
@@ -22,7 +23,7 @@ interface Verdict {
 }
 
 /** Says whether nodes can stop without the loss of a quorum. */
-export default class NodeSafeToStop extends SurveyCommand {
+export default class NodeSafeToStop extends ClientCommand {
   static override readonly summary = 'check that nodes can stop without the loss of a quorum';
 
   static override readonly description = `Checks the voters, and the nodes' ranges in every namespace and data centre. It does not count on another node that any peer doubts, or that is not ready, full, recovering, drained, in maintenance or being restarted. It changes and reserves nothing.
@@ -49,6 +50,8 @@ Exits with 0 if stopping is safe, 5 if it is not safe now, and 6 if waiting cann
     ...OUTAGE_FLAG,
   };
 
+  protected override unreadExit: number = EXIT.unread;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeSafeToStop);
     const names = args.node ?? [];
@@ -64,24 +67,28 @@ Exits with 0 if stopping is safe, 5 if it is not safe now, and 6 if waiting cann
       return { safe, permanent, nodes: namesOf(nodes), problems };
     };
     const connection = { ...flags, timeout: flags.wait ? undefined : flags.timeout };
-    await this.withCluster(connection, flags.timeout ?? WAIT_MS, async (parts) => {
-      let survey = await takeSurvey(parts.cluster);
-      let result = judge(survey);
-      const isFinal = (): boolean => result.safe || result.permanent;
-      if (flags.wait && !isFinal())
-        await waitFor(parts, async () => {
-          result = judge((survey = await takeSurvey(parts.cluster)));
-          return isFinal() ? result : problemsText(result.problems);
-        }).catch((error: unknown) => {
-          if (!(error instanceof ExitWith)) throw error;
-          return parts.note(error.message);
-        });
-      const notNow = flags.wait ? EXIT.deadline : EXIT.belowHealth;
-      const unsafe = result.permanent ? ERRORS.KV_RESTART_REFUSED.exit : notNow;
-      const { cluster, viewedFrom } = survey.status;
-      const exit = result.safe ? undefined : unsafe;
-      await this.print({ cluster, viewedFrom, result, exit, text: () => textOf(result) });
-    });
+    await withCluster(
+      this,
+      { flags: connection, timeoutMs: flags.timeout ?? WAIT_MS },
+      async (parts) => {
+        let survey = await takeSurvey(parts.cluster);
+        let result = judge(survey);
+        const isFinal = (): boolean => result.safe || result.permanent;
+        if (flags.wait && !isFinal())
+          await waitFor(parts, async () => {
+            result = judge((survey = await takeSurvey(parts.cluster)));
+            return isFinal() ? result : problemsText(result.problems);
+          }).catch((error: unknown) => {
+            if (!(error instanceof ExitWith)) throw error;
+            return parts.note(error.message);
+          });
+        const notNow = flags.wait ? EXIT.deadline : EXIT.belowHealth;
+        const unsafe = result.permanent ? ERRORS.KV_RESTART_REFUSED.exit : notNow;
+        const { cluster, viewedFrom } = survey.status;
+        const exit = result.safe ? undefined : unsafe;
+        await this.print({ cluster, viewedFrom, result, exit, text: () => textOf(result) });
+      },
+    );
   }
 }
 

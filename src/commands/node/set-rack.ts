@@ -1,5 +1,6 @@
 import { Args, Flags } from '@oclif/core';
-import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { carryOut, withPlan } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
@@ -8,7 +9,7 @@ import type { NodeView } from '../../core/views/node-views.js';
 import { namesText } from '../../stdx/wording.js';
 
 /** Changes the racks of nodes that hold data. */
-export default class NodeSetRack extends TopologyCommand {
+export default class NodeSetRack extends ClientCommand {
   static override readonly summary = 'put nodes in other racks, and move replicas to match';
 
   static override readonly description = `Once a cluster holds data, a node's --rack no longer changes its rack. This command does: it shows the plan, asks for confirmation, then starts and watches it. Nodes keep serving and need no restart. Ctrl-C detaches.
@@ -37,14 +38,16 @@ Change all nodes in one plan: replicas spread over racks, so a node that is alon
     ...YES_FLAG,
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeSetRack);
-    const { checks, stage, detach, 'dry-run': dryRun, yes: isConfirmed } = flags;
+    const dryRun = flags['dry-run'];
     const given = racksIn(args.change ?? []);
     if (flags['as-started'] ? given.size > 0 : given.size === 0)
       throw new KvError('KV_USAGE', 'give either NODE=RACK, such as n1=zone-a, or --as-started');
-    await this.withClient(flags, async (client, signal) => {
-      const { cluster, viewedFrom, nodes, plan, staged } = await client.askAny((one, ms) =>
+    await withPlan(this, flags, async (session) => {
+      const { cluster, viewedFrom, nodes, plan, staged } = await session.client.askAny((one, ms) =>
         one.status(ms),
       );
       const owners = nodes.filter(({ membership }) => membership === 'normal');
@@ -61,10 +64,7 @@ Change all nodes in one plan: replicas spread over racks, so a node that is alon
         return;
       }
       const change = { action: 'set-racks', racks: Object.fromEntries(moves) } as const;
-      const confirm = (): Promise<void> =>
-        this.askYes(stage ? 'Stage this change' : 'Start this plan', flags);
-      const request = { change, checks, stage, dryRun, detach, isConfirmed, confirm };
-      await this.carryOut(await this.describe(client), request, signal);
+      await carryOut(session, { change, flags });
     });
   }
 }

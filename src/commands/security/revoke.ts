@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { confirmByName, hasUser } from '../../cli/confirm.js';
+import { confirmByName } from '../../cli/confirm.js';
 import type { RenderOptions } from '../../cli/output/render-options.js';
 import { renderRevoked, renderRouterRevoked } from '../../cli/security/render-security.js';
 import { sendSecurityChange } from '../../cli/security/security-change.js';
@@ -59,7 +59,7 @@ A router is named as in its certificate. Nodes refuse it and its clients at once
         name,
         what: isRouter ? effectOnRouter(name, absent) : effectOnNode(name, member),
         given: flags.confirm,
-        interactive: hasUser() && !flags['no-input'] && !this.wantsJson,
+        interactive: this.mayPrompt(flags),
       });
       const { epoch } = await sendSecurityChange(client, (calls, ms) =>
         calls[isRouter ? 'revokeRouter' : 'revokeNode'](name, ms, Date.now()),

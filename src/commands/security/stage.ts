@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { confirmYes, hasUser } from '../../cli/confirm.js';
+import { confirmYes } from '../../cli/confirm.js';
 import { anonymousLines, renderStageChange } from '../../cli/security/render-security.js';
 import { sendSecurityChange, unconfirmed } from '../../cli/security/security-change.js';
 import { SECURITY_STAGES, type SecurityStage } from '../../core/security/security-state.js';
@@ -69,7 +69,7 @@ Connect over TLS as an admin. Before each step forward, every node dials every o
         await confirmYes({
           what,
           given: flags.yes,
-          interactive: hasUser() && !flags['no-input'] && !this.wantsJson,
+          interactive: this.mayPrompt(flags),
         });
       if (!dryRun)
         for (const next of new Set([first, stage])) changed = await step({ stage: next, dryRun });

@@ -1,7 +1,8 @@
 import { Args } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
 import { streamsFacts } from '../../cli/output/results.js';
+import { changeTopology } from '../../cli/rebalance/plan-workflow.js';
 import { limitText, streamRows } from '../../cli/rebalance/render-streams.js';
-import { TopologyCommand } from '../../cli/rebalance/plan-workflow.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { formatSize, parseSize } from '../../stdx/size.js';
@@ -10,7 +11,7 @@ import { formatSize, parseSize } from '../../stdx/size.js';
 const DEFAULT_ARGUMENT = 'default';
 
 /** Shows or sets the streaming rate limit. */
-export default class StreamLimit extends TopologyCommand {
+export default class StreamLimit extends ClientCommand {
   static override readonly summary = 'show or set the streaming rate limit for ring changes';
 
   static override readonly description = `The limit is in bytes per second per receiving node, and several nodes can receive in parallel. A new limit applies immediately to the whole cluster and persists until you change it. A slow node receives less than the limit.
@@ -30,15 +31,20 @@ Without RATE, prints the current limit. \`${DEFAULT_ARGUMENT}\` is ${formatSize(
     }),
   };
 
+  protected override readonly writes = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(StreamLimit);
     const rate = args.rate === undefined ? undefined : rateIn(args.rate);
     const view = await this.withClient(flags, async (client) => {
       if (rate !== undefined)
-        await this.change(await this.describe(client), {
-          action: 'limit',
-          bytesPerSecond: rate === DEFAULT_ARGUMENT ? undefined : rate,
-        });
+        await changeTopology(
+          { client },
+          {
+            action: 'limit',
+            bytesPerSecond: rate === DEFAULT_ARGUMENT ? undefined : rate,
+          },
+        );
       return await client.status();
     });
     await this.print({

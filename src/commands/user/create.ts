@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand, type ConnectionFlags } from '../../cli/client-command.js';
-import { promptOnTerminal, hasUser } from '../../cli/confirm.js';
+import { promptOnTerminal } from '../../cli/confirm.js';
 import type { GivenFlags } from '../../cli/errors/advice.js';
 import { pathFlag } from '../../cli/flags.js';
 import { describedEndpoint } from '../../cli/member-caller.js';
@@ -89,7 +89,7 @@ export default class UserCreate extends ClientCommand {
     const { namespaces } = await this.withClient(flags, (client) => client.namespaces());
     const names = namespaces.map(({ name }) => name);
     const missing = [...new Set(wanted)].filter((name) => !names.includes(name));
-    const interactive = hasUser() && !flags['no-input'] && !this.wantsJson;
+    const interactive = this.mayPrompt(flags);
     for (const name of missing) {
       const error = unknownNamespace(names, name);
       if (!interactive) throw error;
