@@ -24,6 +24,7 @@ const SECTIONS_NOT_RUN: Readonly<Record<string, string>> = {
   'docs/incidents.md#a-node-has-lost-its-volume': 'in-place.test.ts runs it',
   'docs/incidents.md#most-voters-are-lost': 'needs dead nodes',
   'docs/incidents.md#most-owners-of-a-range-are-lost': 'needs dead nodes',
+  'docs/incidents.md#nodes-were-restored-from-snapshots': 'needs dead nodes',
   'docs/operations.md#removing-nodes': 'needs five nodes',
   'docs/security.md#set-up-a-new-cluster': 'needs other machines',
   'docs/security.md#secure-a-running-cluster': 'needs other machines',
