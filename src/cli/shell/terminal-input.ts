@@ -2,7 +2,7 @@ import { StringDecoder } from 'node:string_decoder';
 import type { Readable } from 'node:stream';
 
 /** Text to insert, a key that edits the line, or a key whose meaning the editor decides. */
-export type InputPiece =
+type InputPiece =
   | { readonly kind: 'text' | 'key'; readonly text: string }
   | { readonly kind: 'enter' | 'tab'; readonly text?: undefined };
 
