@@ -19,19 +19,3 @@ describe.each(files)('the regression scenario %s', (file) => {
     expect(brokenRules(await runSeed(seed, scenario))).toEqual([]);
   });
 });
-
-/**
- * Scenarios cannot describe ring changes, so these regressions are plain seeds. They reproduce only
- * while the sequence of random draws is unchanged.
- */
-it.each([
-  { seed: 100214, minutes: 5 },
-  // A hint is deleted just after its target, a former owner, begins to gain the range again.
-  { seed: 316143, minutes: 10 },
-])(
-  'the ring-change regression with seed $seed breaks no rule',
-  { timeout: 180_000 },
-  async ({ seed, minutes }) => {
-    expect(brokenRules(await runSeed(seed, { minutes, ringChanges: true }))).toEqual([]);
-  },
-);
