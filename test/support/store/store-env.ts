@@ -1,5 +1,5 @@
 import type { NodeEnv } from '../../../src/env/env.js';
-import type { Disk } from '../../../src/env/storage.js';
+import type { Disk, RecordDisk } from '../../../src/env/storage.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { LogDisk } from '../../../src/store/log/log-disk.js';
@@ -42,8 +42,9 @@ const readiness = {
 };
 
 /** Opens a store with small buffers. A disk failure fails the test. */
-export async function openSmall(disk: Disk): Promise<Store> {
-  return await Store.open({ env: storeEnv(disk), readiness, options: SMALL });
+export async function openSmall(disk: Disk, records?: RecordDisk): Promise<Store> {
+  const env = { ...storeEnv(disk), ...(records && { records }) };
+  return await Store.open({ env, readiness, options: SMALL });
 }
 
 /** Opens a store with small buffers and its hash tree, as a node does. */
