@@ -8,7 +8,6 @@ import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
-import { assert } from '../../../src/stdx/assert.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { DiskReserve } from '../../../src/store/disk-reserve.js';
 import { LOG_FOLDER } from '../../../src/store/format.js';
@@ -46,9 +45,7 @@ class SmallDisk {
   #version = 0;
 
   get log(): LogFigures {
-    const figures = this.store.engine.logFigures();
-    assert(figures !== undefined, 'the store has a record log');
-    return figures;
+    return this.store.engine.logFigures();
   }
 
   async fill(liveShare: number): Promise<this> {

@@ -5,6 +5,7 @@ import type { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { ChangingCluster, MOVE_MS } from '../../support/cluster/changing-cluster.js';
 import { faultyLinks, type LinkFault } from '../../support/cluster/link-faults.js';
+import { defined } from '../../support/defined.js';
 
 /** Leaves `holder` with one paused hint for `target`, which is up again. */
 async function storeHint(
@@ -52,7 +53,7 @@ it('a hint that reached all owners may be deleted while its target gains the ran
   const cluster = await ChangingCluster.of(3, 1, (one: SimCluster) => {
     withLittleUpkeep(one);
     faultyLinks(hold)(one);
-    const [links, watch] = [one.observer!, new HintWatch(one, findings)];
+    const [links, watch] = [defined(one.observer), new HintWatch(one, findings)];
     one.observer = { ...links, launched: (run, env) => watch.watch(run, links.launched(run, env)) };
   });
   const replicate = (dc1: number): Promise<unknown> =>

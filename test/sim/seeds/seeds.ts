@@ -3,23 +3,52 @@ import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { SimReport } from '../../../src/sim/run/report.js';
 import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
 
-/** Defines one test for each seed in a range. */
-export function describeSeeds(from: number, to: number): void {
-  describe(`two virtual minutes of five nodes under heavy faults, seeds ${from} to ${to}`, () => {
-    const seeds = Array.from({ length: to - from + 1 }, (_, i) => from + i);
-    const forgetful: SimReport['forgotten'][] = [];
+/** The size of each mode's runs. The sizes differ so that all modes get about the same CPU time. */
+const SIZES = {
+  lww: { minutes: 2, clients: 6 },
+  serial: { minutes: 1.5, clients: 6 },
+  siblings: { minutes: 1.5, clients: 6 },
+  redis: { minutes: 0.75, clients: 3 },
+};
 
-    it.each(seeds)('break no rule with seed %i', async (seed) => {
-      const report = await runSeed(seed);
-      expect(brokenRules(report)).toEqual([]);
-      expect(report.linearized.undecided).toBe(0);
-      if (report.graceMs < DEFAULT_SETTINGS.graceMs) forgetful.push(report.forgotten);
-    });
+/** The shapes of a run, under the flags with which `kv sim run` repeats it. */
+const SHAPES = {
+  '--nodes 5': {},
+  '--nodes 5 --ring-changes': { ringChanges: true },
+  '--nodes 6 --dcs 2': { nodes: 6, dcs: 2 },
+  '--nodes 6 --dcs 2 --ring-changes': { nodes: 6, dcs: 2, ringChanges: true },
+};
 
-    it('purge tombstones when the grace period is a minute or less', () => {
-      const purging = forgetful.filter(({ purged }) => purged > 0);
-      expect(purging.length).toBeGreaterThanOrEqual(forgetful.length / 2);
-      expect(forgetful.every(({ rises, swept }) => rises > 0 && swept > 0)).toBe(true);
+const SEEDS_OF_A_SHAPE = 4;
+
+/** Defines one mode's share of the seeds. No two runs have the same seed, and so the same faults. */
+export function describeSeeds(mode: keyof typeof SIZES): void {
+  const { minutes, clients } = SIZES[mode];
+  const shapes = Object.entries(SHAPES);
+  let nextSeed = 1 + Object.keys(SIZES).indexOf(mode) * shapes.length * SEEDS_OF_A_SHAPE;
+  for (const [flags, shape] of shapes) {
+    const seeds = Array.from({ length: SEEDS_OF_A_SHAPE }, () => nextSeed++);
+    describe(`kv sim run --mode ${mode} --minutes ${minutes} --clients ${clients} ${flags}`, () => {
+      const forgetful: SimReport['forgotten'][] = [];
+
+      it.each(seeds)('--seed %i breaks no rule', async (seed) => {
+        const report = await runSeed(seed, {
+          mode: mode === 'lww' ? undefined : mode,
+          minutes,
+          clients,
+          ...shape,
+        });
+        expect(brokenRules(report)).toEqual([]);
+        expect(report.linearized.undecided).toBe(0);
+        if (report.graceMs < DEFAULT_SETTINGS.graceMs) forgetful.push(report.forgotten);
+      });
+
+      if (mode === 'lww' && shape === SHAPES['--nodes 5'])
+        it('purges tombstones when the grace period is a minute or less', () => {
+          const purging = forgetful.filter(({ purged }) => purged > 0);
+          expect(purging.length).toBeGreaterThanOrEqual(forgetful.length / 2);
+          expect(forgetful.every(({ rises, swept }) => rises > 0 && swept > 0)).toBe(true);
+        });
     });
-  });
+  }
 }
