@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { ERROR_REASONS } from '../../../src/core/error-reasons.js';
 import { ERRORS, KvError, type ErrorCode } from '../../../src/core/errors.js';
 import type { DataReply, DataRequest } from '../../../src/core/messages.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
@@ -144,11 +145,18 @@ const errors: fc.Arbitrary<KvError> = fc
     code: codes,
     message: text,
     outcome: fc.constantFrom('applied' as const, 'not_applied' as const, 'unknown' as const),
-    replicas: fc.array(fc.record({ node: text, state: text, detail: maybe(text) }), {
-      maxLength: 3,
-    }),
+    replicas: fc.array(
+      fc.record({ node: text, state: text, detail: maybe(text), downMs: maybe(finite) }),
+      {
+        maxLength: 3,
+      },
+    ),
     hints: fc.array(text, { maxLength: 3 }),
     supersededBy: maybe(versions),
+    reason: maybe(fc.constantFrom(...ERROR_REASONS)),
+    subject: maybe(text),
+    brief: maybe(text),
+    highestBoot: maybe(u53),
   })
   .map(({ code, message, ...options }) => new KvError(code, message, options));
 
@@ -171,6 +179,7 @@ export const clientResults: fc.Arbitrary<ClientResult | KvError> = fc.oneof(
     isHot: flag,
     acks: fc.array(text, { maxLength: 4 }),
     warnings: fc.array(text, { maxLength: 2 }),
+    warningCodes: maybe(fc.array(text, { minLength: 1, maxLength: 2 })),
     ...reported,
   }),
 );

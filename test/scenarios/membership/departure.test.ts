@@ -14,7 +14,12 @@ describe('a node that leaves', () => {
     expect(cluster.eventsWith('down')).toEqual(
       ['n1', 'n3', 'n4', 'n5'].map((name) => `${name}: warn n2 down: it is stopping`),
     );
+    const hasLeft = (name: string) => cluster.node('n1').membership.livenessOf(idOf(name))?.hasLeft;
+    cluster.kill('n5');
     await cluster.scheduler.advance(20_000);
+    expect(['n2', 'n3', 'n5'].map(hasLeft)).toEqual([true, undefined, false]);
+    cluster.start('n5', { boot: 2 });
+    await cluster.until(() => cluster.allSee('down', ['n2']), 5_000);
     expect(cluster.allSee('down', ['n2'])).toBe(true);
     membership.stop();
     cluster.kill('n2');

@@ -259,7 +259,7 @@ export const GOSSIP: GossipView = {
   ring: { hash: '7f3a09bc', agreed: 2, asked: 3 },
   nodes: [
     { ...liveness, state: 'leaving', self: true, upIn: 2, askedIn: 3 },
-    { ...unseen, state: 'down', self: false, upIn: 0, askedIn: 3 },
+    { ...unseen, state: 'down', hasLeft: false, self: false, upIn: 0, askedIn: 3 },
   ],
   brokenLinks: [
     { cause: 'no-route', detail: 'no route', forMs: 9.5, from: ['n1'], to: ['n2'], count: 1 },
@@ -292,6 +292,8 @@ export const EVENTS: readonly EventView[] = [
     kind: 'gossip',
     severity: 'bad',
     message: 'n2 is down',
+    reason: 'down',
+    subject: 'n2',
   },
   {
     sequence: 2,
@@ -351,5 +353,6 @@ export const TRACE: TraceView = {
   steps: [
     { node: 'n1', what: 'write', startMs: 0.5, tookMs: 0.25, note: 'local' },
     { node: 'n3', what: 'write', startMs: 0.5, tookMs: undefined, note: 'no answer' },
+    { node: 'n2', what: 'write', startMs: 0.5, tookMs: undefined, note: 'down', unsent: true },
   ],
 };

@@ -110,8 +110,11 @@ describe('level any', () => {
   it('is acknowledged by a durable hint, with a warning, when no replica is alive', async () => {
     for (const node of [n2, n3]) n1.believes.set(node.id, 'down');
     n1.intercept = (_request, done) => overloaded(done);
-    const { acks, warnings } = written(await cluster.run('n1', put('k', 'v', { level: 'any' })));
+    const { acks, warnings, warningCodes } = written(
+      await cluster.run('n1', put('k', 'v', { level: 'any' })),
+    );
     expect(acks).toEqual([]);
+    expect(warningCodes).toEqual(['KV_HINTED_ONLY']);
     expect(warnings).toEqual([
       expect.stringMatching(/^no replica has it yet: n1 stored it as a hint for n., n., n.$/),
     ]);

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { writeWarnings } from '../../../../src/cli/output/results.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { compareVersions } from '../../../../src/core/version/version.js';
 import type { CoordinatingNode } from './coordinating-node.js';
@@ -154,6 +155,14 @@ describe('a write', () => {
     expect(warnings).toEqual([
       expect.stringContaining('the cluster has only 2 nodes, so each key has 2 of 3'),
     ]);
+  });
+
+  it('gives that warning its own code, whatever the data centre is called', async () => {
+    const dcs = ['a', 'a', 'a', 'siblings'];
+    const uneven = await TestCluster.start({ nodes: 4, dcs });
+    const result = written(await uneven.run('n1', put('k', 'v')));
+    expect(result.warningCodes).toEqual(['KV_FEWER_COPIES']);
+    expect(writeWarnings([result])).toMatchObject([{ code: 'KV_FEWER_COPIES' }]);
   });
 
   it('names the data centre that has too few nodes', async () => {
