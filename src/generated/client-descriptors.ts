@@ -731,9 +731,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           field: [
             {"name":"ops","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Op","jsonName":"ops"},
             {"name":"chunk","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Chunk","oneofIndex":0,"jsonName":"chunk","proto3Optional":true},
+            {"name":"sent_at","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":1,"jsonName":"sentAt","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_chunk"},
+            {"name":"_sent_at"},
           ],
         },
         {

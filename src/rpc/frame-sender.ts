@@ -1,5 +1,6 @@
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import { realTime } from './real-time.js';
+import { SENT_AT_BYTES, writeSentAt } from './frame-delay.js';
 import { cutIntoChunks } from './wire/chunk.js';
 import { giveSlab, takeSlab } from './wire/frame-slabs.js';
 import { ProtoWriter } from './wire/proto-writer.js';
@@ -23,6 +24,8 @@ export interface FrameFormat<T> {
   bytesOf(item: T): number;
   /** Returns how long a new message may wait for more items. Default: until the end of the turn. */
   lingerMs?(): number;
+  /** If present, each frame starts with this monotonic time; see `FrameDelay`. */
+  readonly sentAtMs?: (() => number) | undefined;
   /** Appends the item, unless it has expired or failed. */
   write(writer: ProtoWriter, item: T): void;
 }
@@ -143,7 +146,7 @@ export class FrameSender<T> {
         this.#cut(frame, messageBytes);
         return this.#nextFrame();
       }
-      if (frame.length > 0) return frame;
+      if (frame.length > (this.#format.sentAtMs === undefined ? 0 : SENT_AT_BYTES)) return frame;
     }
     return undefined;
   }
@@ -154,6 +157,8 @@ export class FrameSender<T> {
     const firstBytes = first === undefined ? 0 : this.#format.bytesOf(first);
     const roomBytes = Math.max(firstBytes, Math.min(this.#waitingBytes, messageBytes));
     const writer = new ProtoWriter(takeSlab(roomBytes));
+    const { sentAtMs } = this.#format;
+    if (sentAtMs !== undefined) writeSentAt(writer, sentAtMs());
     let frameBytes = 0;
     for (let item = this.#queue.peek(); item !== undefined; item = this.#queue.peek()) {
       const bytes = this.#format.bytesOf(item);

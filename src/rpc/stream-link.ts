@@ -41,6 +41,8 @@ const LOGIN_MS = 15_000;
 export interface StreamEnv {
   readonly clock: Clock;
   readonly random: Random;
+  /** Set by a router. Its timeouts run on during its pauses, so its frames say when they were packed. */
+  readonly datesFrames?: boolean | undefined;
   /** Shared by the streams to all servers. */
   readonly redials?: RedialPacer | undefined;
 }

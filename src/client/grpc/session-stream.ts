@@ -38,6 +38,8 @@ import { ScavengePacer } from './scavenge-pacer.js';
 /** Throughput, in bytes per ms, at which the largest message takes half the request timeout. */
 const FAST = (2 * LIMITS.streamMessageBytes) / LIMITS.requestMs;
 
+const OVERDUE_MS = 100;
+
 /** All clients of a thread share its heap. */
 const pacer = new ScavengePacer();
 
@@ -184,6 +186,7 @@ export class SessionStream {
     this.#sender = new FrameSender({
       chunkField: SESSION_CHUNK_FIELD,
       messageBytes: () => this.#messageBytes(),
+      sentAtMs: env.datesFrames === true ? () => env.clock.monotonicMs() : undefined,
       lingerMs: () => this.#lingerMs(),
       bytesOf: (operation) => operation.bytes,
       write: (writer, operation) => {
@@ -308,8 +311,10 @@ export class SessionStream {
       });
       return;
     }
-    operation.phase = 'sent';
     operation.sentMs = this.#clock.monotonicMs();
+    // After a pause, this runs before the timer that expires the operation.
+    if (operation.sentMs > operation.deadlineMs + OVERDUE_MS) return;
+    operation.phase = 'sent';
     const remainingMs = operation.remainingMs(operation.sentMs);
     const { id, request } = operation;
     writeClientOp(writer, { id, request, remainingMs });

@@ -227,6 +227,11 @@ class Operation implements Sendable, AttemptOwner {
       this.#end(this.#verdict(clientClosed()));
       return;
     }
+    // A router that wakes from a pause must not send what its caller has repeated elsewhere.
+    if (this.#context.clock.monotonicMs() > this.#state.deadlineMs + LAST_ATTEMPT_MS) {
+      this.#end(this.#verdict(new KvError('KV_UNREACHABLE', 'the operation timed out')));
+      return;
+    }
     const connection = this.#pick();
     if (connection === undefined) {
       this.#end(this.#verdict(new KvError('KV_UNREACHABLE', 'no known endpoints')));

@@ -10,6 +10,7 @@ import type { AnonymousClient } from '../../core/security/security-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
+import type { StreamEnv } from '../../rpc/stream-link.js';
 import { TaskGroup } from '../../env/task-group.js';
 import type { AccessGate } from '../../server/grpc/access-gate.js';
 import type { ListenerEnv } from '../../server/grpc/grpc-listener.js';
@@ -103,7 +104,8 @@ export class RouterSecurity {
         const { ca, cert, key } = this.#directory?.current() ?? first;
         return { ca, cert, key };
       });
-    return (this.#transport = new GrpcClientTransport(env, { tls: loadTls?.(), loadTls }));
+    const streams: SystemEnv & StreamEnv = { datesFrames: true, ...env };
+    return (this.#transport = new GrpcClientTransport(streams, { tls: loadTls?.(), loadTls }));
   }
 
   /** Watches the files and the logins until `stop`. */

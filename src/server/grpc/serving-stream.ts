@@ -3,6 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Clock } from '../../env/clock.js';
 import { Backlog } from '../../env/pause-watch.js';
 import { FrameChannel, http2StreamOf } from '../../rpc/frame-channel.js';
+import { FrameDelay } from '../../rpc/frame-delay.js';
 import { FrameSender, type FrameFormat } from '../../rpc/frame-sender.js';
 import { BadFrame } from '../../rpc/wire/bad-frame.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
@@ -64,6 +65,7 @@ export class ServingStream<Request extends Served, Reply> {
   readonly #env: ServingEnv;
   readonly #sender: FrameSender<Reply>;
   readonly #backlog: Backlog;
+  readonly #delay = new FrameDelay();
   readonly #waiting = new FifoQueue<{ readonly request: Request; readonly sinceMs: number }>();
   #workingBytes = 0;
   #working = 0;
@@ -137,7 +139,8 @@ export class ServingStream<Request extends Served, Reply> {
 
   #receive(bytes: Buffer): void {
     if (this.#ended || this.#ending) return;
-    const { pausedMs } = this.#backlog;
+    const delayMs = this.#delay.of(bytes, this.#env.clock.monotonicMs());
+    const pausedMs = Math.max(this.#backlog.pausedMs, delayMs);
     for (const request of this.#requestsIn(bytes)) {
       const waitedMs =
         pausedMs > 0 && this.#service.isUnsafeLate?.(request) === true ? pausedMs : 0;

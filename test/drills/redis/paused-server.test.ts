@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { AdminService, ChangeNamespaceRequest } from '../../../src/generated/kv/v1/admin.js';
 import { KvService, PutRequest } from '../../../src/generated/kv/v1/kv.js';
+import { writeSentAt } from '../../../src/rpc/frame-delay.js';
 import { writeClientOp } from '../../../src/rpc/wire/client-frame.js';
 import { ProtoWriter } from '../../../src/rpc/wire/proto-writer.js';
 import { startNode } from '../../support/processes/real-node.js';
@@ -18,29 +19,47 @@ const PAUSE_MS = 2_600;
 /** Node.js accepts one connection in each turn of its event loop. */
 const QUEUED = 30;
 
+const PUT = { namespace: 'redis', value: Buffer.from('old'), level: '', trace: false };
+
 const stage = new Stage();
 afterAll(() => stage.clear());
 
-/** Sends one message without a gRPC library, which would cancel it. Resolves when the call ends. */
-async function call(session: ClientHttp2Session, path: string, message: Uint8Array): Promise<void> {
+/** Sends messages without a gRPC library, which would cancel it. Resolves when the call ends. */
+async function call(
+  session: ClientHttp2Session,
+  path: string,
+  ...messages: Uint8Array[]
+): Promise<void> {
   const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' };
   const stream = session.request({ ...headers, te: 'trailers', 'grpc-timeout': '2S' });
-  const prefix = Buffer.alloc(5);
-  prefix.writeUInt32BE(message.length, 1);
-  await once(stream.end(Buffer.concat([prefix, message])).resume(), 'close');
+  for (const message of messages) {
+    const prefix = Buffer.alloc(5);
+    prefix.writeUInt32BE(message.length, 1);
+    stream.write(Buffer.concat([prefix, message]));
+  }
+  await once(stream.end().resume(), 'close');
+}
+
+/** Packs a put as a router does at a time of its own clock. */
+function frameOf(name: string, sentAtMs: number): Buffer {
+  const frame = new ProtoWriter(256);
+  const put = {
+    kind: 'put',
+    key: Buffer.from(name),
+    ttlMs: undefined,
+    version: undefined,
+  } as const;
+  writeSentAt(frame, sentAtMs);
+  writeClientOp(frame, { id: sentAtMs, remainingMs: 2_000, request: { ...put, ...PUT } });
+  return frame.finish();
 }
 
 /** Writes a key by each kind of gRPC call, and creates a namespace. */
 function sendCalls(session: ClientHttp2Session, name: string): Promise<unknown> {
-  const put = { namespace: 'redis', value: Buffer.from('old'), level: '', trace: false };
-  const frame = new ProtoWriter(256);
-  const key = Buffer.from(`${name}-session`);
-  const request = { kind: 'put', key, ttlMs: undefined, version: undefined, ...put } as const;
-  writeClientOp(frame, { id: 1, remainingMs: 2_000, request });
-  const unary = { key: Buffer.from(`${name}-unary`), version: Buffer.alloc(0), ...put };
+  const unary = { key: Buffer.from(`${name}-unary`), version: Buffer.alloc(0), ...PUT };
   const create = { ...ChangeNamespaceRequest.decode(Buffer.alloc(0)), action: 'create', name };
   return Promise.all([
-    call(session, KvService.session.path, frame.finish()),
+    call(session, KvService.session.path, frameOf(`${name}-session`, 1)),
     call(session, KvService.put.path, PutRequest.encode(unary).finish()),
     call(
       session,
@@ -76,7 +95,10 @@ it('a node and a router run no write that waited through their pause', async () 
     for (const one of clients) expect(await one.take(1)).toEqual([expect.stringMatching(/stood/)]);
     expect(await client.call('SET first 2')).toBe('+OK');
   }
-  expect(await reader.call('KEYS awake-*')).toHaveLength(4);
+  // The second frame comes with the first, but was packed long before it.
+  const frames = [frameOf('awake-dated', 9_000), frameOf('stale-dated', 3_000)];
+  await call(dial(node.ready.listen), KvService.session.path, ...frames);
+  expect(await reader.call('KEYS awake-*')).toHaveLength(5);
   expect(await reader.call('KEYS stale-*')).toEqual([]);
   const { stdout } = await stage.command(['namespace', 'list', '-e', node.ready.listen]);
   expect([stdout.includes('awake-node'), stdout.includes('stale-node')]).toEqual([true, false]);

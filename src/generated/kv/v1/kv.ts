@@ -332,7 +332,14 @@ export interface SerialResult {
 /** At most 256 KiB. A larger frame is encoded and split into chunks. */
 export interface ClientFrame {
   readonly ops: readonly Op[];
-  readonly chunk?: Chunk | undefined;
+  readonly chunk?:
+    | Chunk
+    | undefined;
+  /**
+   * Optional, and then first: the sender's monotonic time in milliseconds, as 6 bytes, big-endian.
+   * A write in a frame that took longer than the stream's earlier ones has that much less time.
+   */
+  readonly sentAt?: Uint8Array | undefined;
 }
 
 export interface ServerFrame {
@@ -2096,7 +2103,7 @@ export const SerialResult: MessageFns<SerialResult> = {
 };
 
 function createBaseClientFrame(): ClientFrame {
-  return { ops: [], chunk: undefined };
+  return { ops: [], chunk: undefined, sentAt: undefined };
 }
 
 export const ClientFrame: MessageFns<ClientFrame> = {
@@ -2106,6 +2113,9 @@ export const ClientFrame: MessageFns<ClientFrame> = {
     }
     if (message.chunk !== undefined) {
       Chunk.encode(message.chunk, writer.uint32(18).fork()).join();
+    }
+    if (message.sentAt !== undefined) {
+      writer.uint32(122).bytes(message.sentAt);
     }
     return writer;
   },
@@ -2137,6 +2147,14 @@ export const ClientFrame: MessageFns<ClientFrame> = {
             }
 
             message.chunk = Chunk.decode(reader, reader.uint32());
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.sentAt = reader.bytes();
             continue;
           }
         }

@@ -112,6 +112,7 @@ export class PeerStream<Q, R, F> {
     this.#sender = new FrameSender({
       chunkField: PEER_CHUNK_FIELD,
       messageBytes: () => LIMITS.streamMessageBytes,
+      sentAtMs: () => env.clock.monotonicMs(),
       bytesOf: (pending) => pending.bytes,
       write: (writer, pending) => {
         this.#write(writer, pending);

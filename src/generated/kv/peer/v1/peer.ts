@@ -190,7 +190,11 @@ export interface DataFrame {
   readonly refused?: Error | undefined;
   readonly ops: readonly DataOp[];
   readonly replies: readonly DataReply[];
-  readonly chunk?: Chunk | undefined;
+  readonly chunk?:
+    | Chunk
+    | undefined;
+  /** As in kv.v1.ClientFrame. */
+  readonly sentAt?: Uint8Array | undefined;
 }
 
 export interface DataOp {
@@ -273,7 +277,11 @@ export interface ControlFrame {
   readonly refused?: Error | undefined;
   readonly requests: readonly ControlRequest[];
   readonly replies: readonly ControlReply[];
-  readonly chunk?: Chunk | undefined;
+  readonly chunk?:
+    | Chunk
+    | undefined;
+  /** As in kv.v1.ClientFrame. */
+  readonly sentAt?: Uint8Array | undefined;
 }
 
 export interface ControlRequest {
@@ -1448,7 +1456,7 @@ export const Recovery: MessageFns<Recovery> = {
 };
 
 function createBaseDataFrame(): DataFrame {
-  return { hello: undefined, refused: undefined, ops: [], replies: [], chunk: undefined };
+  return { hello: undefined, refused: undefined, ops: [], replies: [], chunk: undefined, sentAt: undefined };
 }
 
 export const DataFrame: MessageFns<DataFrame> = {
@@ -1467,6 +1475,9 @@ export const DataFrame: MessageFns<DataFrame> = {
     }
     if (message.chunk !== undefined) {
       Chunk.encode(message.chunk, writer.uint32(42).fork()).join();
+    }
+    if (message.sentAt !== undefined) {
+      writer.uint32(122).bytes(message.sentAt);
     }
     return writer;
   },
@@ -1522,6 +1533,14 @@ export const DataFrame: MessageFns<DataFrame> = {
             }
 
             message.chunk = Chunk.decode(reader, reader.uint32());
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.sentAt = reader.bytes();
             continue;
           }
         }
@@ -2014,7 +2033,7 @@ export const DataReply: MessageFns<DataReply> = {
 };
 
 function createBaseControlFrame(): ControlFrame {
-  return { hello: undefined, refused: undefined, requests: [], replies: [], chunk: undefined };
+  return { hello: undefined, refused: undefined, requests: [], replies: [], chunk: undefined, sentAt: undefined };
 }
 
 export const ControlFrame: MessageFns<ControlFrame> = {
@@ -2033,6 +2052,9 @@ export const ControlFrame: MessageFns<ControlFrame> = {
     }
     if (message.chunk !== undefined) {
       Chunk.encode(message.chunk, writer.uint32(42).fork()).join();
+    }
+    if (message.sentAt !== undefined) {
+      writer.uint32(122).bytes(message.sentAt);
     }
     return writer;
   },
@@ -2088,6 +2110,14 @@ export const ControlFrame: MessageFns<ControlFrame> = {
             }
 
             message.chunk = Chunk.decode(reader, reader.uint32());
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.sentAt = reader.bytes();
             continue;
           }
         }
