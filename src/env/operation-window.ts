@@ -8,7 +8,7 @@ import { formatSize } from '../stdx/size.js';
 /** Fixed window cost of an operation, in addition to its payload. */
 const OPERATION_BYTES = 8 * 1024;
 /** Initial, minimum and maximum window size: 64, 8 and 1024 small operations. */
-const FIRST_BYTES = 64 * OPERATION_BYTES;
+const FIRST_OPERATIONS = 64;
 const MIN_BYTES = 8 * OPERATION_BYTES;
 const MAX_BYTES = 1024 * OPERATION_BYTES;
 /**
@@ -17,6 +17,8 @@ const MAX_BYTES = 1024 * OPERATION_BYTES;
  */
 const QUICK = 1 / 8;
 const SLOW = 1 / 2;
+/** A node gives an attempt less time than the whole operation has, so this latency is slow too. */
+const SLOW_MS = LIMITS.requestMs * SLOW;
 /**
  * Rate at which the reply size estimate decays towards smaller replies. A larger reply raises it
  * immediately.
@@ -84,7 +86,7 @@ export class OperationWindow {
   readonly #limits: QueueBounds;
   readonly #queue = new FifoQueue<WindowPlace>();
   #queuedBytes = 0;
-  #limitBytes = FIRST_BYTES;
+  #limitBytes: number;
   #usedBytes = 0;
   /** Estimated size of the values that reads return. */
   #replyBytes = 0;
@@ -96,7 +98,12 @@ export class OperationWindow {
   #advancing = false;
   #scheduled = false;
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>, queue: QueueBounds = QUEUE) {
+  constructor(
+    clock: Pick<Clock, 'monotonicMs'>,
+    queue: QueueBounds = QUEUE,
+    firstOperations = FIRST_OPERATIONS,
+  ) {
+    this.#limitBytes = firstOperations * OPERATION_BYTES;
     this.#clock = clock;
     this.#limits = queue;
   }
@@ -128,12 +135,17 @@ export class OperationWindow {
 
   /** Releases a finished operation, whether it was queued or in flight. */
   leave(place: WindowPlace): void {
+    if (place.operation !== undefined && place.state === 'sent') this.#adapt(place);
+    this.withdraw(place);
+  }
+
+  /** Releases an operation whose time says nothing about the load. */
+  withdraw(place: WindowPlace): void {
     if (place.operation === undefined) return;
     place.operation = undefined;
     if (place.state === 'queued') this.#queuedBytes -= place.requestBytes;
     if (place.state !== 'sent') return;
     this.#usedBytes -= place.costBytes;
-    this.#adapt(place);
     this.#advance();
   }
 
@@ -201,12 +213,11 @@ export class OperationWindow {
   #adapt(place: WindowPlace): void {
     const timeMs = Math.min(place.timeoutMs, LIMITS.clientTotalMs);
     const tookMs = this.#clock.monotonicMs() - place.sinceMs;
-    if (tookMs > timeMs * SLOW) {
-      this.#shrink(place);
-      // A paused client does not imply an unresponsive cluster. Only an operation that got no reply
-      // counts.
-      if ((this.#lastReplyMs ?? -Infinity) < place.sinceMs) this.#silentSinceMs ??= place.sinceMs;
-    }
+    // A paused client does not imply an unresponsive cluster. Only an operation that got no reply
+    // counts.
+    if (tookMs > timeMs * SLOW && (this.#lastReplyMs ?? -Infinity) < place.sinceMs)
+      this.#silentSinceMs ??= place.sinceMs;
+    if (tookMs > Math.min(timeMs * SLOW, SLOW_MS)) this.#shrink(place);
     // Grow only under demand: an underused window is no evidence that a larger one would work.
     else if (tookMs < timeMs * QUICK && this.#queue.size > 0)
       this.#limitBytes = Math.min(MAX_BYTES, this.#limitBytes + place.costBytes);

@@ -10,6 +10,9 @@ const BACKLOG_MS = 3_000;
 /** The turns of the event loop in which input gets from its socket through TLS and HTTP/2. */
 const READ_TURNS = 3;
 const PAUSES_MAX = 16;
+/** A process is starved if its beats are this late on average. One late beat counts for at most `PAUSE_MS`. */
+const STARVED_MS = 30;
+const LATENESS_WEIGHT = 1 / 8;
 
 interface Pause {
   readonly endMs: number;
@@ -30,6 +33,7 @@ export class PauseWatch {
   /** Each is later and shorter than the one before it. */
   #pauses: readonly Pause[] = [];
   #beatMs = Infinity;
+  #lateMs = 0;
   #timer: Timer | undefined;
 
   constructor(clock: Clock) {
@@ -45,6 +49,12 @@ export class PauseWatch {
   stop(): void {
     this.#timer?.cancel();
     this.#beatMs = Infinity;
+  }
+
+  /** Whether the process has lately had far less processor time than it needs. */
+  get isStarved(): boolean {
+    const overdueMs = this.clock.monotonicMs() - this.#beatMs - BEAT_MS;
+    return this.#lateMs > STARVED_MS || overdueMs > 4 * STARVED_MS;
   }
 
   /** Returns the length of the longest pause that ended after a monotonic time, or 0. */
@@ -71,6 +81,8 @@ export class PauseWatch {
       const longer = this.#pauses.filter((one) => one.lengthMs > lengthMs);
       this.#pauses = [...longer.slice(0, PAUSES_MAX - 1), { endMs: nowMs, lengthMs }];
     }
+    const lateMs = Math.min(Math.max(0, lengthMs - BEAT_MS), PAUSE_MS);
+    this.#lateMs += (lateMs - this.#lateMs) * LATENESS_WEIGHT;
     this.#beatMs = nowMs;
     this.afterInput(() => (this.readMs = nowMs));
     this.#timer = this.clock.after(BEAT_MS, this.#beat);

@@ -15,6 +15,7 @@ import type { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.
 import type { RedisPort } from '../../server/redis/redis-port.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { LevelDisk } from '../../store/io/api.js';
+import { StarvationGate } from '../admission/starvation-gate.js';
 import { readIdentity } from '../identity/identity-file.js';
 import type { KvNode } from '../node.js';
 import { auditCalls } from '../security/io/audit-calls.js';
@@ -58,7 +59,16 @@ export async function openListeners(config: NodeConfig, parts: ListenerParts): P
   const { dataDir, diskReserveBytes: reserveBytes } = config;
   const audit = new AuditLog({ ...env, dataDir, reserveBytes, metadata });
   const tls = await loadTls(config, { ...env, audit });
-  const client = new GrpcClientServer({
+  const gate = new StarvationGate({
+    clock: env.clock,
+    isStarved: () => client.isStarved,
+    execute: (request, remainingMs, done) => {
+      const running = node();
+      if (running === undefined) done(starting());
+      else running.execute(request, remainingMs, done);
+    },
+  });
+  const client: GrpcClientServer = new GrpcClientServer({
     ...env,
     ...tls.listener('client'),
     metadata,
@@ -66,11 +76,7 @@ export async function openListeners(config: NodeConfig, parts: ListenerParts): P
     observer: audit,
     notStarted: () => (node() === undefined ? starting() : undefined),
     facade: {
-      execute: (request, { remainingMs }, done) => {
-        const running = node();
-        if (running === undefined) done(starting());
-        else running.execute(request, remainingMs, done);
-      },
+      execute: (request, { remainingMs }, done) => gate.execute(request, remainingMs, done),
       clusterId: () => node()?.clusterId() ?? '',
       ...adminFacade({
         node,

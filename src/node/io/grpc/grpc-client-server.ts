@@ -99,6 +99,11 @@ export class GrpcClientServer {
     return this.#gate;
   }
 
+  /** Whether the process is short of processor time. */
+  get isStarved(): boolean {
+    return this.#listener.pauses.isStarved;
+  }
+
   /** Returns the open connections. */
   connections(): Inbound[] {
     return this.#listener.connections();
