@@ -48,6 +48,10 @@ export interface ConnectionContext {
   readonly refusal: () => KvError | undefined;
   /** Calls `run` once, after the input that has arrived on all sockets is handled. */
   readonly later: (run: () => void) => void;
+  /** Whether this turn of the event loop has taken long enough. */
+  readonly isTurnOver: () => boolean;
+  /** The connections without a login, oldest first, and since when they have none. */
+  readonly anonymous: Map<Connection, number>;
   readonly forget: (connection: Connection) => void;
 }
 
@@ -75,6 +79,8 @@ const FIRST_REPLY_BYTES = 1024 * 1024;
 /** A reply of this size is never dropped. */
 const SMALL_REPLY_BYTES = 16 * 1024;
 const STALL_CHECK_MS = 1_000;
+/** The commands that a connection starts between two looks at the length of the turn. */
+const TURN_COMMANDS = 64;
 
 /** How long a draining connection may still start the commands that it has received. */
 export const DRAIN_STARTS_MS = 1_000;
@@ -115,6 +121,8 @@ export class Connection {
   #drainTimer: Timer | undefined;
   #stallTimer: Timer | undefined;
   #stalledMs = 0;
+  #loginTimer: Timer | undefined;
+  #isLoginDue = false;
 
   constructor(context: ConnectionContext, socket: RedisSocket, logIn: LogIn) {
     const { listener, data } = context;
@@ -131,6 +139,7 @@ export class Connection {
       lockedOut: () => this.drain('login_ended'),
     });
     listener.clients.add(this.#client);
+    this.#watchLogin();
   }
 
   /** Takes input, which must not change afterwards. */
@@ -151,7 +160,8 @@ export class Connection {
 
   /** The client will send no more, but may still read. It gets all its replies. */
   endInput(): void {
-    this.#hasInputEnded = this.#age.hasEnded = true;
+    this.#hasInputEnded = true;
+    this.#age.ended(false);
     this.#schedule();
   }
 
@@ -163,7 +173,8 @@ export class Connection {
       this.#client.isClosing = true;
       this.#schedule();
     });
-    this.endInput();
+    this.#hasInputEnded = true;
+    this.#schedule();
   }
 
   /** Sends an error after the replies of the commands that have started, and closes. */
@@ -197,6 +208,7 @@ export class Connection {
       this.#startCommands();
       this.#write();
       this.#watchStall();
+      this.#watchLogin();
     }
     if (!this.#client.isClosing || this.#slots.size > 0 || this.#isInBarrier) return;
     this.#client.logOut();
@@ -209,7 +221,13 @@ export class Connection {
     if (this.#isWaking) return;
     const client = this.#client;
     for (let started = 0; !client.isClosing && this.#hasRoom(); started++) {
-      if (started === LISTENER_LIMITS.unfinishedCommands) {
+      if (this.#isLoginDue && this.#slots.size === 0) {
+        this.#isLoginDue = false;
+        this.#logInOrClose(errorReply(NO_LOGIN), 'no_login');
+        break;
+      }
+      const isLong = started > 0 && started % TURN_COMMANDS === 0 && this.#context.isTurnOver();
+      if (isLong || started === LISTENER_LIMITS.unfinishedCommands) {
         // Other connections get their turn.
         this.#schedule();
         break;
@@ -226,7 +244,7 @@ export class Connection {
     // Input is discarded while closing, so that a client which is still writing gets to its reads.
     const isReading = client.isClosing || !(this.#parser.hasInput() || this.#held !== undefined);
     if (isReading === this.#isReading) return;
-    this.#age.backlog.setHeld(!isReading);
+    this.#age.setReading(isReading);
     this.#socket.setReading((this.#isReading = isReading));
   }
 
@@ -353,18 +371,37 @@ export class Connection {
 
   #stopAt({ kind, problem }: ParseProblem): void {
     const protocolError = errorReply(`ERR Protocol error: ${problem}`);
-    if (kind === 'malformed') {
-      this.closeWith(protocolError, 'protocol');
-      return;
-    }
+    if (kind === 'malformed') this.closeWith(protocolError, 'protocol');
+    else this.#logInOrClose(protocolError, 'protocol');
+  }
+
+  /** Limits the time without a login, so that strangers cannot hold the listener's places. */
+  #watchLogin(): void {
+    const { anonymous, listener } = this.#context;
+    const needsLogin = this.#isOpen && !this.#client.isLoggedIn;
+    if (needsLogin === (this.#loginTimer !== undefined)) return;
+    this.#loginTimer?.cancel();
+    this.#loginTimer = undefined;
+    this.#isLoginDue = false;
+    anonymous.delete(this);
+    if (!needsLogin) return;
+    anonymous.set(this, listener.clock.monotonicMs());
+    this.#loginTimer = listener.clock.after(LISTENER_LIMITS.loginMs, () => {
+      this.#isLoginDue = true;
+      this.#schedule();
+    });
+  }
+
+  /** The connection may not need a password, and has not tried yet. */
+  #logInOrClose(refusal: Reply, reason: CloseReason): void {
+    if (this.#client.isLoggedIn) return this.#schedule();
     if (this.#closesOnRefusal()) return;
-    // The connection may not need a password, and has not tried yet.
     this.#isInBarrier = true;
     void this.#client
       .logIn()
       .catch((thrown: unknown) => {
         const error = asKvError(thrown);
-        if (error.code === 'KV_FORBIDDEN') this.closeWith(protocolError, 'protocol');
+        if (error.code === 'KV_FORBIDDEN') this.closeWith(refusal, reason);
         else this.closeWith(failureReply(error), 'not_ready');
       })
       .then(() => {
@@ -469,10 +506,11 @@ export class Connection {
   #release(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
-    this.#age.hasEnded = true;
+    this.#age.ended(true);
     this.#client.isClosing = true;
     this.#drainTimer?.cancel();
     this.#stallTimer?.cancel();
+    this.#watchLogin();
     this.#context.metrics.unsentBytes -= this.#unsentBytes;
     this.#context.listener.clients.delete(this.#client);
     this.#schedule();

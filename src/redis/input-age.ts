@@ -1,4 +1,4 @@
-import type { KvError } from '../core/errors.js';
+import { KvError } from '../core/errors.js';
 import { Backlog, staleInput, type PauseWatch } from '../env/pause-watch.js';
 
 /** Returns the refusal for the writes of one piece of input, if its client may have given up on them. */
@@ -8,23 +8,30 @@ export type Staleness = () => KvError | undefined;
 const BULK_BYTES = 16 * 1024;
 /** The time in which the rest of a full window's input arrives. */
 const REFILL_MS = 250;
-/** After a pause of this length, a client that has closed its end is taken to have timed out. */
+/** A client that closes its end after so long a wait, or so long a pause, is taken to have timed out. */
 const ABANDONED_MS = 1_000;
 
-/** Decides which input of one connection is too old to write, because the process has paused. */
+const LEFT = new KvError(
+  'KV_UNAVAILABLE',
+  'the client closed the connection while the command waited',
+);
+
+/** Decides which input of one connection is too old to write, because its client may have moved on. */
 export class InputAge {
-  /** Set once the client has closed its end. */
-  hasEnded = false;
   /** Judges the input that is being parsed. */
   staleness: Staleness = () => undefined;
-  readonly backlog: Backlog;
+  readonly #backlog: Backlog;
   readonly #pauses: PauseWatch;
   readonly #timeoutMs: number;
   /** The latest input. */
   #bytes = 0;
+  /** When it came, or when the connection was ready for more. */
+  #activeMs = 0;
+  /** `ended` may be a half-close, after which the client still reads. */
+  #client: 'open' | 'ended' | 'gone' = 'open';
 
   constructor(pauses: PauseWatch, timeoutMs: number, backlog = new Backlog(pauses)) {
-    this.backlog = backlog;
+    this.#backlog = backlog;
     this.#pauses = pauses;
     this.#timeoutMs = timeoutMs;
   }
@@ -35,19 +42,36 @@ export class InputAge {
    */
   received(bytes: number, followsOlder: boolean): boolean {
     const pauses = this.#pauses;
-    const { sinceMs } = this.backlog;
+    const { sinceMs } = this.#backlog;
+    const receivedMs = (this.#activeMs = pauses.clock.monotonicMs());
     const abandonedMs = Math.min(ABANDONED_MS, this.#timeoutMs);
     const wasBulk = followsOlder && this.#bytes > BULK_BYTES;
     this.#bytes = (followsOlder ? this.#bytes : 0) + bytes;
+    // Thousands of commands may share it, and an error for each would itself pause the process.
+    let refusal: KvError | undefined;
     if (!followsOlder)
       this.staleness = () => {
+        if (this.#client === 'gone' && pauses.clock.monotonicMs() - receivedMs > this.#timeoutMs)
+          return LEFT;
         const pausedMs = pauses.longestSince(sinceMs);
-        const isAbandoned = this.hasEnded && this.#bytes <= BULK_BYTES;
+        const isAbandoned = this.#client !== 'open' && this.#bytes <= BULK_BYTES;
         const limitMs = isAbandoned ? abandonedMs : this.#timeoutMs;
-        return pausedMs >= limitMs ? staleInput(pausedMs) : undefined;
+        return pausedMs >= limitMs ? (refusal ??= staleInput(pausedMs)) : undefined;
       };
     if (pauses.longestSince(sinceMs) < abandonedMs) return false;
-    if (this.#bytes > BULK_BYTES && !wasBulk) this.backlog.expect(REFILL_MS);
+    if (this.#bytes > BULK_BYTES && !wasBulk) this.#backlog.expect(REFILL_MS);
     return true;
+  }
+
+  setReading(isReading: boolean): void {
+    this.#activeMs = this.#pauses.clock.monotonicMs();
+    this.#backlog.setHeld(!isReading);
+  }
+
+  /** Notes that no more input will come. A half-close follows the last command at once. */
+  ended(isClosed: boolean): void {
+    const silentMs = this.#pauses.clock.monotonicMs() - this.#activeMs;
+    const hasWaited = silentMs - this.#pauses.longestSince(this.#activeMs) >= ABANDONED_MS;
+    if (this.#client !== 'gone') this.#client = isClosed || hasWaited ? 'gone' : 'ended';
   }
 }

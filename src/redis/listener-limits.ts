@@ -14,6 +14,9 @@ export const LISTENER_LIMITS = {
   frameBytes: 16 * MIB,
   /** What each argument adds to the size of its command, besides its bytes. */
   argumentOverheadBytes: 32,
+  /** The time to log in, where a login is required. A full listener allows only the second. */
+  loginMs: 10_000,
+  loginWhenFullMs: 1_000,
   argumentsBeforeLogin: 10,
   argumentBytesBeforeLogin: 16 * 1024,
   /** A connection stops reading at either. A single larger command is discarded. */

@@ -17,6 +17,7 @@ import {
   type RedisSocket,
 } from './connection.js';
 import { DataCommands } from './data/data-commands.js';
+import { DATA_LIMITS } from './data/data-limits.js';
 import type { DataOptions } from './data/partition-queues.js';
 import { LISTENER_LIMITS } from './listener-limits.js';
 import { errorReply } from './reply.js';
@@ -52,6 +53,7 @@ export class RedisServer {
   /** They stay here until their sockets have closed. */
   readonly #connections = new Set<Connection>();
   #waiting: (() => void)[] = [];
+  #turnEndMs: number | undefined;
   #drained: Deferred<void> | undefined;
 
   constructor(parts: RedisServerParts) {
@@ -84,11 +86,14 @@ export class RedisServer {
       data: new DataCommands({
         ...parts,
         ...settings,
+        pauses: this.pauses,
         isDraining: () => this.#drained !== undefined,
       }),
       metrics: new ListenerMetrics(parts.metrics, listener),
       refusal: () => (this.#drained === undefined ? parts.refusal?.() : stopping()),
       later: (run) => this.#later(run),
+      isTurnOver: () => this.#isTurnOver(),
+      anonymous: new Map(),
       forget: (connection) => {
         this.#connections.delete(connection);
         if (this.#connections.size === 0) this.#drained?.resolve();
@@ -105,7 +110,7 @@ export class RedisServer {
   accept(socket: RedisSocket, logIn: LogIn): Connection {
     const connection = new Connection(this.#context, socket, logIn);
     this.#connections.add(connection);
-    if (this.#context.listener.clients.size > LISTENER_LIMITS.connections)
+    if (this.#context.listener.clients.size > LISTENER_LIMITS.connections && !this.#makeRoom())
       connection.closeWith(errorReply('ERR max number of clients reached'), 'limit');
     return connection;
   }
@@ -137,6 +142,26 @@ export class RedisServer {
   close(): void {
     this.pauses.stop();
     for (const connection of this.#connections) connection.destroy();
+  }
+
+  /** Closes the connection that has been without a login for longest, if it has had its chance. */
+  #makeRoom(): boolean {
+    const { anonymous, listener, metrics } = this.#context;
+    const [[oldest, sinceMs] = [undefined, Infinity]] = anonymous;
+    if (listener.clock.monotonicMs() - sinceMs < LISTENER_LIMITS.loginWhenFullMs) return false;
+    metrics.closed('no_login');
+    oldest?.destroy();
+    return true;
+  }
+
+  /** Many pipelines together could make one turn so long that it counts as a pause. */
+  #isTurnOver(): boolean {
+    const nowMs = this.#context.listener.clock.monotonicMs();
+    if (this.#turnEndMs === undefined) {
+      this.#turnEndMs = nowMs + DATA_LIMITS.turnMs;
+      this.#later(() => (this.#turnEndMs = undefined));
+    }
+    return nowMs > this.#turnEndMs;
   }
 
   #later(run: () => void): void {

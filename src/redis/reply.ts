@@ -27,8 +27,14 @@ export interface ErrorReply {
 
 export const OK: Reply = { kind: 'status', text: 'OK' };
 
+const ERROR_LENGTH_MAX = 2_048;
+const ERROR_END_LENGTH = 128;
+
+/** Builds an error. A long text loses its middle, because it may repeat a client's input. */
 export function errorReply(text: string): ErrorReply {
-  return { kind: 'error', text };
+  if (text.length <= ERROR_LENGTH_MAX) return { kind: 'error', text };
+  const start = text.slice(0, ERROR_LENGTH_MAX - ERROR_END_LENGTH - '...'.length);
+  return { kind: 'error', text: `${start}...${text.slice(-ERROR_END_LENGTH)}` };
 }
 
 /** Builds a map. Its names and texts become bulk strings. */

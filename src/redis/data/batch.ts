@@ -22,7 +22,7 @@ import {
   transactRequest,
   writeRequest,
 } from './requests.js';
-import { changeBytes, runCommand, runSteps } from './run-steps.js';
+import { changeBytes, replyBytes, runCommand, runSteps } from './run-steps.js';
 
 /** How a batch ended. The jobs that it did not finish had no effect, and may run again. */
 export type BatchEnd =
@@ -190,7 +190,7 @@ export class Batch {
       if (mode === 'lww' && job.steps[0]?.effect === 'delete')
         for (const key of job.keys) draft.changes.set(byteText(key), { key, entry: undefined });
       if (!this.#accept({ job, result }, draft)) break;
-      workBytes += draft.workBytes;
+      workBytes += draft.workBytes + (Array.isArray(result) ? replyBytes(result) : 0);
       if (workBytes > DATA_LIMITS.batchWorkBytes || clock.monotonicMs() > endMs) break;
     }
   }

@@ -10,7 +10,6 @@ import {
   hkeys,
   hlen,
   hmget,
-  hmset,
   hscan,
   hset,
   hsetnx,
@@ -97,7 +96,7 @@ const KEYS: readonly Row[] = [
 const HASHES: readonly Row[] = [
   ['hset', -4, 'write denyoom fast', ONE, hset],
   ['hsetnx', 4, 'write denyoom fast', ONE, hsetnx],
-  ['hmset', -4, 'write denyoom fast', ONE, hmset],
+  ['hmset', -4, 'write denyoom fast', ONE, hset],
   ['hget', 3, 'readonly fast', ONE, hget],
   ['hmget', -3, 'readonly fast', ONE, hmget],
   ['hgetall', 2, 'readonly', ONE, hgetall],

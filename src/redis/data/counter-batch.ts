@@ -1,6 +1,7 @@
 import { isCounter, type Transaction } from '../../core/transaction.js';
 import { equalBytes } from '../../stdx/bytes.js';
 import { amountOf, increment } from './commands/numbers.js';
+import { DATA_LIMITS } from './data-limits.js';
 import { ttlOf, type Job } from './job.js';
 
 /** Later than any origin, so that the counter keeps its own. */
@@ -27,6 +28,8 @@ export function additionOf(jobs: readonly Job[], isContended: boolean): Addition
   let ttlMs: number | undefined;
   for (const { steps, watched } of jobs) {
     if (watched !== undefined && watched.length > 0) return undefined;
+    // The replies of an addition are derived in one turn.
+    if (steps.length > DATA_LIMITS.atOnce) return undefined;
     for (const step of steps) {
       if (!equalBytes(step.args[1]!, key)) return undefined;
       if (step.spec.apply === increment) {

@@ -4,6 +4,9 @@ import { Lane, type LaneParts } from './lane.js';
 import { PartitionQueues, type DataOptions } from './partition-queues.js';
 import { StepRunner } from './step-runner.js';
 
+/** The window doubles with each round trip. A large first round would time out as a whole on a slow node. */
+const FIRST_PLACES = 8;
+
 /** Runs the commands on keys for all connections of one listener. */
 export class DataCommands {
   readonly #queues: PartitionQueues;
@@ -11,10 +14,14 @@ export class DataCommands {
   #sessions = 0;
 
   constructor(options: DataOptions) {
-    const { clock, timeoutMs } = options;
+    const { clock, timeoutMs, pauses } = options;
     // Each connection waits for at most one place, which bounds the window's queue.
-    const window = new OperationWindow(clock, { operations: Infinity, bytes: Infinity });
-    this.#laneParts = { clock, timeoutMs, window };
+    const window = new OperationWindow(
+      clock,
+      { operations: Infinity, bytes: Infinity },
+      FIRST_PLACES,
+    );
+    this.#laneParts = { clock, timeoutMs, window, pauses, progressMs: -Infinity };
     this.#queues = new PartitionQueues(options);
   }
 

@@ -16,6 +16,8 @@ export const DATA_LIMITS = {
   replyItemBytes: 32,
   /** The keys of split commands that one connection has in flight. */
   splitKeys: 1_024,
+  /** A command with more arguments, or a transaction with more commands, is processed in turns. */
+  atOnce: 1_024,
   batchJobs: 1_024,
   /** A batch takes no further job after this much work or time. */
   batchWorkBytes: 32 * MIB,

@@ -1,6 +1,8 @@
 import { asKvError, KvError } from '../../core/errors.js';
+import { mapped } from '../../env/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { formatSize } from '../../stdx/size.js';
+import { allSteps } from '../../stdx/steps.js';
 import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../reply.js';
 import {
   arityError,
@@ -13,7 +15,7 @@ import {
 import { integerOf, NOT_AN_INTEGER } from './commands/arguments.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
-import { stepOf, type Step, type Target } from './job.js';
+import { distinct, stepOf, type Step, type Target } from './job.js';
 import type { Lane } from './lane.js';
 import type { DataOptions } from './partition-queues.js';
 import { replyBytes, replySizeRefusal } from './run-steps.js';
@@ -41,6 +43,12 @@ interface Transaction {
   /** It has a command that no partition's queue can keep in order. */
   isBarrier: boolean;
   isAborted: boolean;
+}
+
+/** A transaction at its EXEC. */
+interface Prepared extends Pick<Transaction, 'commands'> {
+  readonly watch: Watch | undefined;
+  readonly steps: readonly Step[];
 }
 
 const QUEUED: Reply = { kind: 'status', text: 'QUEUED' };
@@ -80,7 +88,8 @@ export class DataSession {
         !this.#runner.hasRoomFor(keyCountOf(spec, args))
       );
     if (spec.name !== 'exec') return false;
-    return transaction.isBarrier || !this.#runner.hasRoomFor(transaction.keyCount);
+    const isLong = transaction.commands.length > DATA_LIMITS.atOnce;
+    return transaction.isBarrier || isLong || !this.#runner.hasRoomFor(transaction.keyCount);
   }
 
   /**
@@ -174,11 +183,11 @@ export class DataSession {
     if (name === 'discard') done(OK);
     else if (isAborted) done(ABORTED);
     else if (isUnguarded) done(errorReply('EXECABORT Transaction discarded because WATCH failed.'));
-    else this.#exec(call, { commands, watch }, done);
+    else this.#prepare(call, { commands, watch }, done);
   }
 
   async #startWatch({ spec, args, access, namespace }: DataCall): Promise<Reply> {
-    const keys = keysOf(spec, args);
+    const keys = distinct(keysOf(spec, args));
     // The set stops at one key more than can be watched. It then never empties, so EXEC fails.
     for (const key of keys)
       if (this.#unguarded.size <= DATA_LIMITS.keys) this.#unguarded.add(byteText(key));
@@ -216,17 +225,20 @@ export class DataSession {
     return QUEUED;
   }
 
+  /** A long transaction is a barrier, so its steps need not be ready before EXEC returns. */
+  #prepare(target: Target, queued: Omit<Prepared, 'steps'>, done: Done): void {
+    const calls = queued.commands.filter((one) => typeof one !== 'function');
+    const steps = mapped(calls, DATA_LIMITS.atOnce, (one) => this.#stepOf(one));
+    const exec = (ready: Step[]): void => this.#exec(target, { steps: ready, ...queued }, done);
+    if (calls.length <= DATA_LIMITS.atOnce) exec(allSteps(steps));
+    else void new Turn(this.#options.clock).run(steps).then(exec);
+  }
+
   #exec(
     { access, namespace, staleness }: Target,
-    {
-      commands,
-      watch,
-    }: { readonly commands: Transaction['commands']; readonly watch: Watch | undefined },
+    { commands, watch, steps }: Prepared,
     done: Done,
   ): void {
-    const steps = commands
-      .filter((one) => typeof one !== 'function')
-      .map((one) => this.#stepOf(one));
     const watched = watch?.keys ?? [];
     const home = watched.length > 0 ? (watch?.namespace ?? namespace) : namespace;
     if (home !== namespace && steps.length > 0) {

@@ -11,6 +11,8 @@ import { DATA_LIMITS } from './data-limits.js';
 import type { Lane } from './lane.js';
 import type { ScriptStep } from './script-step.js';
 
+const DISTINCT_MAX = 4_096;
+
 /** Who runs a command, and in which namespace. */
 export interface Target {
   /** It must stay open until the reply. */
@@ -115,8 +117,12 @@ export function ttlOf({ spec: { name }, args }: Step): number | undefined {
 /** What a caller decides about a job. */
 export type JobContent = Pick<Job, 'steps' | 'keys' | 'watched' | 'halve' | 'done'>;
 
+/** Drops repeated keys. It stops at far more keys than a job can have. */
 export function distinct(keys: readonly Uint8Array[]): readonly Uint8Array[] {
-  return keys.length < 2 ? keys : [...new Map(keys.map((key) => [byteText(key), key])).values()];
+  if (keys.length < 2) return keys;
+  const byName = new Map<string, Uint8Array>();
+  for (const key of keys) if (byName.set(byteText(key), key).size > DISTINCT_MAX) break;
+  return [...byName.values()];
 }
 
 export function jobOf(
@@ -169,6 +175,6 @@ export function isOpen(job: Job): boolean {
 export function tooManyKeys(count: number): KvError {
   return new KvError(
     'KV_USAGE',
-    `an atomic command, transaction or script can use at most ${DATA_LIMITS.keys} keys, and this one uses ${count}; split it`,
+    `an atomic command, transaction or script can use at most ${DATA_LIMITS.keys} keys, and this one uses ${count > DISTINCT_MAX ? `over ${DISTINCT_MAX}` : count}; split it`,
   );
 }

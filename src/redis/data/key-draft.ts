@@ -1,7 +1,10 @@
 import { keyRefusal } from '../../core/size-refusals.js';
 import { byteText } from '../../stdx/byte-text.js';
+import { allSteps, type Steps } from '../../stdx/steps.js';
 import { isErrorReply, type Reply } from '../reply.js';
+import type { Applied } from './command.js';
 import { failureReply } from './failure-reply.js';
+import { workBytesOf } from './stored-value.js';
 
 /** A live key. */
 export interface Entry {
@@ -46,8 +49,10 @@ export class KeyDraft {
   readonly basis: KeyDraftBasis;
   /** The last write of each key, by `byteText`. */
   readonly changes = new Map<string, Change>();
-  /** The bytes of all values that were got or set, as a measure of processor time. */
+  /** A measure of processor time: the bytes that commands may have walked over or copied. */
   workBytes = 0;
+  /** The bytes of all values that were set. */
+  writtenBytes = 0;
   /** The writes of the running command. */
   readonly #pending = new Map<string, Change>();
   readonly #isScript: boolean;
@@ -62,10 +67,25 @@ export class KeyDraft {
   }
 
   /** Runs a command. If it fails, or sets an invalid key, it changes nothing. */
-  run<A>(apply: (draft: KeyDraft, args: A) => Reply, args: A): Reply {
+  run<A>(apply: (draft: KeyDraft, args: A) => Applied, args: A): Reply {
+    const applied = this.#begin(apply, args);
+    return this.#end(isSteps(applied) ? allSteps(applied) : applied);
+  }
+
+  /** Like `run`, but yields during a long command. Nothing else may use the draft meanwhile. */
+  *steps<A>(apply: (draft: KeyDraft, args: A) => Applied, args: A): Steps<Reply> {
+    const applied = this.#begin(apply, args);
+    return this.#end(isSteps(applied) ? yield* applied : applied);
+  }
+
+  #begin<A>(apply: (draft: KeyDraft, args: A) => Applied, args: A): Applied {
     if (this.#isScript) this.#scriptReadMs = Math.min(this.#scriptReadMs, this.#readMs);
     this.#readMs = NEW_CONTENT;
-    let reply = apply(this, args);
+    return apply(this, args);
+  }
+
+  #end(result: Reply): Reply {
+    let reply = result;
     if (this.#pending.size === 0) return reply;
     for (const { key } of this.#pending.values()) {
       const refusal = keyRefusal(key);
@@ -81,7 +101,7 @@ export class KeyDraft {
     const name = byteText(key);
     const change = this.#pending.get(name) ?? this.changes.get(name);
     const entry = change === undefined ? this.basis.entries.get(name) : change.entry;
-    this.workBytes += entry?.stored.length ?? 0;
+    this.workBytes += entry === undefined ? 0 : workBytesOf(entry.stored);
     this.#readMs = Math.min(this.#readMs, entry?.originMs ?? NEW_CONTENT);
     return entry;
   }
@@ -93,7 +113,8 @@ export class KeyDraft {
 
   /** Writes a key, or deletes it. Only a command inside `run` may call this. */
   set(key: Uint8Array, entry: Entry | undefined): void {
-    this.workBytes += entry?.stored.length ?? 0;
+    this.workBytes += entry === undefined ? 0 : workBytesOf(entry.stored);
+    this.writtenBytes += entry?.stored.length ?? 0;
     const originMs = Math.min(entry?.originMs ?? this.#readMs, this.#scriptReadMs);
     const dated = entry && { stored: entry.stored, expiry: entry.expiry, originMs };
     this.#pending.set(byteText(key), { key, entry: dated });
@@ -106,4 +127,8 @@ export class KeyDraft {
     const ttlMs = expiry.kind === 'after' ? expiry.ttlMs : this.basis.defaultTtlMs;
     return ttlMs === undefined ? undefined : this.basis.nowMs + ttlMs;
   }
+}
+
+function isSteps(applied: Applied): applied is Steps<Reply> {
+  return typeof applied === 'object' && applied !== null && 'next' in applied;
 }

@@ -1,10 +1,11 @@
 import type { Clock } from '../../env/clock.js';
 import { WindowPlace, type OperationWindow, type Sendable } from '../../env/operation-window.js';
+import type { PauseWatch } from '../../env/pause-watch.js';
 import { assert } from '../../stdx/assert.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 
-/** Gives a place back, with the size of the value that was read in it, if any. */
-export type Release = (valueBytes?: number) => void;
+/** Gives a place back, with the size of the value that was read in it, or the news that nothing ran. */
+export type Release = (valueBytes?: number | 'unused') => void;
 
 /** Work that needs a place. It may wait in several lanes, and the first with a place starts it. */
 export interface Claim {
@@ -20,15 +21,22 @@ export interface LaneParts {
   readonly clock: Clock;
   readonly timeoutMs: number;
   readonly window: OperationWindow;
+  readonly pauses: Pick<PauseWatch, 'isStarved'> | undefined;
+  /** When a command of any connection last succeeded. */
+  progressMs: number;
 }
+
+/** The timeouts without a success that a connection bears, while there are signs of slowness and not of an outage. */
+const SLOW_TIMEOUTS = 6;
 
 /**
  * A connection's way into the listener's window. It has one place of its own, and asks the window
  * for one more at a time, so connections take turns. The connection's limits bound its claims.
+ * A starved process gives no own places, because many connections would then all time out.
  */
 export class Lane {
-  /** When a command of the connection last succeeded while others waited. */
-  progressMs = -Infinity;
+  /** When a command of the connection last succeeded. */
+  #progressMs = -Infinity;
   readonly #parts: LaneParts;
   readonly #resumed = new FifoQueue<Claim>();
   readonly #fresh = new FifoQueue<Claim>();
@@ -47,7 +55,17 @@ export class Lane {
   }
 
   noteProgress(): void {
-    if (this.#requested !== undefined) this.progressMs = this.#parts.clock.monotonicMs();
+    this.#parts.progressMs = this.#progressMs = this.#parts.clock.monotonicMs();
+  }
+
+  /** Whether work that has waited since a time was held up by other work, and not by an outage. */
+  isMoving(sinceMs: number): boolean {
+    const { clock, timeoutMs, pauses, progressMs } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const recentMs = Math.max(sinceMs, nowMs - timeoutMs);
+    if (this.#progressMs >= recentMs) return true;
+    const isSlow = progressMs >= recentMs || pauses?.isStarved === true;
+    return isSlow && nowMs - Math.max(sinceMs, this.#progressMs) < SLOW_TIMEOUTS * timeoutMs;
   }
 
   #next(): Claim | undefined {
@@ -59,7 +77,8 @@ export class Lane {
     if (this.#isAdvancing) return;
     this.#isAdvancing = true;
     let next = this.#next();
-    for (; next !== undefined && this.#isOwnFree; next = this.#next()) {
+    const hasOwn = this.#parts.pauses?.isStarved !== true;
+    for (; next !== undefined && this.#isOwnFree && hasOwn; next = this.#next()) {
       this.#isOwnFree = false;
       this.#startNext(this.#releaseOwn);
     }
@@ -79,7 +98,7 @@ export class Lane {
     const claim = this.#next();
     const start = claim?.start;
     if (claim !== undefined) claim.start = undefined;
-    if (start === undefined) release();
+    if (start === undefined) release('unused');
     else start(release);
   }
 
@@ -94,6 +113,8 @@ export class Lane {
     assert(place !== undefined, 'the lane has asked for a place');
     this.#requested = undefined;
     this.#startNext((valueBytes) => {
+      // Its quick end would widen the window.
+      if (valueBytes === 'unused') return window.withdraw(place);
       // Jobs have their own deadlines, so the window must not take a failure for silence.
       window.recordReply(valueBytes);
       window.leave(place);

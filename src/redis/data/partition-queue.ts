@@ -3,6 +3,7 @@ import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
 import { resultValueBytes, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Counter } from '../../env/metrics.js';
+import type { PauseWatch } from '../../env/pause-watch.js';
 import type { Random } from '../../env/random.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -21,6 +22,7 @@ export interface QueueParts {
   readonly timeoutMs: number;
   readonly isStrict: boolean;
   readonly isDraining?: (() => boolean) | undefined;
+  readonly pauses?: Pick<PauseWatch, 'isStarved'> | undefined;
   readonly batches: Counter;
   readonly conflicts: Counter;
 }
@@ -48,7 +50,7 @@ const OUTAGES = new Set<ErrorCode>([
 const REQUEST_MARGIN = 0.02;
 /** A job with a smaller share of its time left does not start, since its outcome could be unknown. */
 const START_MARGIN = 0.1;
-/** A batch that takes a larger share of the timeout does not count as progress. */
+/** A batch that takes a larger share of the timeout does not count as progress, unless the process is starved. */
 const SLOW_BATCH = 0.25;
 /** After a write, a queue waits this share of the batch's time for the next commands of its clients. */
 const GATHER_SHARE = 0.25;
@@ -132,8 +134,7 @@ export class PartitionQueue {
   #endWait(sinceMs: number): number {
     const { clock, timeoutMs, isDraining } = this.#parts;
     const nowMs = clock.monotonicMs();
-    const recentMs = Math.max(sinceMs, nowMs - timeoutMs);
-    const isMoving = this.#jobs.some(({ connection }) => connection.progressMs >= recentMs);
+    const isMoving = this.#jobs.some(({ connection }) => connection.isMoving(sinceMs));
     if (isMoving && isDraining?.() !== true)
       for (const job of this.#jobs)
         job.deadlineMs = nowMs + Math.min(job.deadlineMs - sinceMs, timeoutMs);
@@ -170,7 +171,10 @@ export class PartitionQueue {
       }
     }
     this.#continue();
-    release();
+    if (waiting.length > 0) return release();
+    // Thousands of jobs may fail in a row, and on a starved process that would count as a pause.
+    if (this.#parts.pauses?.isStarved === true) this.#parts.clock.after(0, () => release('unused'));
+    else release('unused');
   }
 
   #continue(): void {
@@ -296,8 +300,9 @@ export class PartitionQueue {
    * nothing, because it must answer every job before it closes the connections.
    */
   #extendDeadlines(tookMs: number): void {
-    const { clock, timeoutMs, isDraining } = this.#parts;
-    if (tookMs > SLOW_BATCH * timeoutMs || isDraining?.() === true) return;
+    const { clock, timeoutMs, isDraining, pauses } = this.#parts;
+    const isSlow = tookMs > SLOW_BATCH * timeoutMs && pauses?.isStarved !== true;
+    if (isSlow || isDraining?.() === true) return;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     for (const job of this.#jobs) job.deadlineMs = deadlineMs;
   }

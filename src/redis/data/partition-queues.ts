@@ -1,6 +1,7 @@
 import { partitionOf } from '../../core/ring/token.js';
 import type { Clock } from '../../env/clock.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
+import type { PauseWatch } from '../../env/pause-watch.js';
 import type { Random } from '../../env/random.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
@@ -18,6 +19,7 @@ export interface DataOptions {
   readonly isStrict: boolean;
   /** Whether the listener will soon close its connections. */
   readonly isDraining?: (() => boolean) | undefined;
+  readonly pauses?: Pick<PauseWatch, 'isStarved'> | undefined;
   /** Without it, scripts are refused. */
   readonly prepareScript?: PrepareScript | undefined;
 }

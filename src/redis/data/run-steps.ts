@@ -4,6 +4,7 @@ import { assert } from '../../stdx/assert.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { formatSize } from '../../stdx/size.js';
 import { OK, type Reply } from '../reply.js';
+import type { Apply } from './command.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
 import { distinct, isOpen, type Job, type Step } from './job.js';
@@ -21,16 +22,24 @@ export function runSteps(
   clock: Clock,
 ): StepsResult | Promise<StepsResult> {
   const step = job.steps[0];
-  if (job.steps.length > 1 || step === undefined || step.script !== undefined)
+  if (job.steps.length > 1 || step === undefined || step.script !== undefined || isWide(step))
     return runSlowly(job, draft, clock);
   const reply = runCommand(step, draft);
   return replySizeRefusal(replyBytes(reply)) ?? [reply];
 }
 
 /** Runs a step that is not a script. */
-export function runCommand({ spec, args }: Step, draft: KeyDraft): Reply {
+export function runCommand(step: Step, draft: KeyDraft): Reply {
+  return draft.run(applyOf(step), step.args);
+}
+
+function applyOf({ spec }: Step): Apply {
   assert(spec.apply !== undefined, 'the command is a pure function');
-  return draft.run(spec.apply, args);
+  return spec.apply;
+}
+
+function isWide({ args }: Step): boolean {
+  return args.length > DATA_LIMITS.atOnce;
 }
 
 async function runSlowly(job: Job, draft: KeyDraft, clock: Clock): Promise<StepsResult> {
@@ -42,7 +51,10 @@ async function runSlowly(job: Job, draft: KeyDraft, clock: Clock): Promise<Steps
     const reply =
       typeof script === 'function'
         ? await runScript(script, { job, step }, draft)
-        : (script ?? runCommand(step, draft));
+        : (script ??
+          (isWide(step)
+            ? await turn.run(draft.steps(applyOf(step), step.args))
+            : runCommand(step, draft)));
     if (reply === 'missing-keys') return reply;
     replies.push(reply);
     bytes += replyBytes(reply);
@@ -61,7 +73,7 @@ async function runScript(
 ): Promise<Reply | 'missing-keys'> {
   const result = await script({
     ...draft.basis,
-    entries: new Map(step.keys.map((key) => [byteText(key), draft.get(key)])),
+    entries: new Map(distinct(step.keys).map((key) => [byteText(key), draft.get(key)])),
   });
   if (result.kind === 'missing-keys') {
     step.keys = distinct([...step.keys, ...result.keys]);
@@ -87,7 +99,7 @@ export function changeBytes(change: Change | undefined): number {
 }
 
 function writeSizeRefusal(draft: KeyDraft): KvError | undefined {
-  if (draft.workBytes <= DATA_LIMITS.transactionBytes) return undefined;
+  if (draft.writtenBytes <= DATA_LIMITS.transactionBytes) return undefined;
   let bytes = 0;
   for (const change of draft.changes.values()) bytes += changeBytes(change);
   if (bytes <= DATA_LIMITS.transactionBytes) return undefined;

@@ -2,6 +2,8 @@ import { KvError } from '../../core/errors.js';
 import { partitionOf } from '../../core/ring/token.js';
 import type { Counter } from '../../env/metrics.js';
 import { byteText } from '../../stdx/byte-text.js';
+import { filled } from '../../stdx/filled.js';
+import type { Steps } from '../../stdx/steps.js';
 import { errorReply, OK, type ErrorReply, type Reply } from '../reply.js';
 import { isValidKey } from './command.js';
 import { DATA_LIMITS } from './data-limits.js';
@@ -13,7 +15,9 @@ import { replyBytes, replySizeRefusal } from './run-steps.js';
 interface Piece {
   /** The position of the step, and of the key among its keys. */
   readonly step: number;
-  readonly at: number;
+  at: number;
+  /** The earlier positions of the same key in a bulk command. Only the last one runs. */
+  repeats: number[] | undefined;
 }
 
 /** Everything that the steps do to one key. It is never split. */
@@ -32,6 +36,8 @@ const SETS = new Set(['set', 'setex', 'psetex', 'mset']);
 const EXPIRES = new Set(['expire', 'pexpire', 'expireat', 'pexpireat']);
 /** Room for the escape of a string. */
 const ESCAPE_BYTES = 9;
+/** The keys between two chances for other connections to run. */
+const STEP_KEYS = 256;
 
 /** Whether a command may be split by key. */
 export function isBulk({ spec, keys }: Step): boolean {
@@ -39,14 +45,16 @@ export function isBulk({ spec, keys }: Step): boolean {
 }
 
 /** Whether a transaction only reads, only deletes, or only sets values and their expiries. */
-export function isSplittable(steps: readonly Step[]): boolean {
+function* isSplittable(steps: readonly Step[]): Steps<boolean> {
   const kinds = new Set<string>();
   const setKeys = new Set<string>();
-  for (const { spec, effect, keys, script } of steps) {
+  const hasExpiry = steps.some(({ spec }) => EXPIRES.has(spec.name));
+  for (const [at, { spec, effect, keys, script }] of steps.entries()) {
+    if (at % STEP_KEYS === 0) yield;
     if (script !== undefined) return false;
     if (keys.length === 0) continue;
     if (SETS.has(spec.name) && effect !== 'update') {
-      for (const key of keys) setKeys.add(byteText(key));
+      if (hasExpiry) for (const key of keys) setKeys.add(byteText(key));
       kinds.add('set');
     } else if (effect !== 'update') kinds.add(effect);
     else if (!EXPIRES.has(spec.name) || !setKeys.has(byteText(keys[0]!))) return false;
@@ -54,12 +62,15 @@ export function isSplittable(steps: readonly Step[]): boolean {
   return kinds.size <= 1;
 }
 
-/** Divides the keys of bulk commands, and of commands on one key, into groups. */
-export function groupsOf(steps: readonly Step[]): Group[] {
+/** Divides the keys of bulk commands, and of commands on one key, into groups. There are none if the steps cannot be split. */
+export function* groupsOf(steps: readonly Step[]): Steps<Group[]> {
+  if (!(yield* isSplittable(steps))) return [];
   const groups: KeyWork[][] = [];
   const filling = new Map<string, { readonly group: KeyWork[]; bytes: number }>();
-  const { byKey, keyless } = workOf(steps);
-  for (const [key, work] of byKey) {
+  const { byKey, keyless } = yield* workOf(steps);
+  let count = 0;
+  for (const [key, work] of byKey.values()) {
+    if (++count % STEP_KEYS === 0) yield;
     const partition = byteText(partitionOf(key));
     const last = filling.get(partition);
     const fits =
@@ -80,10 +91,11 @@ export function groupsOf(steps: readonly Step[]): Group[] {
   return [[...first, keyless], ...others];
 }
 
-function workOf(steps: readonly Step[]): {
-  readonly byKey: readonly (readonly [Uint8Array, KeyWork])[];
+function* workOf(steps: readonly Step[]): Steps<{
+  readonly byKey: ReadonlyMap<string, readonly [Uint8Array, KeyWork]>;
   readonly keyless: KeyWork;
-} {
+}> {
+  let count = 0;
   const byName = new Map<string, readonly [Uint8Array, KeyWork]>();
   const keyless: KeyWork = { key: undefined, pieces: [], bytes: 0 };
   const workFor = (key: Uint8Array | undefined): KeyWork => {
@@ -97,15 +109,21 @@ function workOf(steps: readonly Step[]): {
     const { spec, args, keys } = step;
     const width = isBulk(step) ? spec.keys[2] : args.length - 1;
     for (let at = 0; 1 + at * width < args.length; at++) {
+      if (++count % STEP_KEYS === 0) yield;
       const start = 1 + at * width;
       const work = workFor(keys.length === 0 ? undefined : args[start]);
-      work.pieces.push({ step: index, at });
+      const last = work.pieces.at(-1);
+      if (last?.step !== index) work.pieces.push({ step: index, at, repeats: undefined });
+      else {
+        (last.repeats ??= []).push(last.at);
+        last.at = at;
+      }
       if (!SETS.has(spec.name)) continue;
       for (const { length } of args.slice(start + 1, start + width)) work.bytes += length;
       work.bytes += ESCAPE_BYTES;
     }
   }
-  return { byKey: [...byName.values()], keyless };
+  return { byKey: byName, keyless };
 }
 
 export interface SplitParts {
@@ -136,7 +154,9 @@ export class SplitRun {
 
   constructor(parts: SplitParts) {
     this.#parts = parts;
-    this.#replies = parts.steps.map(() => []);
+    this.#replies = parts.steps.map((step) =>
+      isBulk(step) ? filled<Reply>((step.args.length - 1) / step.spec.keys[2], null) : [],
+    );
     this.#isWrite = writes(parts.steps);
   }
 
@@ -199,10 +219,14 @@ export class SplitRun {
 
   #keep(pieces: readonly Piece[], replies: readonly Reply[]): void {
     this.#hasSucceeded = true;
-    for (const [index, { step, at }] of pieces.entries())
-      this.#replies[step]![at] = replies[index]!;
-    if (this.#isWrite) return;
-    this.#replyBytes += replyBytes(replies);
+    for (const [index, { step, at, repeats = [] }] of pieces.entries()) {
+      const [reply, all] = [replies[index]!, this.#replies[step]!];
+      all[at] = reply;
+      // A delete counts a key once.
+      if (this.#isWrite) continue;
+      for (const earlier of repeats) all[earlier] = reply;
+      this.#replyBytes += replyBytes(reply) * (1 + repeats.length);
+    }
     const error = replySizeRefusal(this.#replyBytes);
     if (error !== undefined) this.#noteFailure({ error, isPartial: false });
   }
@@ -234,7 +258,7 @@ export class SplitRun {
       const replies = this.#replies[index]!;
       if (!isBulk(step)) return replies[0]!;
       if (step.spec.name === 'mset') return OK;
-      if (step.spec.name === 'mget') return replies.flat();
+      if (step.spec.name === 'mget') return replies.map((one) => (one as readonly Reply[])[0]!);
       return replies.filter((reply) => reply === 1).length;
     });
   }

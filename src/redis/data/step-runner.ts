@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { formatSize } from '../../stdx/size.js';
+import { allSteps } from '../../stdx/steps.js';
 import type { ErrorReply, Reply } from '../reply.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
@@ -14,7 +15,8 @@ import {
 } from './job.js';
 import type { Lane } from './lane.js';
 import type { PartitionQueues, Scope } from './partition-queues.js';
-import { groupsOf, isBulk, isSplittable, SplitRun } from './split.js';
+import { groupsOf, isBulk, SplitRun, type Group } from './split.js';
+import { Turn } from './turn.js';
 import { atomicRefusal } from './watch.js';
 
 /** A command, or the commands of a transaction. */
@@ -49,12 +51,22 @@ export class StepRunner {
   }
 
   run(target: Target, work: Work): void {
-    const { steps, watched, done } = work;
+    const { steps, watched } = work;
     const maySplit =
-      watched === undefined
-        ? steps[0]!.keys.length > 1 && isBulk(steps[0]!)
-        : watched.length === 0 && isSplittable(steps);
-    if (maySplit && this.#split(target, work)) return;
+      watched === undefined ? steps[0]!.keys.length > 1 && isBulk(steps[0]!) : watched.length === 0;
+    if (!maySplit) return this.#runWhole(target, work);
+    const start = (groups: readonly Group[]): void => {
+      if (watched !== undefined && groups.length <= 1) this.#runWhole(target, work);
+      else this.#split(target, work, groups);
+    };
+    // With so many keys it is a barrier, so no later command can overtake it.
+    const isLong = steps.reduce((sum, { keys }) => sum + keys.length, 0) > DATA_LIMITS.splitKeys;
+    if (isLong) void new Turn(this.#queues.options.clock).run(groupsOf(steps)).then(start);
+    else start(allSteps(groupsOf(steps)));
+  }
+
+  #runWhole(target: Target, work: Work): void {
+    const { steps, watched, done } = work;
     const keys = keysOfWork(work);
     const refusal = atomicRefusal(keys);
     if (refusal !== undefined) {
@@ -71,26 +83,22 @@ export class StepRunner {
     });
   }
 
-  /** Returns false if the work fits one transaction after all. */
-  #split(target: Target, work: Work): boolean {
+  #split(target: Target, work: Work, groups: readonly Group[]): void {
     const { steps, watched, done } = work;
     const { options, splitWrites, partialWrites } = this.#queues;
-    const groups = groupsOf(steps);
     const isTransaction = watched !== undefined;
     const isWrite = writes(steps);
-    if (isTransaction && groups.length <= 1) return false;
     if (isWrite && groups.length > 1 && options.isStrict) {
       const message = `with --redis-strict, a command or transaction can write at most ${formatSize(DATA_LIMITS.transactionBytes)}; split it`;
       done(
         atomicRefusal(keysOfWork(work)) ?? failureReply(new KvError('KV_VALUE_TOO_LARGE', message)),
       );
-      return true;
+      return;
     }
     if (isWrite && groups.length > 1) splitWrites.inc();
     const mayHalve = !(isWrite && options.isStrict);
     const submit = (job: JobContent): void => this.#submit(target, job);
     new SplitRun({ steps, groups, isTransaction, mayHalve, partialWrites, submit, done }).advance();
-    return true;
   }
 
   #submit(target: Target, content: JobContent): void {
@@ -145,5 +153,7 @@ export class StepRunner {
 
 function keysOfWork({ steps, watched }: Work): readonly Uint8Array[] {
   if (watched === undefined) return distinct(steps[0]!.keys);
-  return distinct([...watched.map(({ key }) => key), ...steps.flatMap(({ keys }) => keys)]);
+  const all = watched.map(({ key }) => key);
+  for (const { keys } of steps) for (const key of keys) all.push(key);
+  return distinct(all);
 }

@@ -1,8 +1,9 @@
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
+import type { Steps } from '../../stdx/steps.js';
 import { DATA_LIMITS } from './data-limits.js';
 
-/** The time for which a transaction may hold the event loop. */
+/** The time for which a long command or transaction may hold the event loop. */
 export class Turn {
   readonly #clock: Clock;
   #endMs: number;
@@ -14,6 +15,14 @@ export class Turn {
 
   isOver(): boolean {
     return this.#clock.monotonicMs() >= this.#endMs;
+  }
+
+  /** Runs a long computation, in as many turns as it needs. */
+  async run<T>(steps: Steps<T>): Promise<T> {
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done === true) return step.value;
+      if (this.isOver()) await this.next();
+    }
   }
 
   /** Lets other connections run, and starts the next turn. */

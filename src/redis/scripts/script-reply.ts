@@ -16,7 +16,10 @@ export function decodeScriptReply(bytes: Uint8Array): Reply {
 
 /** Encodes an error as a script's result. */
 export function encodeScriptError(text: string): Uint8Array {
-  return new FieldWriter().u8('-'.charCodeAt(0)).bytes(utf8Encode(text)).copy();
+  return new FieldWriter()
+    .u8('-'.charCodeAt(0))
+    .bytes(utf8Encode(errorReply(text).text))
+    .copy();
 }
 
 /** Writes a Lua number as Redis does: with the fewest digits that keep its value. */
@@ -45,7 +48,8 @@ function readReply(fields: FieldReader, depth: number): Reply {
     case '+':
       return { kind: 'status', text: utf8Decode(fields.bytes()) };
     case '-':
-      return errorReply(utf8Decode(fields.bytes()));
+      // An error that a script returns is its data, and stays whole.
+      return { kind: 'error', text: utf8Decode(fields.bytes()) };
     case '#':
       return { kind: 'boolean', value: fields.u8() !== 0 };
     case ',':

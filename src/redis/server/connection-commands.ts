@@ -181,6 +181,8 @@ function listClients(call: Call): Reply {
     return errorReply(`ERR Unknown client type '${shown(args[3])}'`);
   }
   if (filter !== 'id' || args.length === 3) return SYNTAX_ERROR;
+  if (args.length > 3 + LISTENER_LIMITS.connections)
+    return errorReply(`ERR CLIENT LIST takes at most ${LISTENER_LIMITS.connections} ids`);
   const ids = new Set(args.slice(3).map(numberOf));
   if (ids.has(undefined)) return errorReply('ERR Invalid client ID');
   return describe(

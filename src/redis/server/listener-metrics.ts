@@ -5,7 +5,8 @@ import type { ErrorReply } from '../reply.js';
 import type { Listener } from './listener.js';
 
 /** Why the listener closed a connection that its client wanted to keep. */
-export type CloseReason = 'limit' | 'not_ready' | 'protocol' | 'stalled' | 'login_ended';
+export type CloseReason =
+  'limit' | 'not_ready' | 'protocol' | 'stalled' | 'login_ended' | 'no_login';
 
 /** A script can return any prefix, so only these become labels. */
 const PREFIXES = [
@@ -91,7 +92,7 @@ export class ListenerMetrics {
     this.#metrics
       .counter({
         name: 'kv_redis_connections_closed_total',
-        help: 'Redis connections that the listener closed: limit, not_ready, protocol, stalled or login_ended.',
+        help: 'Redis connections that the listener closed: limit, not_ready, protocol, stalled, login_ended or no_login.',
         labels: { reason },
       })
       .inc();

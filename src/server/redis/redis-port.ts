@@ -84,6 +84,16 @@ export class RedisPort {
       tls: parts.tls,
       protocol: undefined,
       allowsIdle: true,
+      idle: {
+        afterMs: LISTENER_LIMITS.loginMs,
+        review: (inbound) =>
+          void parts
+            .logIn(inbound)()
+            .then(
+              (access) => access.close(),
+              () => inbound.end(),
+            ),
+      },
       pauses: this.#server.pauses,
       serve: (socket, inbound) => {
         const about = { logIn: parts.logIn(inbound), backlog: inbound.backlog };

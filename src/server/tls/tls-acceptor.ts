@@ -30,6 +30,8 @@ export interface AcceptorParts {
   readonly openingMs?: number;
   /** Sets no deadline for the first byte, because connection pools may send nothing for long. */
   readonly allowsIdle?: boolean;
+  /** Gets such a connection, as a plain one, once it has sent nothing for `afterMs`. It may end it. */
+  readonly idle?: { readonly afterMs: number; readonly review: (inbound: Inbound) => void };
   readonly pauses?: PauseWatch;
 }
 
@@ -73,15 +75,17 @@ export class TlsAcceptor {
       return;
     }
     const accepted: Accepted = { socket, backlog };
+    const { idle } = this.#parts;
+    let silence: NodeJS.Timeout | undefined;
     this.#accepted.set(address, accepted);
     socket.once('close', () => {
       clearTimeout(accepted.deadline);
+      clearTimeout(silence);
       this.#accepted.delete(address);
     });
     const startDeadline = (): void => {
       accepted.deadline ??= setTimeout(() => socket.destroy(), this.#parts.openingMs ?? OPENING_MS);
     };
-    let silence: NodeJS.Timeout | undefined;
     const route = (): void => {
       clearTimeout(silence);
       startDeadline();
@@ -94,6 +98,8 @@ export class TlsAcceptor {
         PROXY_WAIT_MS,
       );
     else if (this.#parts.allowsIdle !== true) startDeadline();
+    else if (idle !== undefined)
+      silence = setTimeout(() => idle.review(inboundOf(socket, '')), idle.afterMs);
   }
 
   /** Returns the open connection from a remote `host:port`. */

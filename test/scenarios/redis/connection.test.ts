@@ -272,11 +272,15 @@ describe('closing', () => {
     expect(await listener.connect().call('PING')).toBe('+PONG');
   });
 
-  it('refuses the connection after the 10,000th', async () => {
+  it('refuses the connection after the 10,000th, unless one that never logged in can go', async () => {
     const listener = new MemoryListener(cluster, 'n1');
     const clients = Array.from({ length: 10_001 }, () => listener.connect());
     expect(await clients[10_000]?.rest()).toEqual(['-ERR max number of clients reached']);
-    expect(await clients[9_999]?.call('PING')).toBe('+PONG');
+    expect(await clients[0]?.call('PING')).toBe('+PONG');
+    await cluster.scheduler.advance(1_000);
+    expect(await listener.connect().call('PING')).toBe('+PONG');
+    expect(clients.slice(0, 3).map(({ state }) => state)).toEqual(['open', 'destroyed', 'open']);
+    listener.server.close();
   });
 
   it('stays open after a command whose name is too large', async () => {
@@ -343,4 +347,22 @@ it('counts commands by name, and all unknown names as one', async () => {
     client: 1,
   });
   expect(listener.metrics.value('kv_redis_errors_total', { code: 'ERR' })).toBe(2);
+});
+
+it('closes a connection that lacks a required login, and keeps an idle one that needs none', async () => {
+  const listener = new MemoryListener(cluster, 'n1');
+  const refuse = (): never => {
+    throw new KvError('KV_FORBIDDEN', 'this cluster requires a login');
+  };
+  const [silent, chatty, idle] = [
+    listener.connect(refuse),
+    listener.connect(refuse),
+    listener.connect(),
+  ];
+  for (let second = 0; second < 11; second++) {
+    chatty.send(['PING']);
+    await cluster.scheduler.advance(1_000);
+  }
+  expect([silent.state, chatty.state, idle.state]).toEqual(['ended', 'ended', 'open']);
+  expect(silent.replies).toEqual([expect.stringMatching(/^-NOAUTH/)]);
 });

@@ -10,7 +10,8 @@ import type { BootedCluster } from '../cluster/booted-cluster.js';
 import { bytesOf, encode, ReplyDecoder, type Decoded } from './resp.js';
 
 type Command = string | readonly string[];
-type ListenerOptions = Partial<RedisSettings> & Pick<RedisServerParts, 'commands' | 'peers'>;
+type ListenerOptions = Partial<RedisSettings> &
+  Partial<Pick<RedisServerParts, 'commands' | 'peers' | 'clock'>>;
 
 /** A listener on a simulated node. */
 export class MemoryListener {
@@ -22,9 +23,9 @@ export class MemoryListener {
   constructor(
     cluster: BootedCluster,
     name: string,
-    { commands, peers, ...given }: ListenerOptions = {},
+    { commands, peers, clock = cluster.at(name).process, ...given }: ListenerOptions = {},
   ) {
-    const { node, process: clock } = cluster.at(name);
+    const { node } = cluster.at(name);
     const settings = { namespace: 'redis', timeoutMs: 2_500, isStrict: false, ...given };
     const env = { clock, random: new SeededRandom(Number(name.slice(1))) };
     const logins = new NodeLogins({ ...env, ...settings, node });

@@ -3,9 +3,10 @@ import { isCounter } from '../../../core/transaction.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import { utf8Encode } from '../../../stdx/bytes.js';
 import { formatSize } from '../../../stdx/size.js';
+import { allSteps, type Steps } from '../../../stdx/steps.js';
 import { compileGlob, type Glob } from '../../glob.js';
 import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../../reply.js';
-import { arityError, type Apply, type Args } from '../command.js';
+import { arityError, type Applied, type Apply, type Args } from '../command.js';
 import { DATA_LIMITS } from '../data-limits.js';
 import { failureReply } from '../failure-reply.js';
 import { DEFAULT_EXPIRY, type KeyDraft } from '../key-draft.js';
@@ -16,7 +17,6 @@ import {
   itemsOf,
   valuesOf,
   withFields,
-  type FieldUpdate,
 } from '../stored-value.js';
 import { integerOf, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE, wordOf } from './arguments.js';
 import { decimalOf, decimalSum } from './decimal.js';
@@ -25,18 +25,22 @@ import { NOT_A_FLOAT, NOT_FINITE, OVERFLOW } from './numbers.js';
 const LAST_CURSOR = utf8Encode('0');
 
 /** Runs `use` on the hash of a command's key. A missing key is an empty hash. */
-function onHash(draft: KeyDraft, args: Args, use: (hash: Uint8Array) => Reply): Reply {
+function onHash(draft: KeyDraft, args: Args, use: (hash: Uint8Array) => Applied): Applied {
   const entry = draft.get(args[1]!);
   if (entry === undefined) return use(EMPTY_HASH);
   return isHash(entry.stored) ? use(entry.stored) : WRONG_TYPE;
 }
 
-function reading(read: (hash: Uint8Array, args: Args) => Reply): Apply {
+function reading(read: (hash: Uint8Array, args: Args) => Applied): Apply {
   return (draft, args) => onHash(draft, args, (hash) => read(hash, args));
 }
 
 function valueOf(hash: Uint8Array, args: Args): Uint8Array | undefined {
-  return valuesOf(hash, [args[2]!])[0];
+  return allSteps(valuesOf(hash, [args[2]!]))[0] ?? undefined;
+}
+
+function withField(hash: Uint8Array, args: Args, value: Uint8Array): Uint8Array {
+  return allSteps(withFields(hash, [args[2]!], [value])).hash;
 }
 
 /** Writes a hash and keeps its expiry. Removing the last field deletes the key. */
@@ -53,40 +57,36 @@ function store(draft: KeyDraft, key: Uint8Array, stored: Uint8Array): ErrorReply
 export const hget = reading((hash, args) => valueOf(hash, args) ?? null);
 export const hexists = reading((hash, args) => (valueOf(hash, args) === undefined ? 0 : 1));
 export const hstrlen = reading((hash, args) => valueOf(hash, args)?.length ?? 0);
-export const hmget = reading((hash, args) => valuesOf(hash, args.slice(2)).map((v) => v ?? null));
+export const hmget = reading((hash, args) => valuesOf(hash, args.slice(2)));
 export const hlen = reading(fieldCountOf);
 export const hgetall = reading((hash) => ({ kind: 'map', items: itemsOf(hash) }));
 export const hkeys = reading((hash) => itemsOf(hash).filter((_, at) => at % 2 === 0));
 export const hvals = reading((hash) => itemsOf(hash).filter((_, at) => at % 2 === 1));
 
-export function hset(draft: KeyDraft, args: Args): Reply {
-  if (args.length % 2 === 1) return arityError(wordOf(args[0]!));
-  return onHash(draft, args, (old) => {
-    const updates: FieldUpdate[] = [];
-    for (let at = 2; at < args.length; at += 2) updates.push([args[at]!, args[at + 1]]);
-    const { hash, missing } = withFields(old, updates);
-    return store(draft, args[1]!, hash) ?? missing;
+/** HSET and HMSET. */
+export function hset(draft: KeyDraft, args: Args): Applied {
+  const name = wordOf(args[0]!);
+  if (args.length % 2 === 1) return arityError(name);
+  return onHash(draft, args, function* (old): Steps<Reply> {
+    const fields = args.filter((_, at) => at > 1 && at % 2 === 0);
+    const values = args.filter((_, at) => at > 1 && at % 2 === 1);
+    const { hash, missing } = yield* withFields(old, fields, values);
+    return store(draft, args[1]!, hash) ?? (name === 'hmset' ? OK : missing);
   });
 }
 
-export function hmset(draft: KeyDraft, args: Args): Reply {
-  const reply = hset(draft, args);
-  return isErrorReply(reply) ? reply : OK;
-}
-
-export function hsetnx(draft: KeyDraft, args: Args): Reply {
+export function hsetnx(draft: KeyDraft, args: Args): Applied {
   return onHash(draft, args, (hash) => (valueOf(hash, args) === undefined ? hset(draft, args) : 0));
 }
 
-export function hdel(draft: KeyDraft, args: Args): Reply {
-  return onHash(draft, args, (old) => {
-    const updates = args.slice(2).map((field): FieldUpdate => [field, undefined]);
-    const { hash, existing } = withFields(old, updates);
+export function hdel(draft: KeyDraft, args: Args): Applied {
+  return onHash(draft, args, function* (old): Steps<Reply> {
+    const { hash, existing } = yield* withFields(old, args.slice(2), []);
     return existing === 0 ? 0 : (store(draft, args[1]!, hash) ?? existing);
   });
 }
 
-export function hincrby(draft: KeyDraft, args: Args): Reply {
+export function hincrby(draft: KeyDraft, args: Args): Applied {
   const amount = integerOf(args[3]!);
   if (amount === undefined) return NOT_AN_INTEGER;
   return onHash(draft, args, (old) => {
@@ -95,11 +95,11 @@ export function hincrby(draft: KeyDraft, args: Args): Reply {
     if (before === undefined) return errorReply('ERR hash value is not an integer');
     const sum = before + amount;
     if (!isCounter(sum)) return OVERFLOW;
-    return store(draft, args[1]!, withFields(old, [[args[2]!, utf8Encode(`${sum}`)]]).hash) ?? sum;
+    return store(draft, args[1]!, withField(old, args, utf8Encode(`${sum}`))) ?? sum;
   });
 }
 
-export function hincrbyfloat(draft: KeyDraft, args: Args): Reply {
+export function hincrbyfloat(draft: KeyDraft, args: Args): Applied {
   const amount = decimalOf(args[3]!);
   if (amount === undefined) return NOT_A_FLOAT;
   if (amount === 'infinite') return errorReply('ERR value is NaN or Infinity');
@@ -109,12 +109,12 @@ export function hincrbyfloat(draft: KeyDraft, args: Args): Reply {
     if (before === undefined) return errorReply('ERR hash value is not a float');
     const sum = decimalSum(before, amount);
     if (sum === undefined) return NOT_FINITE;
-    return store(draft, args[1]!, withFields(old, [[args[2]!, sum]]).hash) ?? sum;
+    return store(draft, args[1]!, withField(old, args, sum)) ?? sum;
   });
 }
 
 /** Returns the whole hash in one page, as Redis does for a small one. */
-export function hscan(draft: KeyDraft, args: Args): Reply {
+export function hscan(draft: KeyDraft, args: Args): Applied {
   const cursor = /^\s*(?:\+|-(?=0+$))?0*(\d{1,20})$/.exec(byteText(args[2]!.subarray(0, 64)))?.[1];
   if (cursor === undefined || args[2]!.length > 64 || BigInt(cursor) >= 1n << 64n)
     return errorReply('ERR invalid cursor');

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { DATA_COMMANDS } from '../../../../src/redis/data/command-table.js';
-import { KeyDraft, NEVER, NEW_CONTENT } from '../../../../src/redis/data/key-draft.js';
+import { KeyDraft, NEVER, NEW_CONTENT, type Entry } from '../../../../src/redis/data/key-draft.js';
 import { isHash, storeString, stringIn } from '../../../../src/redis/data/stored-value.js';
+import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { fromHex, toHex } from '../../../../src/stdx/bytes.js';
 import { plain } from '../../../support/redis/data-stage.js';
@@ -156,4 +157,28 @@ it('gives all that a script writes the origin of the oldest value that it has re
   const draft = new KeyDraft({ ...emptyDraft().basis, entries }, { isScript: true });
   for (const line of ['SET a new', 'GET b', 'SET c copy']) run(draft, line);
   expect([...draft.changes.values()].map(({ entry }) => entry?.originMs)).toEqual([NEW_CONTENT, 5]);
+});
+
+it('agrees with a map on a large hash, and never changes an earlier state of it', () => {
+  const random = new SeededRandom(1);
+  const model = new Map<string, string>();
+  let entries = new Map<string, Entry | undefined>();
+  for (let i = 0; i < 2_000; i++) {
+    const draft = new KeyDraft({ ...emptyDraft().basis, entries });
+    const [field, share] = [`f${random.nextU32() % 600}`, random.nextU32() % 100];
+    const value = share < 3 ? 'longer' : `${100 + (i % 900)}`;
+    const had = Number(model.has(field));
+    const isDelete = share === 3;
+    const line = isDelete ? `HDEL h ${field}` : `HSET h ${field} x ${field} ${value}`;
+    expect(run(draft, line)).toBe(isDelete ? had : 1 - had);
+    // A draft is dropped when its job fails.
+    if (share === 4 || draft.changes.size === 0) continue;
+    if (isDelete) model.delete(field);
+    else model.set(field, value);
+    entries = new Map([['h', draft.changes.get('h')?.entry]]);
+    expect(run(draft, `HMGET h ${field} f0`)).toEqual(
+      [field, 'f0'].map((f) => model.get(f) ?? null),
+    );
+    if (i % 100 === 0) expect(run(draft, 'HGETALL h')).toEqual([...model].flat());
+  }
 });

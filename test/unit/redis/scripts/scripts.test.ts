@@ -179,3 +179,12 @@ describe('the cache of scripts', () => {
     ]);
   });
 });
+
+it.each(["error(('x'):rep(1e5))", "return _G[('x'):rep(1e5)]"])(
+  'bounds the error of %s',
+  async (source) => {
+    const { reply } = await run(source);
+    expect(reply).toMatch(/^-ERR .*xxx/);
+    expect(reply.length).toBeLessThan(2_100);
+  },
+);
