@@ -7,7 +7,7 @@ import { EventEmitter } from 'node:events';
 import type { ReadStream, WriteStream } from 'node:tty';
 import type { WatchTick } from '../src/core/views/event-views.js';
 import type { TickSource } from '../src/tui/source.js';
-import type { ViewName } from '../src/tui/state.js';
+import type { ViewName } from '../src/tui/state/state.js';
 
 process.env['NODE_ENV'] = 'production';
 

@@ -1,9 +1,9 @@
 import { useFocusManager, useInput } from 'ink';
 import { useEffect, useLayoutEffect, useSyncExternalStore, type ReactNode } from 'react';
-import { frame } from './frame.js';
-import { keystrokesOf, type Keystroke } from './keys.js';
-import type { Store } from './store.js';
-import type { Theme } from './theme.js';
+import { frame } from './screen/Screen.js';
+import { keystrokesOf, type Keystroke } from './input/keystrokes.js';
+import type { Store } from './state/store.js';
+import type { Theme } from './terminal/theme.js';
 
 export interface AppProps {
   readonly store: Store;

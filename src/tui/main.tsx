@@ -2,12 +2,12 @@ import type { ReadStream, WriteStream } from 'node:tty';
 import { render, type Instance } from 'ink';
 import { Deferred } from '../stdx/deferred.js';
 import { App } from './App.js';
-import { Dashboard } from './dashboard.js';
+import { Dashboard } from './effects/dashboard.js';
 import type { TickSource, TrafficSwitch } from './source.js';
-import { initialState, type Moment, type ViewName } from './state.js';
-import { Store } from './store.js';
-import { Terminal } from './terminal.js';
-import { makeTheme, wantsAscii, wantsColor } from './theme.js';
+import { initialState, type Moment, type ViewName } from './state/state.js';
+import { Store } from './state/store.js';
+import { Terminal } from './terminal/terminal.js';
+import { makeTheme, wantsAscii, wantsColor } from './terminal/theme.js';
 
 export interface DashboardOptions {
   readonly stdin: ReadStream;

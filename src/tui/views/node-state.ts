@@ -8,8 +8,8 @@ import {
 } from '../../core/views/node-views.js';
 import type { Health } from '../../core/views/status-views.js';
 import { formatElapsed } from '../../stdx/figures.js';
-import { span, type Role, type Span } from '../line.js';
-import type { Planned } from '../planned.js';
+import { span, type Role, type Span } from '../text/span.js';
+import type { Planned } from '../state/planned.js';
 
 const ROLES: Readonly<Record<ShownWord, Role>> = {
   up: 'ok',

@@ -1,15 +1,15 @@
-import { shownFacts, TABBED_VIEWS, type State, type ViewName } from '../state.js';
-import { eventsView } from './events.js';
-import { gossipView } from './gossip.js';
-import { helpView } from './help.js';
-import { hintsView } from './hints.js';
-import { hotView } from './hot.js';
-import { jobsView } from './jobs.js';
-import { keysView } from './keys.js';
-import { nodeView } from './node.js';
-import { overviewView } from './overview.js';
-import { ringView } from './ring.js';
-import { routersView } from './routers.js';
+import { shownFacts, TABBED_VIEWS, type State, type ViewName } from '../state/state.js';
+import { eventsView } from './Events.js';
+import { gossipView } from './gossip/Gossip.js';
+import { helpView } from './Help.js';
+import { hintsView } from './hints/Hints.js';
+import { hotView } from './Hot.js';
+import { jobsView } from './jobs/Jobs.js';
+import { keysView } from './Keys.js';
+import { nodeView } from './node/Node.js';
+import { overviewView } from './overview/Overview.js';
+import { ringView } from './ring/Ring.js';
+import { routersView } from './Routers.js';
 import { selectedIndex, type View } from './view.js';
 
 const VIEWS: Readonly<Record<ViewName, View>> = {

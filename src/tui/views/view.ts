@@ -1,8 +1,8 @@
-import type { Line } from '../line.js';
-import type { Place, State } from '../state.js';
-import type { Theme } from '../theme.js';
+import type { Line } from '../text/span.js';
+import type { Place, State } from '../state/state.js';
+import type { Theme } from '../terminal/theme.js';
 import { scrollTo, type Window } from '../widgets/scroll.js';
-import { sortRows, type Column, type Table } from '../widgets/table.js';
+import { sortRows, type Column, type Table } from '../widgets/Table.js';
 
 /** One screen of the dashboard. */
 export interface View {

@@ -7,9 +7,9 @@ import {
   UNKNOWN,
 } from '../../stdx/figures.js';
 import type { Figure } from '../../wording/figure-columns.js';
-import { formatRate } from '../format.js';
-import { clean, span, type Line } from '../line.js';
-import type { Column } from './table.js';
+import { formatRate } from '../text/format.js';
+import { clean, span, type Line } from '../text/span.js';
+import type { Column } from './Table.js';
 
 /** The width to which a column of long texts may shrink. */
 const MIN_TEXT_CELLS = 16;

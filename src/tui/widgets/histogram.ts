@@ -1,4 +1,4 @@
-import type { Sample } from './spark.js';
+import type { Sample } from './Sparkline.js';
 
 export interface Bucket {
   /** Upper bound, exclusive; Infinity for the last. */

@@ -87,7 +87,7 @@ const ONE_LINE = /^(?:rpc\/handshake-problem|core\/security\/tls-required)\.ts/;
 
 const lines = readdirSync(`${root}src`, { recursive: true, encoding: 'utf8' })
   // Skip generated code and the dashboard's confirmation prompts, which contain no advice.
-  .filter((file) => /\.tsx?$/.test(file) && !/^generated|^tui\/act\.ts/.test(file))
+  .filter((file) => /\.tsx?$/.test(file) && !/^generated|^tui\/operations\/act\.ts/.test(file))
   .flatMap(textsIn)
   .flatMap(({ place, text }) => text.split('\n').map((line) => ({ place, line })));
 const advice = lines.flatMap(({ place, line }) => {

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { saveSnapshot } from '../../../src/tui/snapshot.js';
+import { saveSnapshot } from '../../../src/tui/effects/snapshot.js';
 import { defined } from '../../support/defined.js';
 import { HOT_VIEW } from '../../support/views/traffic-views.js';
 import { busy } from './states.js';

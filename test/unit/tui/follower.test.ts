@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { unlessAborted } from '../../../src/stdx/on-abort.js';
-import { withDeadline } from '../../../src/tui/deadline.js';
-import { Follower, nextCandidate } from '../../../src/tui/follower.js';
-import { initialState } from '../../../src/tui/state.js';
-import { Store } from '../../../src/tui/store.js';
+import { withDeadline } from '../../../src/tui/effects/deadline.js';
+import { Follower, nextCandidate } from '../../../src/tui/effects/follower.js';
+import { initialState } from '../../../src/tui/state/state.js';
+import { Store } from '../../../src/tui/state/store.js';
 import { fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
 import { greeting } from './open-dashboard.js';
 import { ScriptedSource } from './scripted-source.js';

@@ -1,6 +1,6 @@
 import headless from '@xterm/headless';
 import { describe, expect, it } from 'vitest';
-import { FrameWriter } from '../../../src/tui/frame-writer.js';
+import { FrameWriter } from '../../../src/tui/terminal/frame-writer.js';
 
 /** A resizable terminal that can apply backpressure. */
 class SlowScreen {

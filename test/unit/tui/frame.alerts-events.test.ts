@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { frame } from '../../../src/tui/frame.js';
-import { plain } from '../../../src/tui/line.js';
-import { eventRows } from '../../../src/tui/rows.js';
+import { frame } from '../../../src/tui/screen/Screen.js';
+import { plain } from '../../../src/tui/text/span.js';
+import { eventRows } from '../../../src/tui/state/rows.js';
 import { fakeEvent, fakeTick } from '../../support/tui/fake-cluster.js';
 import { Bench } from './states.js';
 import { THEMES } from './themes.js';

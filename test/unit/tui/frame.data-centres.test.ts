@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import type { AlertView } from '../../../src/core/views/status-views.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { frame } from '../../../src/tui/frame.js';
-import { plain } from '../../../src/tui/line.js';
-import { makeTheme } from '../../../src/tui/theme.js';
+import { frame } from '../../../src/tui/screen/Screen.js';
+import { plain } from '../../../src/tui/text/span.js';
+import { makeTheme } from '../../../src/tui/terminal/theme.js';
 import { seasoned } from './states.js';
 
 /** Draws the overview of five nodes, of which the last two are in dc2, 40 ms away. */

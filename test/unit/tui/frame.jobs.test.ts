@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../src/tui/frame.js';
+import { frame } from '../../../src/tui/screen/Screen.js';
 import { A_PLAN, atJobs, STAGED } from './states.js';
 import { THEMES, snapshot, SIZES } from './themes.js';
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { frame } from '../../../src/tui/frame.js';
-import { plain } from '../../../src/tui/line.js';
-import { makeTheme } from '../../../src/tui/theme.js';
+import { frame } from '../../../src/tui/screen/Screen.js';
+import { plain } from '../../../src/tui/text/span.js';
+import { makeTheme } from '../../../src/tui/terminal/theme.js';
 import { seasoned } from './states.js';
 
 const theme = makeTheme({ color: false, ascii: true });

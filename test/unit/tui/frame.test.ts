@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../src/tui/frame.js';
-import { lineWidth, plain } from '../../../src/tui/line.js';
-import type { ViewName } from '../../../src/tui/state.js';
+import { frame } from '../../../src/tui/screen/Screen.js';
+import { lineWidth, plain } from '../../../src/tui/text/span.js';
+import type { ViewName } from '../../../src/tui/state/state.js';
 import { fakeTick, type FakeCluster } from '../../support/tui/fake-cluster.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
 import { A_PLAN, atJobs, Bench, MANY_NODES, MISSED_WRITES, seasoned, STAGED } from './states.js';

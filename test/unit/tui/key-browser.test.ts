@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { plain } from '../../../src/tui/line.js';
-import { valueLines } from '../../../src/tui/value-lines.js';
-import { replicaLines } from '../../../src/tui/views/lookup.js';
+import { plain } from '../../../src/tui/text/span.js';
+import { valueLines } from '../../../src/tui/text/value-lines.js';
+import { replicaLines } from '../../../src/tui/views/ring/Owners.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
 import { open } from './open-dashboard.js';
 import { Bench } from './states.js';

@@ -1,12 +1,12 @@
 import type { Key } from 'ink';
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../src/tui/frame.js';
-import { globalBindings } from '../../../src/tui/global-bindings.js';
-import { keystrokesOf } from '../../../src/tui/keys.js';
-import { plain } from '../../../src/tui/line.js';
-import { completions } from '../../../src/tui/prompt.js';
-import { makeTheme } from '../../../src/tui/theme.js';
-import { VIEW_BINDINGS } from '../../../src/tui/view-bindings.js';
+import { frame } from '../../../src/tui/screen/Screen.js';
+import { globalBindings } from '../../../src/tui/input/global-bindings.js';
+import { keystrokesOf } from '../../../src/tui/input/keystrokes.js';
+import { plain } from '../../../src/tui/text/span.js';
+import { completions } from '../../../src/tui/input/prompt.js';
+import { makeTheme } from '../../../src/tui/terminal/theme.js';
+import { VIEW_BINDINGS } from '../../../src/tui/input/view-bindings.js';
 import { Bench, seasoned } from './states.js';
 
 const NO_KEY = { ctrl: false, meta: false, shift: false, tab: false } as Key;

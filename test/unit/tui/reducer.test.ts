@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../src/tui/frame.js';
-import { plain } from '../../../src/tui/line.js';
-import { missedEvents } from '../../../src/tui/rows.js';
-import { makeTheme } from '../../../src/tui/theme.js';
+import { frame } from '../../../src/tui/screen/Screen.js';
+import { plain } from '../../../src/tui/text/span.js';
+import { missedEvents } from '../../../src/tui/state/rows.js';
+import { makeTheme } from '../../../src/tui/terminal/theme.js';
 import { currentView, selectedId } from '../../../src/tui/views/registry.js';
-import { TABBED_VIEWS } from '../../../src/tui/state.js';
+import { TABBED_VIEWS } from '../../../src/tui/state/state.js';
 import { fakeEvent, fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
 import { Bench, MANY_NODES, seasoned, busy } from './states.js';
 

@@ -1,9 +1,9 @@
 import type { WatchTick } from '../../../src/core/views/event-views.js';
-import type { Action } from '../../../src/tui/actions.js';
-import { commandsFor } from '../../../src/tui/keymap.js';
-import type { Keystroke } from '../../../src/tui/keys.js';
-import { reduce } from '../../../src/tui/reducer.js';
-import { initialState, type State, type ViewName } from '../../../src/tui/state.js';
+import type { Action } from '../../../src/tui/state/actions.js';
+import { commandsFor } from '../../../src/tui/input/keymap.js';
+import type { Keystroke } from '../../../src/tui/input/keystrokes.js';
+import { reduce } from '../../../src/tui/state/reducer.js';
+import { initialState, type State, type ViewName } from '../../../src/tui/state/state.js';
 import { fakeTick, SIX_NODES, START_MS, type FakeCluster } from '../../support/tui/fake-cluster.js';
 import { fakeRepair, fakeTopology, LEAVES, JOINS } from '../../support/tui/fake-plan.js';
 import { HOT_VIEW, withRouters } from '../../support/views/traffic-views.js';

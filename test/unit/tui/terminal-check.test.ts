@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { terminalProblem } from '../../../src/tui/terminal-check.js';
-import { wantsAscii, wantsColor } from '../../../src/tui/theme.js';
+import { wantsAscii, wantsColor } from '../../../src/tui/terminal/theme.js';
 
 const tty = { isTTY: true };
 

@@ -1,5 +1,5 @@
-import type { Line } from '../../../src/tui/line.js';
-import { makeTheme } from '../../../src/tui/theme.js';
+import type { Line } from '../../../src/tui/text/span.js';
+import { makeTheme } from '../../../src/tui/terminal/theme.js';
 
 /** The themes of the golden frames. */
 export const THEMES = {

@@ -8,7 +8,7 @@ import {
   trackPlan,
   trackRepairs,
   type Tracks,
-} from '../../../src/tui/tracks.js';
+} from '../../../src/tui/state/tracks.js';
 import { fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
 import { fakeRepair, type FakePlan } from '../../support/tui/fake-plan.js';
 

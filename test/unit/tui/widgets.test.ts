@@ -9,17 +9,17 @@ import {
   plain,
   span,
   justify,
-} from '../../../src/tui/line.js';
-import { makeTheme } from '../../../src/tui/theme.js';
-import { wrap } from '../../../src/tui/widgets/wrap.js';
-import { bar, stackedBar } from '../../../src/tui/widgets/bar.js';
+} from '../../../src/tui/text/span.js';
+import { makeTheme } from '../../../src/tui/terminal/theme.js';
+import { wrap } from '../../../src/tui/text/wrap.js';
+import { bar, stackedBar } from '../../../src/tui/widgets/Bar.js';
 import { fit } from '../../../src/tui/widgets/fit.js';
 import { histogram } from '../../../src/tui/widgets/histogram.js';
-import { rule } from '../../../src/tui/widgets/rule.js';
+import { rule } from '../../../src/tui/widgets/Rule.js';
 import { position, scrollbar, scrollTo } from '../../../src/tui/widgets/scroll.js';
-import { sparkline } from '../../../src/tui/widgets/spark.js';
-import { drawTable, sortRows, type Column } from '../../../src/tui/widgets/table.js';
-import { mostlyPrimary, tokenCell } from '../../../src/tui/widgets/token-bar.js';
+import { sparkline } from '../../../src/tui/widgets/Sparkline.js';
+import { drawTable, sortRows, type Column } from '../../../src/tui/widgets/Table.js';
+import { mostlyPrimary, tokenCell } from '../../../src/tui/views/ring/TokenBar.js';
 import { fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
 
 const { glyphs } = makeTheme({ color: false, ascii: false });

@@ -8,8 +8,8 @@ import {
   preparedTick,
   withPreparedResponses,
 } from '../../../../src/server/grpc/large-responses.js';
-import { frame } from '../../../../src/tui/frame.js';
-import { plain } from '../../../../src/tui/line.js';
+import { frame } from '../../../../src/tui/screen/Screen.js';
+import { plain } from '../../../../src/tui/text/span.js';
 import { BootedCluster } from '../../../support/cluster/booted-cluster.js';
 import { fakeTick, SIX_NODES } from '../../../support/tui/fake-cluster.js';
 import { Bench } from '../states.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../../src/tui/frame.js';
-import { plain } from '../../../../src/tui/line.js';
-import { makeTheme } from '../../../../src/tui/theme.js';
+import { frame } from '../../../../src/tui/screen/Screen.js';
+import { plain } from '../../../../src/tui/text/span.js';
+import { makeTheme } from '../../../../src/tui/terminal/theme.js';
 import { fakeTick } from '../../../support/tui/fake-cluster.js';
 import { MISSED_WRITES, seasoned, type Bench } from '../states.js';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { frame } from '../../../../src/tui/frame.js';
-import { plain } from '../../../../src/tui/line.js';
+import { frame } from '../../../../src/tui/screen/Screen.js';
+import { plain } from '../../../../src/tui/text/span.js';
 import { fakeTick, SIX_NODES } from '../../../support/tui/fake-cluster.js';
 import { Bench } from '../states.js';
 import { THEMES } from '../themes.js';

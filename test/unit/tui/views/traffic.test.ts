@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../../src/tui/frame.js';
-import { plain } from '../../../../src/tui/line.js';
+import { frame } from '../../../../src/tui/screen/Screen.js';
+import { plain } from '../../../../src/tui/text/span.js';
 import { open } from '../open-dashboard.js';
 import { busy, type Bench } from '../states.js';
 import { snapshot, THEMES } from '../themes.js';

@@ -1,0 +1,151 @@
+import type { NodeView } from '../../core/views/node-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
+import type { Action } from '../state/actions.js';
+import { messageOf, withDeadline } from './deadline.js';
+import type { RepairsResult } from '../state/job-facts.js';
+import type { WatchParts } from './watch-parts.js';
+
+/** The nodes' parts in a plan rarely change, and their progress arrives with the ticks. */
+const TOPOLOGY_MS = 3000;
+const REPAIRS_MS = 2000;
+/** Nodes queried for repairs per poll. Larger clusters are covered round-robin. */
+const NODES_AT_ONCE = 12;
+/** A large cluster gets larger batches, so that every node is asked within this many polls. */
+const POLLS_PER_PASS = 15;
+const RESPONSE_MS = 4000;
+
+type JobWatchParts = WatchParts<'topology' | 'repairs'>;
+
+/**
+ * Polls for job details that ticks do not carry, while a view shows them. Polls are throttled, and
+ * ticks and keystrokes trigger them instead of a timer.
+ */
+export class JobWatch {
+  readonly #parts: JobWatchParts;
+  /** Time and subject of the last request. Undefined forces a new request. */
+  #lastTopologyRequest: { readonly atMs: number; readonly about: string } | undefined;
+  #repairsRequestedMs: number | undefined;
+  #isFetchingTopology = false;
+  #isFetchingRepairs = false;
+  /** The last node queried for repairs. */
+  #turn: string | undefined;
+  /** The last error shown. */
+  #lastError = '';
+  #stopped = false;
+
+  constructor(parts: JobWatchParts) {
+    this.#parts = parts;
+  }
+
+  /** Fetches any stale data that the current view needs. */
+  refresh(): void {
+    const state = this.#parts.state();
+    const status = state.facts.tick?.status;
+    if (this.#stopped || state.frozen !== undefined || status === undefined) return;
+    if (this.#parts.target() === undefined) return;
+    const { view } = state;
+    if ((view === 'jobs' || view === 'ring') && changeOf(status) !== '') {
+      this.#refreshTopology(status, state.now.monoMs);
+    }
+    if (view === 'jobs') this.#refreshRepairs(status, state.now.monoMs);
+  }
+
+  /** Marks the data as stale, so that the next `refresh()` fetches it. */
+  forget(): void {
+    this.#lastTopologyRequest = undefined;
+    this.#repairsRequestedMs = undefined;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  #refreshTopology(status: StatusView, nowMs: number): void {
+    const about = changeOf(status);
+    const lastRequest = this.#lastTopologyRequest;
+    if (this.#isFetchingTopology) return;
+    if (lastRequest?.about === about && nowMs - lastRequest.atMs < TOPOLOGY_MS) return;
+    this.#lastTopologyRequest = { atMs: nowMs, about };
+    this.#isFetchingTopology = true;
+    void this.#fetchTopology();
+  }
+
+  async #fetchTopology(): Promise<void> {
+    const { source } = this.#parts;
+    try {
+      const topology = await withDeadline(
+        source.topology(this.#parts.target()),
+        RESPONSE_MS,
+        'no reply',
+      );
+      this.#lastError = '';
+      this.#dispatch({ type: 'topology', topology });
+    } catch (error) {
+      this.#showError(`cannot load the plan: ${messageOf(error)}`);
+    } finally {
+      this.#isFetchingTopology = false;
+    }
+  }
+
+  #refreshRepairs({ nodes }: StatusView, nowMs: number): void {
+    const isFresh =
+      this.#repairsRequestedMs !== undefined && nowMs - this.#repairsRequestedMs < REPAIRS_MS;
+    if (this.#isFetchingRepairs || isFresh) return;
+    this.#repairsRequestedMs = nowMs;
+    this.#isFetchingRepairs = true;
+    void this.#fetchRepairs(this.#next(nodes));
+  }
+
+  /** Returns the nodes that are known to run a repair, and the next batch of all, round-robin. */
+  #next(nodes: readonly NodeView[]): readonly NodeView[] {
+    const queried = nodes.filter(({ report }) => report !== undefined);
+    const from = queried.findIndex(({ name }) => name === this.#turn) + 1;
+    const next = [...queried.slice(from), ...queried.slice(0, from)].slice(
+      0,
+      Math.max(NODES_AT_ONCE, Math.ceil(queried.length / POLLS_PER_PASS)),
+    );
+    this.#turn = next.at(-1)?.name;
+    const { repairs } = this.#parts.state().facts.jobs;
+    const running = queried.filter(({ name }) =>
+      repairs.get(name)?.jobs.some(({ state }) => state === 'running'),
+    );
+    return [...new Set([...next, ...running.slice(0, NODES_AT_ONCE)])];
+  }
+
+  async #fetchRepairs(nodes: readonly NodeView[]): Promise<void> {
+    const { source } = this.#parts;
+    const results: RepairsResult[] = [];
+    await eachAtOnce(nodes, VIEW_LIMITS.nodesAtOnce, async (node) => {
+      try {
+        const jobs = await withDeadline(source.repairs(node), RESPONSE_MS, 'no reply');
+        results.push({ node: node.name, jobs, problem: '' });
+      } catch (error) {
+        results.push({ node: node.name, jobs: undefined, problem: messageOf(error) });
+      }
+    });
+    this.#isFetchingRepairs = false;
+    this.#dispatch({ type: 'repairs', results });
+  }
+
+  /** Shows an error unless it repeats the previous one. */
+  #showError(text: string): void {
+    if (text !== this.#lastError) this.#dispatch({ type: 'notice', text, bad: true });
+    this.#lastError = text;
+  }
+
+  #dispatch(action: Action): void {
+    if (!this.#stopped) this.#parts.dispatch(action);
+  }
+}
+
+/**
+ * Returns a cache key for the running plan and staged changes, or an empty string if there are
+ * none.
+ */
+function changeOf({ plan, staged }: StatusView): string {
+  if (plan === undefined && staged.length === 0) return '';
+  const texts = staged.map(({ text }) => text).join();
+  return `${plan?.id ?? ''} ${plan?.step ?? ''} ${texts}`;
+}

@@ -1,0 +1,43 @@
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { hotJson } from '../../host/hot-json.js';
+import { formatStamp } from '../text/format.js';
+import { shownFacts, type State } from '../state/state.js';
+import { shownHot } from '../views/Hot.js';
+
+/**
+ * Saves the displayed data as JSON and text under a timestamped name, and returns the name. Never
+ * overwrites a file.
+ */
+export async function saveSnapshot(
+  state: State,
+  text: readonly string[],
+  folder: string,
+): Promise<string> {
+  const { tick, events, jobs } = shownFacts(state);
+  // Keys are data, so only a snapshot of the Hot view has them.
+  const hot = state.view === 'hot' ? shownHot(state) : undefined;
+  const at = state.frozen?.at ?? state.now;
+  const name = `kv-dashboard-${formatStamp(at.wallMs)}`;
+  const document = {
+    schemaVersion: 1,
+    command: 'dashboard',
+    viewedFrom: tick?.status.viewedFrom,
+    at: new Date(at.wallMs).toISOString(),
+    result: {
+      view: state.view,
+      status: tick?.status,
+      ring: tick?.ring,
+      gossip: tick?.gossip,
+      activity: tick?.activity,
+      topology: jobs.topology,
+      repairs: [...jobs.repairs].flatMap(([, { jobs: driven }]) => driven),
+      events,
+      hot: hot?.view && { ...hotJson(hot.view, hot.query, 'utf8'), uncounted: hot.view.uncounted },
+    },
+  };
+  const options = { flag: 'wx', mode: 0o600 };
+  await writeFile(join(folder, `${name}.json`), `${JSON.stringify(document, null, 2)}\n`, options);
+  await writeFile(join(folder, `${name}.txt`), `${text.join('\n')}\n`, options);
+  return name;
+}

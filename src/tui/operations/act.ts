@@ -1,0 +1,66 @@
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type { HintsAction } from '../../core/views/hint-views.js';
+import { clean } from '../text/span.js';
+
+/** The one-line outcome of an operation. */
+export interface ActEnd {
+  readonly text: string;
+  readonly bad: boolean;
+}
+
+/**
+ * An operation on the hints for a node. Purging requires the CLI, which asks for the name as
+ * confirmation.
+ */
+export interface HintAct {
+  readonly of: 'hints';
+  readonly action: Exclude<HintsAction, 'purge'>;
+  /** Name of the node that missed writes, or its id if it is no longer a member. */
+  readonly target: string;
+}
+
+/** An operation on a running job. */
+export type JobAct = PlanAct | RepairAct;
+
+export interface PlanAct {
+  readonly of: 'plan';
+  readonly action: 'pause' | 'resume' | 'cancel';
+  readonly plan: number;
+  /** A one-line description of the effect. */
+  readonly summary: string;
+}
+
+export interface RepairAct {
+  readonly of: 'repair';
+  readonly action: 'cancel';
+  readonly job: string;
+  /** Name of the node that runs the repair. */
+  readonly node: string;
+  readonly summary: string;
+}
+
+/** A cluster operation that runs after the user confirms it. */
+export type Act = HintAct | JobAct;
+
+/** An operation awaiting confirmation. */
+export type PendingAction = Act | { readonly of: 'cluster' };
+
+/** Returns the equivalent CLI command. */
+export function commandLine(act: PendingAction): string {
+  switch (act.of) {
+    case 'cluster':
+      return 'kv dev down';
+    case 'hints':
+      return `kv hints ${act.action} ${clean(act.target)}`;
+    case 'plan':
+      return `kv job ${act.action} ${jobOf({ id: act.plan })}`;
+    case 'repair':
+      return `kv repair ${act.action} ${clean(act.job)}`;
+  }
+}
+
+/** Describes the effect in one line. Empty if the command is self-explanatory. */
+export function consequence(act: PendingAction): string {
+  if (act.of === 'cluster') return 'clients are connected, and this stops the cluster';
+  return act.of === 'hints' ? '' : clean(act.summary);
+}

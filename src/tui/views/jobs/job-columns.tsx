@@ -1,0 +1,104 @@
+import { percent } from '../../../wording/plan-text.js';
+import { padText } from '../../../host/text-width.js';
+import { UNKNOWN } from '../../../stdx/figures.js';
+import { formatSize } from '../../../stdx/size.js';
+import type { JobRow } from '../../state/job-rows.js';
+import { MIN_WIDE_COLUMNS } from '../../state/layout.js';
+import { span, type Line, type Role, type Span } from '../../text/span.js';
+import type { Glyphs } from '../../terminal/theme.js';
+import { bar } from '../../widgets/Bar.js';
+import { figureColumn, nameColumn, textColumn } from '../../widgets/columns.js';
+import type { Column } from '../../widgets/Table.js';
+
+export interface JobColumnContext {
+  readonly rows: readonly JobRow[];
+  readonly width: number;
+  /** Undefined when the columns are used only for sorting. */
+  readonly glyphs: Glyphs | undefined;
+}
+
+const ROLES: Readonly<Record<JobRow['state'], Role>> = {
+  running: 'info',
+  resumed: 'info',
+  paused: 'warn',
+  staged: 'warn',
+  done: 'ok',
+  failed: 'bad',
+  cancelled: 'dim',
+  interrupted: 'bad',
+};
+
+/** The job's state as coloured text. */
+function jobStateSpan({ state }: JobRow): Span {
+  return span(state, ROLES[state]);
+}
+
+/** The marker for a failed or blocked job. */
+export function jobMark({ state, isBlocked }: JobRow): Span {
+  if (state === 'failed' || state === 'interrupted') return span('x', 'bad');
+  return isBlocked ? span('!', 'warn') : span(' ');
+}
+
+export function jobColumns(context: JobColumnContext): readonly Column<JobRow>[] {
+  return [...identityColumns(context), ...progressColumns(context), ...endColumns(context)];
+}
+
+function identityColumns({ rows }: JobColumnContext): readonly Column<JobRow>[] {
+  return [
+    nameColumn(rows, { id: 'job', min: 6, max: 12, text: ({ id }) => id }),
+    {
+      // Keeps the layout stable when a running job is paused.
+      ...nameColumn(rows, { id: 'state', min: 7, max: 11, text: ({ state }) => state }),
+      cell: (row) => [jobStateSpan(row)],
+    },
+    // Fits the longest plan step, so the layout is stable between steps.
+    textColumn({ id: 'step', min: 10, max: 10, drop: 4, text: ({ step }) => step || UNKNOWN }),
+  ];
+}
+
+function progressColumns({ width, glyphs }: JobColumnContext): readonly Column<JobRow>[] {
+  const isWide = width >= MIN_WIDE_COLUMNS;
+  return [
+    {
+      id: 'done',
+      title: 'DONE',
+      align: isWide ? 'left' : 'right',
+      min: isWide ? 11 : 4,
+      max: isWide ? 24 : 4,
+      drop: 0,
+      cell: (row, cells): Line => {
+        const { share } = row;
+        if (share === undefined) return [span(padText(UNKNOWN, isWide ? 4 : 1, 'right'), 'dim')];
+        const done = span(padText(percent(share), 4, 'right'));
+        if (!isWide || glyphs === undefined) return [done];
+        const { role = 'info' } = jobStateSpan(row);
+        return [done, span(' '), ...bar({ value: share, max: 1, role }, cells - 5, glyphs)];
+      },
+      sort: ({ share }) => share,
+    },
+    {
+      ...figureColumn<JobRow>({
+        id: 'moved',
+        width: 8,
+        drop: 3,
+        value: ({ bytes, of }) => (of.kind === 'staged' ? undefined : bytes),
+        show: formatSize,
+      }),
+      sort: ({ bytes }) => bytes,
+    },
+    figureColumn({
+      id: 'rate',
+      width: 10,
+      drop: 2,
+      value: ({ rate }) => rate,
+      show: (rate) => `${formatSize(rate)}/s`,
+    }),
+  ];
+}
+
+function endColumns({ rows }: JobColumnContext): readonly Column<JobRow>[] {
+  return [
+    nameColumn(rows, { id: 'on', max: 12, drop: 5, text: ({ node }) => node || UNKNOWN }),
+    textColumn({ id: 'what', min: 12, max: 60, text: ({ about }) => about }),
+  ];
+}
