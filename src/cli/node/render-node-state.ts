@@ -8,7 +8,6 @@ import {
   type ShownWord,
 } from '../../core/views/node-views.js';
 import { formatElapsed } from '../../stdx/figures.js';
-import { unreachable } from '../../stdx/unreachable.js';
 import type { Paint, Role } from '../output/colour.js';
 
 /** Returns a one-character marker that shows the state without colour. Blank for `up`. */

@@ -135,7 +135,8 @@ const RELEASED: readonly (readonly [release: string, ErrorCode, string, ErrorFac
 ];
 
 describe("an older node's error", () => {
-  it.each(RELEASED)('gets its facts from the sentence of %s: %s %s', (_, code, message, facts) => {
+  it.each(RELEASED)('gets its facts from the sentence of %s: %s %s', (...row) => {
+    const [, code, message, facts] = row;
     expect(factsOf(fromOlder(new KvError(code, message)))).toEqual(facts);
   });
 
