@@ -27,6 +27,7 @@ import { KvNode } from '../node.js';
 import type { PortSecurity } from '../security/io/port-security.js';
 import { keepMetadataPrivate } from '../security/io/private-metadata.js';
 import { serveRecoveries } from '../security/io/user-recovery.js';
+import type { NodeOptions } from '../wiring/node-options.js';
 import type { NodeIntent } from '../wiring/open-directory.js';
 import { describeSized, type DescribedSettings } from './config/describe-settings.js';
 import type { NodeConfig } from './config/node-config.js';
@@ -86,12 +87,8 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   let starting = new KvError('KV_NOT_READY', 'the node is starting');
   const setStartingError = (error: KvError): void => void (starting = error);
   const settings = (): DescribedSettings => describeSized(context.settings, sized, node);
-  const listeners = await openListeners(config, {
-    env: base,
-    settings,
-    node: () => node,
-    starting: () => starting,
-  });
+  const state = { settings, node: () => node, starting: () => starting };
+  const listeners = await openListeners(config, { env: base, ...state });
   const disk = new LevelDisk(config.dataDir, config.openSegments);
   const records = new LogDisk({ ...base, setStartingError, disk });
   const ballast = new Ballast({ ...base, disk }, config);
@@ -115,12 +112,8 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       location: { host: config.host, rack: config.rack, dc: config.dc },
       addresses: listeners.addresses,
       ...tuningOf(config),
-      measurePinned: new PinnedFiles(config.dataDir).measure,
-      countsKeys: true,
+      ...directoryOptionsOf(config, context),
       onWaiting: setStartingError,
-      acceptLoss: context.acceptLoss,
-      acceptRollback: context.acceptRollback,
-      directoryBirth: () => directoryBirth(config.dataDir),
       intent: await intentOf(config, {
         env,
         known,
@@ -150,6 +143,23 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
     await closeListeners(listeners);
     throw error;
   }
+}
+
+/** How the node opens and measures its data directory. */
+function directoryOptionsOf(
+  { dataDir }: NodeConfig,
+  { acceptLoss, acceptRollback }: StartContext,
+): Pick<
+  NodeOptions,
+  'acceptLoss' | 'acceptRollback' | 'measurePinned' | 'directoryBirth' | 'countsKeys'
+> {
+  return {
+    acceptLoss,
+    acceptRollback,
+    measurePinned: new PinnedFiles(dataDir).measure,
+    directoryBirth: () => directoryBirth(dataDir),
+    countsKeys: true,
+  };
 }
 
 function processMetrics(): PrometheusMetrics {

@@ -88,6 +88,7 @@ const report: NodeReport = {
     back: 61,
     alone: 8,
     aloneIn: ['r1'],
+    copied: true,
     awaited: ['00000000000000a3'],
   },
   damage: { rotten: 12, unhealed: 3, unreadable: 1 },
