@@ -207,14 +207,16 @@ export class Router {
   /** Returns one page of a scan. @throws KvError */
   scan(request: ScanRequest, remainingMs: number): Promise<ScanResult> {
     const options = { timeoutMs: remainingMs * NODE_SHARE };
-    return this.#counted(() => fetchPage(this.dispatcher.pageSource(), request, options));
+    return this.#runCounted(() => fetchPage(this.dispatcher.pageSource(), request, options));
   }
 
   /** Sends a call that changes nothing to the first node that answers it. @throws KvError */
   view<T>(query: NodeRequest<T>, remainingMs: number): Promise<T> {
     // Half the time at most, so that a paused node leaves time for another.
     const attemptMs = Math.max(ROUTER_LIMITS.heartbeatMs, remainingMs / 2);
-    return this.#counted(() => this.dispatcher.nodes.callEachOnce(query, remainingMs, attemptMs));
+    return this.#runCounted(() =>
+      this.dispatcher.nodes.callEachOnce(query, remainingMs, attemptMs),
+    );
   }
 
   /** Returns a node's description of the cluster, marked as a router's. @throws KvError */
@@ -297,7 +299,7 @@ export class Router {
       await pause(clock, DRAIN_STEP_MS, signal);
   }
 
-  async #counted<T>(call: () => Promise<T>): Promise<T> {
+  async #runCounted<T>(call: () => Promise<T>): Promise<T> {
     const refusal = this.refusal();
     if (refusal !== undefined) throw refusal;
     if (this.#views >= ROUTER_LIMITS.views)

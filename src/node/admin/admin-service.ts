@@ -149,7 +149,7 @@ export class AdminService {
       opened: metadata.opened,
       replicationFactor: metadata.settings.defaultReplicationFactor,
       valueBytesMax: metadata.settings.valueBytesMax,
-      nodes: this.#describedNodes(metadata),
+      nodes: this.#describeNodes(metadata),
       namespaces: describedNamespaces(metadata),
       formats: {
         metadata: METADATA_FORMAT,
@@ -163,20 +163,23 @@ export class AdminService {
     // An unknown name is for the caller to report: a removed node can still have hints.
     const { members } = this.#view().metadata;
     const ids = members.filter(({ name, nodeId }) => name === about || nodeId === about);
-    const query = { complete: this.#fits(complete), about: ids.map(({ nodeId }) => nodeId) };
-    return await this.#status(await this.#context(query));
+    const query = {
+      complete: this.#sendsCompleteReports(complete),
+      about: ids.map(({ nodeId }) => nodeId),
+    };
+    return await this.#buildStatus(await this.#collectReports(query));
   }
 
   async ring({ all }: { readonly all: boolean }): Promise<RingView> {
     const { clock } = this.#parts;
-    const context = await this.#context();
+    const context = await this.#collectReports();
     await prepareShares(context.view, clock);
     return ringView(context, all ? await inBatches(clock, allRanges(context)) : []);
   }
 
   /** With `complete`, it lists each observer's view by name if that fits a message. */
   async gossip(complete = false): Promise<GossipView> {
-    return await inBatches(this.#parts.clock, gossipView(await this.#context(), complete));
+    return await inBatches(this.#parts.clock, gossipView(await this.#collectReports(), complete));
   }
 
   /** Returns the owners of a key. With `offline`, it uses only the ring and queries no replicas. */
@@ -187,7 +190,7 @@ export class AdminService {
     if (key.length === 0) throw new KvError('KV_KEY_INVALID', 'a key must have at least one byte');
     const view = this.#view();
     const owners = view.ownersOf(namespaceNamed(view.metadata.namespaces, namespace), tokenOf(key));
-    const context = await this.#context({}, owners.write);
+    const context = await this.#collectReports({}, owners.write);
     const place = { key, namespace: namespaceNamed(context.view.metadata.namespaces, namespace) };
     const inspections = offline ? undefined : await this.#parts.inspect(key, namespace);
     return ownersView(context, place, inspections);
@@ -208,7 +211,7 @@ export class AdminService {
       );
     const { nodeId } = member;
     const [context, own] = await Promise.all([
-      this.#context({ about: [nodeId] }),
+      this.#collectReports({ about: [nodeId] }),
       isLargeCluster(members) ? this.#reports.fetch([nodeId], { complete: true }) : undefined,
     ]);
     await prepareShares(context.view, this.#parts.clock);
@@ -277,15 +280,18 @@ export class AdminService {
   /** Returns a full snapshot of the cluster, with the events after sequence number `afterEvent`. */
   async tick(afterEvent: number, complete = false): Promise<WatchTick> {
     const { clock, events } = this.#parts;
-    const context = await this.#context({ complete: this.#fits(complete), isWatch: true });
-    const status = await this.#status(context);
+    const context = await this.#collectReports({
+      complete: this.#sendsCompleteReports(complete),
+      isWatch: true,
+    });
+    const status = await this.#buildStatus(context);
     if (status.nodes.length > VIEW_LIMITS.completeMembers) await nextTurn(clock);
     const gossip = await inBatches(clock, gossipView(context, complete));
     const activity = this.#parts.liveness.activity?.();
     return { status, ring: ringView(context), gossip, activity, events: events.after(afterEvent) };
   }
 
-  async #status(context: ViewContext): Promise<StatusView> {
+  async #buildStatus(context: ViewContext): Promise<StatusView> {
     const { clock } = this.#parts;
     await prepareShares(context.view, clock);
     const progress =
@@ -296,13 +302,13 @@ export class AdminService {
   }
 
   /** Whether complete reports are wanted, and fit a message. */
-  #fits(complete: boolean): boolean {
+  #sendsCompleteReports(complete: boolean): boolean {
     const { length } = presentMembers({ view: this.#view() });
     return complete && length <= VIEW_LIMITS.completeOnRequestMembers;
   }
 
   /** Collects the reports of `ids`, or of all members. */
-  async #context(query: ReportsQuery = {}, ids?: readonly NodeId[]): Promise<ViewContext> {
+  async #collectReports(query: ReportsQuery = {}, ids?: readonly NodeId[]): Promise<ViewContext> {
     const present = this.#view().metadata.members.filter((member) => member.state !== 'removed');
     const results = await this.#reports.fetch(ids ?? present.map((member) => member.nodeId), {
       skipsDown: true,
@@ -338,17 +344,17 @@ export class AdminService {
   }
 
   /** Returns the same list until it changes, so that it is hashed and encoded only once. */
-  #describedNodes(metadata: ClusterMetadata): readonly DescribedNode[] {
+  #describeNodes(metadata: ClusterMetadata): readonly DescribedNode[] {
     const last = this.#lastDescribed.get(metadata);
     const nodes = metadata.members.map((member, at) =>
-      this.#described(member, last?.[at]?.plannedTokens ?? plannedTokens(metadata, member)),
+      this.#describeNode(member, last?.[at]?.plannedTokens ?? plannedTokens(metadata, member)),
     );
     if (last !== undefined && hasSameGossip(last, nodes)) return last;
     this.#lastDescribed.set(metadata, nodes);
     return nodes;
   }
 
-  #described(member: Member, planned: readonly number[]): DescribedNode {
+  #describeNode(member: Member, planned: readonly number[]): DescribedNode {
     const { ownId, liveness } = this.#parts;
     // Prefer the gossiped address: without a voter majority, the one in the metadata can be long
     // out of date.

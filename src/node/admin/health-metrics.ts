@@ -62,13 +62,13 @@ export class HealthMetrics {
     const { clock, metadata } = this.#parts;
     const view = metadata.current();
     if (view === undefined) return;
-    const context = this.#context(view);
+    const context = this.#buildContext(view);
     const ranges = rangesView(context);
     await ranges.prepare(clock);
     this.#status = await inBatches(clock, healthView(context, ranges.get(), NO_DETAILS));
   }
 
-  #context(view: ClusterView): ViewContext {
+  #buildContext(view: ClusterView): ViewContext {
     const { clock, ownId, liveness, others, report } = this.#parts;
     const brokenLinks = linksOf(this.#parts, view.metadata.members);
     const results = new Map([[ownId, { report: report([]), error: undefined, brokenLinks }]]);

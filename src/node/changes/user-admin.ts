@@ -40,7 +40,7 @@ export class UserAdmin {
 
   whoAmI({ user, auth, address }: Caller): CallerView {
     const state = joinedView(this.#parts.metadata).metadata;
-    return { ...this.#source(state), user: viewNamed(state, user), auth, address };
+    return { ...this.#sourceOf(state), user: viewNamed(state, user), auth, address };
   }
 
   list(): UsersView {
@@ -48,7 +48,7 @@ export class UserAdmin {
     const users = securityOf(state)
       .users.map((user) => viewOf(state, user))
       .sort((a, b) => compareNames(a.name, b.name));
-    return { ...this.#source(state), epoch: state.epoch, users };
+    return { ...this.#sourceOf(state), epoch: state.epoch, users };
   }
 
   /**
@@ -67,14 +67,14 @@ export class UserAdmin {
     const view = await metadata.change(decide, remainingMs, by);
     const propagationMs = Math.min(LIMITS.namespacePropagationMs, endMs - clock.monotonicMs());
     return {
-      ...this.#source(view.metadata),
+      ...this.#sourceOf(view.metadata),
       epoch: view.metadata.epoch,
       user: viewNamed(view.metadata, change.name),
       behind: await membersBehind(this.#parts, view, propagationMs),
     };
   }
 
-  #source(state: ClusterMetadata): UserViewSource {
+  #sourceOf(state: ClusterMetadata): UserViewSource {
     return { viewedFrom: this.#parts.name, cluster: state.clusterName, stage: stageOf(state) };
   }
 }

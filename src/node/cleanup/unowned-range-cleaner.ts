@@ -103,14 +103,14 @@ export class UnownedRangeCleaner {
     const { tasks } = this.#parts;
     const either = AbortSignal.any([signal, tasks.signal]);
     const work = () => clearRanges(this.#requested, this.#requestOf(namespace, runs), either);
-    return await tasks.track('requested cleanup', this.#inTurn(either, work));
+    return await tasks.track('requested cleanup', this.#runInTurn(either, work));
   }
 
   async #run(): Promise<void> {
     const { env, metadata, tasks } = this.#parts;
     this.#placementEpoch = metadata.current()?.metadata.placementEpoch;
     const unsubscribe = metadata.subscribe((view) => {
-      this.#notice(view);
+      this.#followView(view);
     });
     let restMs: number = STORE_LIMITS.leftoverAfterMs;
     while (!tasks.isStopping()) {
@@ -126,7 +126,7 @@ export class UnownedRangeCleaner {
    * Reacts to a new view. An ownership change invalidates the current search and schedules another;
    * a plan suspends cleanup until it ends.
    */
-  #notice({ metadata: { placementEpoch, plan } }: ClusterView): void {
+  #followView({ metadata: { placementEpoch, plan } }: ClusterView): void {
     const isMoved = placementEpoch !== this.#placementEpoch;
     this.#placementEpoch = placementEpoch;
     if (isMoved) this.#rest.abort();
@@ -138,7 +138,7 @@ export class UnownedRangeCleaner {
     this.#automaticAbort = new AbortController();
     const { signal } = this.#automaticAbort;
     try {
-      await this.#inTurn(signal, () => this.#clearLeftovers(signal));
+      await this.#runInTurn(signal, () => this.#clearLeftovers(signal));
       return STORE_LIMITS.leftoverEveryMs;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
@@ -152,7 +152,7 @@ export class UnownedRangeCleaner {
   async #clearLeftovers(signal: AbortSignal): Promise<void> {
     const view = this.#settledView();
     if (view === undefined) return;
-    const found = await this.#find(view, signal);
+    const found = await this.#findLeftovers(view, signal);
     endWhenCutOff(signal);
     this.#left = found.reduce((sum, { runs }) => sum + runs.length, 0);
     for (const { namespace, runs } of found) {
@@ -163,7 +163,7 @@ export class UnownedRangeCleaner {
     }
   }
 
-  async #find(view: ClusterView, signal: AbortSignal): Promise<readonly Leftovers[]> {
+  async #findLeftovers(view: ClusterView, signal: AbortSignal): Promise<readonly Leftovers[]> {
     const { ownId, store } = this.#parts;
     const search = { store, ownId, view, pace: this.#automatic.pace };
     const found: Leftovers[] = [];
@@ -190,13 +190,13 @@ export class UnownedRangeCleaner {
   #requestOf(namespace: number, runs: readonly SlotRun[]): RemovalRequest {
     const namespaces = this.#parts.metadata.current()?.metadata.namespaces ?? [];
     const isSerial = namespaces.some(({ id, mode }) => id === namespace && mode === 'serial');
-    return { namespace, runs, isSerial, refuses: (token) => this.#refusal(namespace, token) };
+    return { namespace, runs, isSerial, refuses: (token) => this.#refuseIfOwned(namespace, token) };
   }
 
   /**
    * Returns an error if records at this token must stay. The class comment has the safety argument.
    */
-  #refusal(id: number, token: number): KvError | undefined {
+  #refuseIfOwned(id: number, token: number): KvError | undefined {
     const { metadata, ownId } = this.#parts;
     const view = metadata.current();
     const namespace = view?.metadata.namespaces.find((one) => one.id === id);
@@ -209,7 +209,7 @@ export class UnownedRangeCleaner {
   }
 
   /** @throws KvError KV_NOT_READY when the signal is aborted or the queue is full */
-  async #inTurn<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+  async #runInTurn<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     try {
       await this.#turn.acquire(signal);
     } catch (cause) {

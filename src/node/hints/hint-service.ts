@@ -131,7 +131,7 @@ export class HintService implements HintSink {
 
   /** Pauses replay to one target, or to all current targets, until `resume` or a restart. */
   pause(target: NodeId | undefined): void {
-    for (const one of this.#named(target)) this.#paused.add(one);
+    for (const one of this.#targetsOf(target)) this.#paused.add(one);
   }
 
   resume(target: NodeId | undefined): void {
@@ -142,7 +142,7 @@ export class HintService implements HintSink {
 
   /** Attempts a replay now instead of waiting for the next tick. */
   replay(target: NodeId | undefined): void {
-    for (const one of this.#named(target)) {
+    for (const one of this.#targetsOf(target)) {
       this.#replays.get(one)?.clearDelay();
       this.#remote.stopGathering(one);
     }
@@ -222,9 +222,9 @@ export class HintService implements HintSink {
     if (this.#remote.isGathering(target) || !replay.isDue()) return;
     const busy = [...this.#replays.values()].filter((one) => one.busy).length;
     if (busy >= LIMITS.hintReplays) return;
-    if (this.#mayReplay(target)) this.#work(() => replay.replay());
+    if (this.#mayReplay(target)) this.#runInBackground(() => replay.replay());
     else if (this.#leftMs(oldestMs) === 0 && !this.#remote.hasClaims(target))
-      this.#work(() => replay.expire());
+      this.#runInBackground(() => replay.expire());
   }
 
   /**
@@ -251,7 +251,7 @@ export class HintService implements HintSink {
   #recover(): void {
     if (this.#recovering) return;
     this.#recovering = true;
-    this.#work(async () => {
+    this.#runInBackground(async () => {
       try {
         await this.marks.recover();
         await this.#hints.recover();
@@ -286,14 +286,14 @@ export class HintService implements HintSink {
   }
 
   /** Runs work in the background. A disk error aborts it, and a later tick retries. */
-  #work(work: () => Promise<void>): void {
+  #runInBackground(work: () => Promise<void>): void {
     void this.#tasks.track('hints', work()).catch((error: unknown) => {
       if (!(error instanceof KvError)) throw error;
       this.#parts.log.warn('could not read or write hints', { error });
     });
   }
 
-  #named(target: NodeId | undefined): readonly NodeId[] {
+  #targetsOf(target: NodeId | undefined): readonly NodeId[] {
     return target === undefined ? [...this.#hints.tallies.all().keys()] : [target];
   }
 

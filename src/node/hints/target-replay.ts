@@ -123,11 +123,11 @@ export class TargetReplay {
     await this.#runExclusively(async () => {
       this.#replaying = true;
       try {
-        await this.#pass();
+        await this.#replayOnce();
       } finally {
         this.#replaying = false;
         if (this.#delivered === 0) this.#failures += 1;
-        if (this.#left() > 0)
+        if (this.#countLeft() > 0)
           this.#notBeforeMs = this.#parts.clock.monotonicMs() + LIMITS.hintAgainMs;
         this.#reportEnd();
       }
@@ -145,7 +145,7 @@ export class TargetReplay {
     this.#failures = 0;
     if (this.#delivered === 0) this.#parts.onBegun(delivered.length);
     this.#delivered += delivered.length;
-    if (!this.#replaying && this.#left() === 0) this.#reportEnd();
+    if (!this.#replaying && this.#countLeft() === 0) this.#reportEnd();
   }
 
   /** Drops expired hints and marks their slots dirty. */
@@ -162,7 +162,7 @@ export class TargetReplay {
     let gone = 0;
     await this.#runExclusively(async () => {
       for (;;) {
-        const page = await this.#page(undefined, LIMITS.streamMessageBytes);
+        const page = await this.#readPage(undefined, LIMITS.streamMessageBytes);
         const discarded = page.filter(shouldDiscard);
         if (discarded.length === 0 || !(await this.#giveUp(discarded))) return;
         gone += discarded.length;
@@ -193,14 +193,14 @@ export class TargetReplay {
     }
   }
 
-  async #pass(): Promise<void> {
+  async #replayOnce(): Promise<void> {
     const { clock } = this.#parts;
     const { perSecond, min, max } = PACE.hints.batch;
     let refusals = 0;
     let last: StoredHint | undefined;
     while (this.#mayContinue() && refusals < LIMITS.hintRefusals) {
       const batchBytes = Math.min(this.#pacer.step(max), Math.max(min, this.#limit / perSecond));
-      const page = await this.#page(last, batchBytes);
+      const page = await this.#readPage(last, batchBytes);
       last = page.at(-1);
       if (last === undefined) break;
       const startMs = clock.monotonicMs();
@@ -224,7 +224,7 @@ export class TargetReplay {
    */
   async #sendDeletes(): Promise<void> {
     while (this.#mayContinue()) {
-      const page = await this.#page(this.#scannedUpTo, this.#pacer.step(PACE.hints.batch.max));
+      const page = await this.#readPage(this.#scannedUpTo, this.#pacer.step(PACE.hints.batch.max));
       if (page.length === 0) break;
       const deletes = page.filter(({ hint }) => hint && isTombstoneRecord(hint.record));
       const sent = await this.#send(deletes);
@@ -235,7 +235,10 @@ export class TargetReplay {
     }
   }
 
-  async #page(after: StoredHint | undefined, sizeBytes: number): Promise<readonly StoredHint[]> {
+  async #readPage(
+    after: StoredHint | undefined,
+    sizeBytes: number,
+  ): Promise<readonly StoredHint[]> {
     const { hints, target, buggify } = this.#parts;
     const max = buggify('hints.small-batch') ? 1 : sizeBytes;
     return await hints.page(target, { after, sizeBytes: max });
@@ -261,11 +264,11 @@ export class TargetReplay {
   }
 
   #reportEnd(): void {
-    if (this.#delivered > 0) this.#parts.onEnded(this.#delivered, this.#left());
+    if (this.#delivered > 0) this.#parts.onEnded(this.#delivered, this.#countLeft());
     this.#delivered = 0;
   }
 
-  #left(): number {
+  #countLeft(): number {
     return this.#parts.hints.tallies.of(this.#parts.target)?.count ?? 0;
   }
 

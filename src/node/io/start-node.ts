@@ -176,10 +176,13 @@ function logSizes(config: NodeConfig, sized: SizedNode, log: PinoLogger): void {
   if (warning !== undefined) log.warn(warning);
 }
 
-type Tuning = Pick<NodeConfig, 'initialNodes' | 'vnodes' | 'gossipIntervalMs' | 'scrubCycleMs'> &
+type TuningOptions = Pick<
+  NodeConfig,
+  'initialNodes' | 'vnodes' | 'gossipIntervalMs' | 'scrubCycleMs'
+> &
   Pick<NodeSizes, 'diskReserveBytes' | 'cacheBytes' | 'treeCacheBytes' | 'hintBytes' | 'storage'>;
 
-function tuningOf(config: Tuning): Tuning {
+function tuningOf(config: TuningOptions): TuningOptions {
   const { initialNodes, vnodes, gossipIntervalMs, scrubCycleMs } = config;
   const { diskReserveBytes, cacheBytes, treeCacheBytes, hintBytes, storage } = config;
   const sizes = { diskReserveBytes, cacheBytes, treeCacheBytes, hintBytes, storage };

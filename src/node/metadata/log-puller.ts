@@ -55,7 +55,7 @@ export class LogPuller {
     if (this.#options.tasks.isStopping() || epoch <= this.#options.logReplica.epoch()) return;
     this.#wanted = Math.max(this.#wanted, epoch);
     this.#holder = holder ?? this.#holder;
-    if (!this.#running) void this.#run();
+    if (!this.#running) this.#options.tasks.spawn('metadata pull', () => this.#run());
   }
 
   /**
@@ -82,7 +82,7 @@ export class LogPuller {
   async pullFromOthers(): Promise<void> {
     const { liveness, logReplica, self } = this.#options;
     const state = logReplica.state() ?? { members: [] };
-    const known = this.#known();
+    const known = this.#listOtherMembers();
     const hasReplied = (id: NodeId): boolean =>
       liveness.livenessOf(id)?.clockOffsetMs !== undefined;
     const order = [...known.filter(hasReplied), ...known.filter((id) => !hasReplied(id))];
@@ -170,7 +170,7 @@ export class LogPuller {
    */
   #nextSource(useless: ReadonlySet<NodeId>): NodeId | undefined {
     const { liveness } = this.#options;
-    const known = this.#known();
+    const known = this.#listOtherMembers();
     const isUp = (id: NodeId): boolean => liveness.stateOf(id) !== 'down';
     const order = [
       ...(this.#holder === undefined ? [] : [this.#holder]),
@@ -181,7 +181,7 @@ export class LogPuller {
   }
 
   /** Returns the other members, voters first. */
-  #known(): readonly NodeId[] {
+  #listOtherMembers(): readonly NodeId[] {
     const { logReplica, self } = this.#options;
     const { members = [], voters = [] } = logReplica.state() ?? {};
     const present = members.filter((member) => member.state !== 'removed');

@@ -55,14 +55,14 @@ export class LogUpkeep {
   constructor(options: LogUpkeepOptions) {
     this.#options = options;
     this.#tasks = new TaskGroup(options.clock, options.tasks);
-    options.logReplica.subscribe(() => this.#plan());
+    options.logReplica.subscribe(() => this.#scheduleChange());
   }
 
   /** Starts the upkeep with this node's descriptor and setting for the current boot. */
   start(descriptor: NodeDescriptor, initialNodes: number | undefined): void {
     this.#descriptor = descriptor;
     this.#initialNodes = initialNodes;
-    this.#plan();
+    this.#scheduleChange();
   }
 
   /** Returns the change that makes the cluster wait for this node's number of initial nodes. */
@@ -75,10 +75,10 @@ export class LogUpkeep {
 
   /** Schedules the work that was deferred until this node could vote. */
   resume(): void {
-    this.#plan();
+    this.#scheduleChange();
   }
 
-  #plan(): void {
+  #scheduleChange(): void {
     const view = this.#options.logReplica.view();
     if (this.#tasks.isStopping() || this.#running || view === undefined) return;
     if (this.#isRemoved(view.metadata)) return;
@@ -86,12 +86,15 @@ export class LogUpkeep {
     this.#timer?.cancel();
     this.#timer = undefined;
     const own = this.waitChange(view.metadata) ?? this.#ownUpdate(view.metadata);
-    if (own !== undefined) this.#after(0);
-    else if (nextVoters(view.metadata) !== undefined) this.#after(this.#turnMs(view.metadata));
+    if (own !== undefined) this.#proposeAfter(0);
+    else if (nextVoters(view.metadata) !== undefined)
+      this.#proposeAfter(this.#turnMs(view.metadata));
   }
 
-  #after(delayMs: number): void {
-    this.#timer = this.#tasks.after(delayMs, () => void this.#run());
+  #proposeAfter(delayMs: number): void {
+    this.#timer = this.#tasks.after(delayMs, () =>
+      this.#tasks.spawn('metadata upkeep', () => this.#propose()),
+    );
   }
 
   /**
@@ -106,7 +109,7 @@ export class LogUpkeep {
     return place === 0 ? 0 : LIMITS.metadataUpkeepMs * (place + random.nextFloat());
   }
 
-  async #run(): Promise<void> {
+  async #propose(): Promise<void> {
     const { driver, log, random } = this.#options;
     this.#running = true;
     let againMs: number | undefined;
@@ -123,8 +126,8 @@ export class LogUpkeep {
     } finally {
       this.#running = false;
     }
-    if (againMs === undefined) this.#plan();
-    else this.#after(againMs * (0.5 + random.nextFloat() / 2));
+    if (againMs === undefined) this.#scheduleChange();
+    else this.#proposeAfter(againMs * (0.5 + random.nextFloat() / 2));
   }
 
   #decide({ metadata }: ClusterView): MetadataChange | undefined {
@@ -187,7 +190,7 @@ export class LogUpkeep {
   #isRemoved(metadata: ClusterMetadata): boolean {
     const member = memberOf(metadata, this.#options.self);
     const reason =
-      member === undefined ? this.#discarded(metadata) : refuseRetired(metadata, member);
+      member === undefined ? this.#refuseIfDiscarded(metadata) : refuseRetired(metadata, member);
     if (reason === undefined) return false;
     this.#tasks.abort();
     this.#options.onFatal(reason);
@@ -198,7 +201,7 @@ export class LogUpkeep {
    * Detects a discarded join. After startup the local log contains this node's join, so a missing
    * member entry means that the join was discarded.
    */
-  #discarded({ clusterName }: ClusterMetadata): KvError | undefined {
+  #refuseIfDiscarded({ clusterName }: ClusterMetadata): KvError | undefined {
     if (this.#descriptor === undefined) return undefined;
     return new KvError(
       'KV_JOIN_REFUSED',

@@ -35,7 +35,7 @@ export class Healer {
 
   /** Returns undefined if healing is off, or if another node decides. */
   report(): HealingView | undefined {
-    const facts = this.#facts();
+    const facts = this.#gatherFacts();
     const shown = facts && decideHealing(facts).shown;
     return shown?.state === 'waiting' ? (this.#outage?.checked ?? shown) : shown;
   }
@@ -43,15 +43,15 @@ export class Healer {
   start(): void {
     const { log, tasks } = this.#parts;
     tasks.repeat('healer', {
-      turn: () => this.#turn(),
+      turn: () => this.#healIfDue(),
       restMs: LIMITS.planPollMs,
       onError: (error) => log.warn('healing could not change the metadata; retrying', { error }),
     });
   }
 
-  async #turn(): Promise<void> {
+  async #healIfDue(): Promise<void> {
     const { clock, metadata, reports, tasks } = this.#parts;
-    const facts = this.#facts();
+    const facts = this.#gatherFacts();
     const outage = this.#outage;
     if (facts === undefined || outage === undefined) return;
     let decision = decideHealing(facts);
@@ -68,7 +68,8 @@ export class Healer {
     const { shown, entry } = decision;
     this.#announce(shown);
     if (entry === undefined || tasks.isStopping()) return;
-    const holds = (): boolean => this.#facts()?.view === facts.view && this.#outage === outage;
+    const holds = (): boolean =>
+      this.#gatherFacts()?.view === facts.view && this.#outage === outage;
     await metadata.change(
       (view) => (view.metadata.epoch === facts.view.metadata.epoch && holds() ? entry : undefined),
       LIMITS.requestMs,
@@ -88,7 +89,7 @@ export class Healer {
   }
 
   /** Also notes when the outage changes. A node that reaches no voter explains that itself. */
-  #facts(): HealFacts | undefined {
+  #gatherFacts(): HealFacts | undefined {
     const { clock, metadata, liveness, ownId } = this.#parts;
     const view = metadata.current();
     const isOn =

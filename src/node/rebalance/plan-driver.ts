@@ -80,7 +80,11 @@ export class PlanDriver {
 
   start(): void {
     const { planPollMs: restMs } = LIMITS;
-    this.#parts.tasks.repeat('plan driver', { firstMs: restMs, restMs, turn: () => this.#turn() });
+    this.#parts.tasks.repeat('plan driver', {
+      firstMs: restMs,
+      restMs,
+      turn: () => this.#advancePlan(),
+    });
   }
 
   /**
@@ -99,7 +103,7 @@ export class PlanDriver {
     return of === '' ? 0 : this.#parts.clock.monotonicMs() - sinceMs;
   }
 
-  async #turn(): Promise<void> {
+  async #advancePlan(): Promise<void> {
     const { metadata, liveness, ownId, log, tasks } = this.#parts;
     const view = metadata.current();
     const plan = view?.metadata.plan;
@@ -113,17 +117,17 @@ export class PlanDriver {
       // so, the ranges that lost their quorum stay unavailable.
       const overdue = plan.step === 'prepare' ? undefined : forgetEntry(view, plan);
       if (overdue !== undefined) {
-        await this.#step(plan, overdue);
+        await this.#proposeStep(plan, overdue);
         return;
       }
       const pause = this.#pauseOf(view, plan);
-      if (pause !== undefined) await this.#turnTo(plan, pause);
+      if (pause !== undefined) await this.#proposePause(plan, pause);
       if (plan.paused || pause !== undefined) {
         this.#recordProgress('');
         return;
       }
-      const next = await this.#next(view, plan);
-      if (next !== undefined && !tasks.isStopping()) await this.#step(plan, next);
+      const next = await this.#decideNextStep(view, plan);
+      if (next !== undefined && !tasks.isStopping()) await this.#proposeStep(plan, next);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       this.#waitsFor = error.message;
@@ -170,7 +174,7 @@ export class PlanDriver {
     return dead === undefined ? undefined : { paused: true, pausedFor: dead };
   }
 
-  async #turnTo(plan: TopologyPlan, pause: Pause): Promise<void> {
+  async #proposePause(plan: TopologyPlan, pause: Pause): Promise<void> {
     await this.#parts.metadata.change(({ metadata: { plan: now } }) => {
       const isSame =
         now?.id === plan.id && now.paused === plan.paused && now.pausedFor === plan.pausedFor;
@@ -178,7 +182,7 @@ export class PlanDriver {
     }, LIMITS.requestMs);
   }
 
-  async #step(plan: TopologyPlan, next: NextStep): Promise<void> {
+  async #proposeStep(plan: TopologyPlan, next: NextStep): Promise<void> {
     await this.#parts.metadata.change(({ metadata: { plan: now } }) => {
       const isSame =
         now?.id === plan.id && now.stepEpoch === plan.stepEpoch && now.paused === plan.paused;
@@ -186,15 +190,15 @@ export class PlanDriver {
     }, LIMITS.requestMs);
   }
 
-  async #next(view: ClusterView, plan: TopologyPlan): Promise<NextStep | undefined> {
+  async #decideNextStep(view: ClusterView, plan: TopologyPlan): Promise<NextStep | undefined> {
     if (plan.step === 'read-new') {
       this.#recordProgress(`${plan.id} ${plan.stepEpoch}`);
       return (await this.#canFinish(view, plan)) ? stepTo(plan, 'done') : undefined;
     }
-    const lacking = await this.#unfinishedWork(view, plan);
+    const lacking = await this.#listUnfinishedWork(view, plan);
     if (lacking.length === 0) {
-      if (plan.step === 'prepare') return this.#turnWrites(view, plan);
-      return revisionOf(view)?.entry ?? (await this.#turnReads(view, plan));
+      if (plan.step === 'prepare') return this.#decideWriteBoth(view, plan);
+      return revisionOf(view)?.entry ?? (await this.#decideReadNew(view, plan));
     }
     // Working nodes are shown by their progress instead.
     this.#waitsFor = lacking.filter((what) => what !== AT_WORK).join('; ');
@@ -202,7 +206,7 @@ export class PlanDriver {
   }
 
   /** Advances to `write-both`, unless a node that the plan would forget has returned. */
-  #turnWrites(view: ClusterView, plan: TopologyPlan): NextStep | undefined {
+  #decideWriteBoth(view: ClusterView, plan: TopologyPlan): NextStep | undefined {
     const { liveness, peers } = this.#parts;
     const entry = forgetEntry(view, plan);
     const alive = entry?.nodeIds.filter((nodeId) => liveness.stateOf(nodeId) !== 'down') ?? [];
@@ -216,7 +220,7 @@ export class PlanDriver {
    * Advances to `read-new` only if the owners needed to finish the plan are available. From that
    * step on, the plan cannot be cancelled.
    */
-  async #turnReads(view: ClusterView, plan: TopologyPlan): Promise<NextStep | undefined> {
+  async #decideReadNew(view: ClusterView, plan: TopologyPlan): Promise<NextStep | undefined> {
     const { liveness, peers } = this.#parts;
     const serves = (id: NodeId) => liveness.stateOf(id) !== 'down' && !liveness.hasFailedLog(id);
     const away = await inTurns(this.#parts.clock, unfencedOwners(view, serves));
@@ -228,7 +232,7 @@ export class PlanDriver {
   }
 
   /** Lists the unfinished work of this node and of the nodes that gain or share ranges. */
-  async #unfinishedWork(view: ClusterView, plan: TopologyPlan): Promise<readonly string[]> {
+  async #listUnfinishedWork(view: ClusterView, plan: TopologyPlan): Promise<readonly string[]> {
     const { ownId, fetch, peers } = this.#parts;
     const sharers = sharersOf(view.metadata).filter((id) => !this.#parts.hasDriven(plan, id));
     const gainers = await inTurns(this.#parts.clock, gainersOf(view));
@@ -266,7 +270,7 @@ export class PlanDriver {
       this.#waitsFor = 'the owners to apply the step';
       return false;
     }
-    const held = await this.#heldByLeavers(view);
+    const held = await this.#findWaitForLeavers(view);
     this.#waitsFor = held ?? '';
     return held === undefined;
   }
@@ -275,7 +279,7 @@ export class PlanDriver {
    * Returns why a leaving node cannot go yet. It must first hand over its vote and its hints, which
    * may be the only copy of a write acknowledged at level `any`.
    */
-  async #heldByLeavers({ metadata }: ClusterView): Promise<string | undefined> {
+  async #findWaitForLeavers({ metadata }: ClusterView): Promise<string | undefined> {
     const { liveness, fetch, peers } = this.#parts;
     const leaving = metadata.members.filter(({ state }) => state === 'leaving');
     const voter = leaving.find(({ nodeId }) => metadata.voters.includes(nodeId));
@@ -285,7 +289,7 @@ export class PlanDriver {
     if (alive.length === 0) return undefined;
     const reports = await fetch(alive.map(({ nodeId }) => nodeId));
     const holder = alive.find(({ nodeId }) => !keepsNoHints(reports.get(nodeId)));
-    if (holder === undefined) return this.#heldByRedis(metadata.placementEpoch, reports);
+    if (holder === undefined) return this.#findWaitForRedis(metadata.placementEpoch, reports);
     const held = `${holder.name} to deliver its hints`;
     const paused = reports.get(holder.nodeId)?.hints.find(({ state }) => state === 'paused');
     return paused === undefined
@@ -294,7 +298,7 @@ export class PlanDriver {
   }
 
   /** A leaving node has failed its health check since this step began. Balancers need time to notice. */
-  #heldByRedis(epoch: number, reports: ReadonlyMap<NodeId, DriverReport>): string | undefined {
+  #findWaitForRedis(epoch: number, reports: ReadonlyMap<NodeId, DriverReport>): string | undefined {
     const { clock, peers } = this.#parts;
     if (this.#notice?.epoch !== epoch)
       this.#notice = { epoch, untilMs: clock.monotonicMs() + LIMITS.balancerNoticeMs };

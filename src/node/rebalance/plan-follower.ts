@@ -65,7 +65,7 @@ export class PlanFollower {
     this.#parts.tasks.repeat('plan follower', {
       firstMs: restMs,
       restMs,
-      turn: () => this.#turn(),
+      turn: () => this.#followPlan(),
     });
   }
 
@@ -79,7 +79,10 @@ export class PlanFollower {
       this.#state?.plan === plan.id
         ? this.#state
         : new PlanState({ ...plan, stepEpoch: 0 }, undefined);
-    return { ...state.report(nowMs, this.#slowest()), ...this.#parts.tracker.report(plan.id) };
+    return {
+      ...state.report(nowMs, this.#describeSlowest()),
+      ...this.#parts.tracker.report(plan.id),
+    };
   }
 
   /** Whether this node has finished the driver's share of the current step, and that of `absent`. */
@@ -90,12 +93,12 @@ export class PlanFollower {
     return state.isDriven || step !== 'write-both';
   }
 
-  #slowest(): string {
+  #describeSlowest(): string {
     const { repairs, peers } = this.#parts;
     return slownessOf(repairs.pace.slowestOfAll(), (nodeId) => peers.nameOf(nodeId));
   }
 
-  async #turn(): Promise<void> {
+  async #followPlan(): Promise<void> {
     const view = this.#parts.metadata.current();
     const plan = view?.metadata.plan;
     if (view === undefined || plan === undefined || plan.paused) return;
@@ -103,7 +106,8 @@ export class PlanFollower {
     // A new driver redoes the ranges that no node gains, because the previous driver may not have
     // finished them.
     const hasDriven = (): boolean =>
-      this.hasDriven(plan) && this.#absent(view).every((nodeId) => this.hasDriven(plan, nodeId));
+      this.hasDriven(plan) &&
+      this.#listAbsent(view).every((nodeId) => this.hasDriven(plan, nodeId));
     if (state.isDone && (!this.#isDriver(view) || hasDriven())) return;
     try {
       if (plan.step !== 'read-new') await this.#makeRoom(view, state);
@@ -152,8 +156,8 @@ export class PlanFollower {
 
   async #move(view: ClusterView, state: PlanState): Promise<void> {
     const isDriver = this.#isDriver(view);
-    const absent = new Set(isDriver ? this.#absent(view) : []);
-    const groups = await inTurns(this.#parts.clock, this.#ownGroups(view, isDriver, absent));
+    const absent = new Set(isDriver ? this.#listAbsent(view) : []);
+    const groups = await inTurns(this.#parts.clock, this.#listOwnGroups(view, isDriver, absent));
     state.ranges = sumOf(groups);
     state.rangesDone = sumOf(groups.filter((group) => state.has(group.key)));
     const left = groups.filter((group) => !state.has(group.key));
@@ -224,7 +228,7 @@ export class PlanFollower {
   }
 
   /** Returns the nodes that cannot do their part of a shared plan. */
-  #absent({ metadata }: ClusterView): readonly NodeId[] {
+  #listAbsent({ metadata }: ClusterView): readonly NodeId[] {
     const { liveness } = this.#parts;
     return sharersOf(metadata).filter(
       (id) => liveness.stateOf(id) === 'down' || liveness.hasFailed(id),
@@ -235,7 +239,7 @@ export class PlanFollower {
    * Returns the groups that this node moves: its share of those it gains, and of those that no node
    * gains. The driver takes the latter unless the plan shares them with a node that is present.
    */
-  *#ownGroups(
+  *#listOwnGroups(
     view: ClusterView,
     isDriver: boolean,
     absent: ReadonlySet<NodeId>,

@@ -33,7 +33,7 @@ interface Tally {
   gains?: ReadonlyMap<NodeId, number>;
 }
 
-type Saved = readonly (readonly [plan: number, ownBytes: number, progress: PlanProgress])[];
+type SavedTallies = readonly (readonly [plan: number, ownBytes: number, progress: PlanProgress])[];
 
 /** The nodes that follow a plan while nobody watches it. */
 const WITNESSES = 2;
@@ -95,13 +95,13 @@ export class PlanTracker {
     const { log, tasks } = this.#parts;
     let turns = 0;
     tasks.repeat('plan tracker', {
-      turn: () => this.#turn(turns++),
+      turn: () => this.#trackPlan(turns++),
       restMs: LIMITS.planPollMs,
       onError: (error) => log.debug('could not store the progress of the plan', { error }),
     });
   }
 
-  async #turn(turn: number): Promise<void> {
+  async #trackPlan(turn: number): Promise<void> {
     const { metadata, liveness, ownId } = this.#parts;
     const state = metadata.current()?.metadata;
     const ids = [state?.plan?.id, state?.plan?.interrupted?.id];
@@ -128,7 +128,7 @@ export class PlanTracker {
     const [entry] = await takeEntries(this.#parts.store, range);
     const body = entry && unseal(KEY, entry.value);
     const text = body === undefined ? '[]' : utf8Decode(body);
-    for (const [plan, ownBytes, progress] of JSON.parse(text) as Saved) {
+    for (const [plan, ownBytes, progress] of JSON.parse(text) as SavedTallies) {
       const tally = this.#tallyOf(plan);
       tally.ownBytes += ownBytes;
       tally.savedBytes = ownBytes;
@@ -140,7 +140,11 @@ export class PlanTracker {
 
   async #save(): Promise<void> {
     const { store, clock } = this.#parts;
-    const saved: Saved = [...this.#tallies].map(([id, one]) => [id, one.ownBytes, one.progress]);
+    const saved: SavedTallies = [...this.#tallies].map(([id, one]) => [
+      id,
+      one.ownBytes,
+      one.progress,
+    ]);
     const text = JSON.stringify(saved);
     const put = { type: 'put', key: KEY, value: seal(KEY, utf8Encode(text)) } as const;
     if (text !== this.#saved) await writeWithRetry(store, () => [put], clock);

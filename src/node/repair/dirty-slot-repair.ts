@@ -99,8 +99,8 @@ export class DirtySlotRepair {
   async #requestRepair(): Promise<PendingRepair | undefined> {
     const view = this.#parts.metadata.current();
     if (view === undefined) return undefined;
-    const { owner, slots: some } = this.#nextMarks(view);
-    const partner = owner === undefined ? undefined : this.#partner(owner, some);
+    const { owner, slots: some } = this.#pickNextSlots(view);
+    const partner = owner === undefined ? undefined : this.#partnerOf(owner, some);
     if (owner === undefined || partner === undefined) return undefined;
     // Watch before sending: the repair may miss slots dirtied from now on.
     this.#parts.marks().watch(some);
@@ -113,7 +113,7 @@ export class DirtySlotRepair {
 
   async #requestAgain(pending: PendingRepair): Promise<PendingRepair | undefined> {
     const { owner, since, slots: some, untilMs } = pending;
-    const partner = this.#partner(owner, some);
+    const partner = this.#partnerOf(owner, some);
     if (partner === undefined || this.#parts.clock.monotonicMs() > untilMs) return undefined;
     const runs = some.map(runOf);
     const { boot, beganMs } = await callPartner(partner, { kind: 'mend', runs, since }, 'mended');
@@ -128,7 +128,7 @@ export class DirtySlotRepair {
     return left.length === 0 ? undefined : { ...pending, slots: left };
   }
 
-  #partner(owner: NodeId, [first]: readonly MarkedSlot[]): RepairPartner | undefined {
+  #partnerOf(owner: NodeId, [first]: readonly MarkedSlot[]): RepairPartner | undefined {
     return first && this.#parts.repairs.partnerOf(owner, first.namespace);
   }
 
@@ -136,7 +136,7 @@ export class DirtySlotRepair {
    * Picks the next dirty slots that share a namespace and an owner. Skips slots that cannot be
    * repaired now.
    */
-  #nextMarks(view: ClusterView): {
+  #pickNextSlots(view: ClusterView): {
     readonly owner: NodeId | undefined;
     readonly slots: readonly MarkedSlot[];
   } {

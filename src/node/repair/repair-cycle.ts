@@ -51,7 +51,7 @@ export class RepairCycle {
 
   start(): void {
     this.#parts.tasks.repeat('repair cycle', {
-      turn: () => this.#turn(),
+      turn: () => this.#repairNextDue(),
       firstMs: this.#restMs(false),
       restMs: (hasMoved) => this.#restMs(hasMoved === true),
     });
@@ -63,8 +63,8 @@ export class RepairCycle {
   report(): RepairReport {
     const { clock, times, hlc, cycleMs, recovery, metadata } = this.#parts;
     // The age may be that of the previous ring for a moment, but a recovery must miss no range.
-    if (recovery.isOver() && this.#known.length > 0) void inTurns(clock, this.#learn());
-    else allSteps(this.#learn());
+    if (recovery.isOver() && this.#known.length > 0) void inTurns(clock, this.#learnGroups());
+    else allSteps(this.#learnGroups());
     const nowMs = hlc.ownMs();
     let oldestAgeMs: number | undefined;
     for (const { group } of this.#known) {
@@ -91,7 +91,7 @@ export class RepairCycle {
     runs: readonly SlotRun[],
     sinceMs: number | undefined,
   ): LastRepairedReply {
-    allSteps(this.#learn());
+    allSteps(this.#learnGroups());
     const nowMs = this.#parts.clock.monotonicMs();
     const beganMs = runs.map((run) => {
       const touched = this.#known.filter(
@@ -116,21 +116,21 @@ export class RepairCycle {
   }
 
   /** Runs the next repair that is due. Returns whether it transferred records. */
-  async #turn(): Promise<boolean> {
+  async #repairNextDue(): Promise<boolean> {
     let next: RepairProgress | undefined;
     try {
       await this.#parts.times.recover();
-      await inTurns(this.#parts.clock, this.#learn());
+      await inTurns(this.#parts.clock, this.#learnGroups());
       await this.#recover();
       await this.#beginTimes();
       const known = this.#known;
       next = await inBatches(this.#parts.clock, this.#turns.next(known));
-      await inTurns(this.#parts.clock, this.#learn());
+      await inTurns(this.#parts.clock, this.#learnGroups());
       if (known !== this.#known || this.#parts.tasks.isStopping()) return false;
       return next !== undefined && (await this.#repair(next));
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      this.#failed(next, error);
+      this.#noteFailure(next, error);
       return false;
     }
   }
@@ -141,7 +141,7 @@ export class RepairCycle {
     next.triedMs = startMs;
     const boots = this.#turns.bootsOf(next);
     const options = { signal: tasks.signal, bytesPerSecond: PACE.repair.max };
-    const end = await repairs.run(next.group, { without: this.#leftToPlan(next), ...options });
+    const end = await repairs.run(next.group, { without: this.#listLeftToPlan(next), ...options });
     next.doneMs = startMs;
     if (end === 'alone') return false;
     this.#count(end);
@@ -149,7 +149,7 @@ export class RepairCycle {
     // delay.
     const [refusal] = end.refusals.values();
     if (refusal !== undefined) throw refusal;
-    this.#succeeded(next);
+    this.#noteSuccess(next);
     if (!end.isWhole) return false;
     next.repairedMs = startMs;
     next.wholeMs = startMs;
@@ -161,7 +161,7 @@ export class RepairCycle {
    * Returns the nodes that gain a group's slots, unless a repair among all owners was requested.
    * The plan fills them, and a regular repair would copy the same records outside the stream limit.
    */
-  #leftToPlan({ group, wantedMs, wholeMs }: RepairProgress): readonly NodeId[] {
+  #listLeftToPlan({ group, wantedMs, wholeMs }: RepairProgress): readonly NodeId[] {
     const view = this.#parts.metadata.current();
     const namespace = view?.metadata.namespaces.find(({ id }) => id === group.namespace);
     const isWanted = wantedMs >= 0 && wantedMs >= wholeMs;
@@ -179,13 +179,13 @@ export class RepairCycle {
     counters.dropped.inc(end.dropped);
   }
 
-  #succeeded(progress: RepairProgress): void {
+  #noteSuccess(progress: RepairProgress): void {
     if (progress.failures >= FAILURES_BEFORE_WARNING)
       this.#emitEvent('info', `repair of ranges on ${this.#ownersOf(progress)} is working again`);
     progress.failures = 0;
   }
 
-  #failed(progress: RepairProgress | undefined, error: KvError): void {
+  #noteFailure(progress: RepairProgress | undefined, error: KvError): void {
     const { clock, counters, log, tasks } = this.#parts;
     if (tasks.isStopping()) return;
     counters.failures.inc();
@@ -212,7 +212,7 @@ export class RepairCycle {
    * Rebuilds the groups after a placement or namespace change. Unchanged groups keep their
    * progress.
    */
-  *#learn(): Steps<void> {
+  *#learnGroups(): Steps<void> {
     for (let view; (view = this.#parts.metadata.current()) !== undefined;) {
       const { placementEpoch, namespaces } = view.metadata;
       // Comparing by identity works because epochs share an unchanged namespace list.

@@ -146,7 +146,7 @@ export class RepairJob {
     if (tasks.isStopping()) this.#abort.abort();
     try {
       const blocker = await prepare();
-      if (blocker === undefined) await this.#goOver();
+      if (blocker === undefined) await this.#repairAllGroups();
       await this.#end(blocker);
     } finally {
       forget();
@@ -192,7 +192,7 @@ export class RepairJob {
       await pause(clock, REPAIR_LIMITS.pollMs, this.#abort.signal);
   }
 
-  async #goOver(): Promise<void> {
+  async #repairAllGroups(): Promise<void> {
     const { metadata, ownId, store } = this.#parts;
     const left = groupsLeft(this.#progress.record().cursor, this.#groups);
     this.#progress.weigh(
@@ -220,7 +220,7 @@ export class RepairJob {
     const { signal } = this.#abort;
     for (let tries = 1; tries <= TRIES && !this.#isStopped(); tries++) {
       try {
-        return this.#count(await this.#once(group), tries === TRIES);
+        return this.#count(await this.#compareOnce(group), tries === TRIES);
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
         if (this.#isStopped()) return undefined;
@@ -240,7 +240,7 @@ export class RepairJob {
    * Repairs a group's slots among their current owners, which a rebalance may have changed since
    * the job was planned.
    */
-  async #once(planned: RepairGroup): Promise<GroupRepairEnd> {
+  async #compareOnce(planned: RepairGroup): Promise<GroupRepairEnd> {
     const view = this.#parts.metadata.current();
     let all: ComparedGroup | undefined;
     for (const group of view === undefined ? [] : groupsNow(view, planned)) {

@@ -53,7 +53,7 @@ export class RepairJobs {
 
   /** @throws KvError KV_USAGE or KV_NAMESPACE_UNKNOWN for an invalid scope, KV_NOT_READY */
   async plan(scope: RepairScope): Promise<RepairPlanView> {
-    return await this.#planOf(await this.#groups(scope));
+    return await this.#planOf(await this.#planGroups(scope));
   }
 
   /**
@@ -62,7 +62,7 @@ export class RepairJobs {
    */
   async start(scope: RepairScope): Promise<StartedRepair> {
     await this.#ready();
-    const groups = await this.#groups(scope);
+    const groups = await this.#planGroups(scope);
     const plan = await this.#planOf(groups);
     const running = [...this.#jobs.values()].filter(({ isRunning }) => isRunning);
     if (running.length >= REPAIR_LIMITS.jobs)
@@ -114,15 +114,15 @@ export class RepairJobs {
     const all = await this.#parts.kept.read();
     if (this.#parts.tasks.isStopping()) return;
     for (const one of all)
-      if (one.record.state === 'running') this.#goOn(one);
+      if (one.record.state === 'running') this.#resumeJob(one);
       else this.#add(one);
     this.#forgetOld();
   }
 
-  #goOn({ number, record }: KeptRepairJob): void {
+  #resumeJob({ number, record }: KeptRepairJob): void {
     const { idleRestarts, scope } = record;
     const job = this.#add({ number, record: resumedRepair(record, this.#parts.clock.wallMs()) });
-    if (idleRestarts < REPAIR_LIMITS.jobRestarts) job.resume(() => this.#groups(scope));
+    if (idleRestarts < REPAIR_LIMITS.jobRestarts) job.resume(() => this.#planGroups(scope));
     else job.interrupt(`no progress after ${idleRestarts} consecutive restarts of this node`);
   }
 
@@ -147,7 +147,7 @@ export class RepairJobs {
 
   #newRecord(scope: RepairScope, groups: readonly RepairGroup[]): RepairJobRecord {
     return {
-      id: this.#freshId(),
+      id: this.#drawId(),
       scope,
       state: 'running',
       startedAtMs: this.#parts.clock.wallMs(),
@@ -164,7 +164,7 @@ export class RepairJobs {
     };
   }
 
-  async #groups(scope: RepairScope): Promise<readonly RepairGroup[]> {
+  async #planGroups(scope: RepairScope): Promise<readonly RepairGroup[]> {
     return await inBatches(
       this.#parts.clock,
       groupsInScope(joinedView(this.#parts.metadata), scope),
@@ -181,7 +181,7 @@ export class RepairJobs {
     return inBatches(clock, steps);
   }
 
-  #freshId(): string {
+  #drawId(): string {
     for (;;) {
       const suffix = this.#parts.random.nextU32() % 0x1_0000;
       const id = `r-${suffix.toString(16).padStart(4, '0')}`;

@@ -5,7 +5,7 @@ import type { Steps } from '../../stdx/steps.js';
 import { presentMembers, type ViewContext } from '../reports/view-context.js';
 
 /** One node's links that fail for one cause. */
-interface Reported extends Pick<ReportedLinks, 'cause' | 'detail' | 'forMs'> {
+interface FailingLinks extends Pick<ReportedLinks, 'cause' | 'detail' | 'forMs'> {
   readonly from: NodeId;
   readonly dc: string;
   readonly to: readonly NodeId[];
@@ -15,7 +15,7 @@ interface Reported extends Pick<ReportedLinks, 'cause' | 'detail' | 'forMs'> {
 const LINKS_AT_ONCE = 32_768;
 
 /** Ways to group links, from the exact one to the coarsest. */
-const GROUPINGS: readonly ((links: Reported) => string)[] = [
+const GROUPINGS: readonly ((links: FailingLinks) => string)[] = [
   ({ cause, to }) => `${cause} ${to.join()}`,
   ({ cause, dc }) => `${cause} ${dc}`,
   ({ cause }) => cause,
@@ -27,7 +27,7 @@ const GROUPINGS: readonly ((links: Reported) => string)[] = [
  */
 export function* brokenLinks(context: ViewContext, maxGroups: number): Steps<BrokenLinks[]> {
   const all = yield* reportedLinks(context);
-  let groups = new Map<string, Reported[]>();
+  let groups = new Map<string, FailingLinks[]>();
   for (const keyOf of GROUPINGS) {
     groups = new Map();
     for (const links of all) {
@@ -45,11 +45,11 @@ export function* brokenLinks(context: ViewContext, maxGroups: number): Steps<Bro
 }
 
 /** A network fault counts only towards a node that is not down, which has an alert of its own. */
-function* reportedLinks(context: ViewContext): Steps<readonly Reported[]> {
+function* reportedLinks(context: ViewContext): Steps<readonly FailingLinks[]> {
   const members = presentMembers(context);
   const present = new Set(members.map(({ nodeId }) => nodeId));
   const alive = new Set([...present].filter((nodeId) => context.stateOf(nodeId) !== 'down'));
-  const all: Reported[] = [];
+  const all: FailingLinks[] = [];
   let work = 0;
   for (const { nodeId: from, dc } of members)
     for (const { nodeIds, ...failure } of context.results.get(from)?.brokenLinks ?? []) {
@@ -64,7 +64,7 @@ function* reportedLinks(context: ViewContext): Steps<readonly Reported[]> {
   return all;
 }
 
-function* merge(context: ViewContext, group: readonly Reported[]): Steps<BrokenLinks> {
+function* merge(context: ViewContext, group: readonly FailingLinks[]): Steps<BrokenLinks> {
   const to = new Set<NodeId>();
   let [count, work] = [0, 0];
   for (const links of group) {

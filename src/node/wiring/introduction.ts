@@ -73,7 +73,7 @@ export class Introduction {
     const greet = (link: PeerLink): Promise<unknown> =>
       link.control({ kind: 'probe' }, LIMITS.metadataPullMs);
     await Promise.all([
-      ...greeted.map((address) => this.#over(address, greet)),
+      ...greeted.map((address) => this.#useNewLink(address, greet)),
       this.#parts.unknownPeers.pullFrom(seeds),
     ]);
     const failure = readiness.failure() ?? this.#refuseFork();
@@ -91,7 +91,7 @@ export class Introduction {
     const { nodeId } = from;
     const known = this.#parts.liveness.addressesOf(nodeId);
     if (known === undefined || this.#parts.liveness.stateOf(nodeId) === 'down') return;
-    const other = await this.#over(
+    const other = await this.#useNewLink(
       { nodeId, host: known.host, port: known.peerPort },
       async (link) => {
         await link.control({ kind: 'probe' }, GOSSIP_LIMITS.probeMs);
@@ -131,7 +131,7 @@ export class Introduction {
   }
 
   /** Uses a new link, because a link keeps its first hello. Returns undefined without a reply. */
-  async #over<T>(
+  async #useNewLink<T>(
     address: PeerAddress,
     use: (link: PeerLink) => Promise<T>,
   ): Promise<T | undefined> {

@@ -51,7 +51,7 @@ export function wireStorage(
     cycleMs: options.scrubCycleMs ?? STORE_LIMITS.scrubCycleMs,
     disk: node.disk,
     onTableDamage: (detail) => store.reportIndexDamage(detail),
-    log: engine.logUpkeep(),
+    recordLog: engine.logUpkeep(),
     sizeBytes: () => Math.max(store.diskBytes(), engine.logFigures().bytes),
     keysOf: (namespace) => counts.of(namespace)?.keys,
   });

@@ -1,5 +1,4 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { Membership } from '../membership/membership.js';
 import { clearOnce, type ClearedSlotsParts } from '../rebalance/cleared-slots.js';
@@ -12,9 +11,9 @@ import { topologyMetrics } from '../rebalance/topology-metrics.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
 import { ClusterReports, reportsIn } from '../reports/cluster-reports.js';
 import type { NodeContext } from '../services.js';
+import type { ReportParts } from '../views/node-report.js';
 import type { OpenedNode } from './open-node.js';
 
-/** The dependencies of the rebalance services. */
 interface TopologyParts {
   readonly liveness: Membership;
   readonly repairs: GroupRepairs;
@@ -26,16 +25,8 @@ interface TopologyParts {
 
 /** The services that execute plans. */
 export interface TopologyServices {
-  /**
-   * Returns this node's progress on the running plan and, if it is the driver, what blocks the next
-   * step.
-   */
-  report(): {
-    readonly report: PlanReport | undefined;
-    readonly waitsFor: string;
-    readonly stalledMs: number;
-    readonly healing: NodeReport['healing'];
-  };
+  /** Returns this node's progress on the plan and, on the driver, what blocks the next step. */
+  readonly report: ReportParts['plan'];
   readonly admin: TopologyAdmin;
   start(): void;
 }
@@ -54,8 +45,8 @@ export function wireTopology(
   // Always query every member, because concurrent callers share the result.
   const fetchAll = async (): Promise<ReadonlyMap<NodeId, NodeReport>> => {
     const members = metadata.current()?.metadata.members ?? [];
-    const there = members.filter(({ state }) => state !== 'removed');
-    return reportsIn(await reports.fetch(there.map(({ nodeId }) => nodeId)));
+    const present = members.filter(({ state }) => state !== 'removed');
+    return reportsIn(await reports.fetch(present.map(({ nodeId }) => nodeId)));
   };
   const fetch: PlanTrackerParts['fetch'] = async (nodeIds) =>
     reportsIn(await reports.fetch(nodeIds));

@@ -122,7 +122,7 @@ export class ClientRights {
   /** Returns whether more proofs can be rechecked at once. */
   async #recheck(): Promise<boolean> {
     const { clock, dispatcher, workerId } = this.#parts;
-    const outdated = this.#outdated().slice(0, RECHECK_PROOFS_MAX);
+    const outdated = this.#listOutdated().slice(0, RECHECK_PROOFS_MAX);
     const sentMs = clock.monotonicMs();
     const end = await askNodes(dispatcher, workerId, (logins, node) =>
       this.#ask(logins, node, outdated),
@@ -143,7 +143,7 @@ export class ClientRights {
       if (reported === undefined) return false;
       this.#update(one, { epoch: cluster.epoch, rights: reported });
     }
-    return this.#outdated().length > 0;
+    return this.#listOutdated().length > 0;
   }
 
   async #ask(
@@ -164,7 +164,7 @@ export class ClientRights {
     }
   }
 
-  #outdated(): ProofRights[] {
+  #listOutdated(): ProofRights[] {
     const outdated: ProofRights[] = [];
     for (const [proof, reference] of this.#known) {
       const one = reference.deref();

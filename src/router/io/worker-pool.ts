@@ -141,10 +141,13 @@ export class WorkerPool implements Workers {
     worker.on('error', (error) => {
       // A message to a dying worker fails too, but that one has an exit.
       if (worker.process.pid === undefined)
-        this.#ended(member, `could not start: ${error.message}`);
+        this.#onExit(member, `could not start: ${error.message}`);
     });
     worker.process.once('close', (code, signal) => {
-      this.#ended(member, signal === null ? `exited with code ${code ?? 0}` : `ended by ${signal}`);
+      this.#onExit(
+        member,
+        signal === null ? `exited with code ${code ?? 0}` : `ended by ${signal}`,
+      );
     });
   }
 
@@ -189,7 +192,7 @@ export class WorkerPool implements Workers {
     this.#context.changed();
   }
 
-  #ended(member: Member, how: string): void {
+  #onExit(member: Member, how: string): void {
     if (!this.#members.delete(member)) return;
     member.exited.resolve();
     member.scrape?.resolve();

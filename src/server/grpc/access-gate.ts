@@ -15,7 +15,7 @@ import type { ForwardRequest, ForwardResponse } from '../../generated/kv/v1/admi
 import { VIEW, type Rule } from '../../rpc/access-rule.js';
 import { claimIn, NOTICE_HEADER } from '../../rpc/caller-header.js';
 import { assert } from '../../stdx/assert.js';
-import { AdmittedCalls, type Admitted } from '../login/admitted-calls.js';
+import { AdmittedCalls, type AdmittedConnection } from '../login/admitted-calls.js';
 import type { CallerSource } from '../login/authenticator.js';
 import { RoutedCallers } from '../login/routed-callers.js';
 import type { Inbound } from '../tls/tls-inbound.js';
@@ -215,7 +215,7 @@ export class AccessGate {
     }
   }
 
-  #stream(arrival: Arrival, requested: RequestedCall, admitted: Admitted): void {
+  #stream(arrival: Arrival, requested: RequestedCall, admitted: AdmittedConnection): void {
     const { call, rule, handler } = arrival;
     const { caller } = this.callerOf(call);
     const { streams } = admitted;
@@ -236,7 +236,7 @@ export class AccessGate {
   #unary(
     { call, rule, handler, respond }: Arrival,
     requested: RequestedCall,
-    admitted: Admitted,
+    admitted: AdmittedConnection,
   ): void {
     const { caller } = this.callerOf(call);
     const observer = rule === 'per-operation' ? undefined : this.#parts.observer;

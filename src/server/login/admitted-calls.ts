@@ -17,7 +17,7 @@ interface Stream {
 }
 
 /** What a connection has been allowed to do. */
-export interface Admitted {
+export interface AdmittedConnection {
   /** The caller of the latest call. */
   caller: Caller;
   /** Unary calls that have not been answered. One of them may be what locked its caller out. */
@@ -34,7 +34,7 @@ interface AdmittedParts {
 /** Ends the streams and connections of callers who were let in and are no longer accepted. */
 export class AdmittedCalls {
   readonly #parts: AdmittedParts;
-  readonly #admitted = new WeakMap<Inbound, Admitted>();
+  readonly #admitted = new WeakMap<Inbound, AdmittedConnection>();
   readonly #closing = new Set<Inbound>();
   readonly #tasks: TaskGroup;
   #watchesExpiry = false;
@@ -44,7 +44,7 @@ export class AdmittedCalls {
     this.#tasks = new TaskGroup(parts.clock);
   }
 
-  admit(connection: Inbound, caller: Caller): Admitted {
+  admit(connection: Inbound, caller: Caller): AdmittedConnection {
     let admitted = this.#admitted.get(connection);
     if (admitted === undefined) {
       admitted = { caller, pendingCalls: 0, streams: new Set() };
@@ -73,7 +73,7 @@ export class AdmittedCalls {
     this.#tasks.abort();
   }
 
-  #closeSoon(connection: Inbound, admitted: Admitted): void {
+  #closeSoon(connection: Inbound, admitted: AdmittedConnection): void {
     const isIdle = admitted.pendingCalls === 0;
     this.#tasks.after(GRACE_MS, () => {
       this.#closing.delete(connection);

@@ -33,7 +33,7 @@ export interface ScrubberParts {
   readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
   readonly tasks: TaskGroup;
   readonly store: BackgroundStore & { readonly watermarks: Pick<PurgeWatermarks, 'resetRun'> };
-  readonly log: ScrubbedLog & Pick<LogUpkeep, 'isRebuildable' | 'reportIndexDamage'>;
+  readonly recordLog: ScrubbedLog & Pick<LogUpkeep, 'isRebuildable' | 'reportIndexDamage'>;
   /** Holds the tables of the index. */
   readonly disk?: Pick<Disk, 'checkTables'>;
   readonly onTableDamage?: (detail: string) => void;
@@ -95,7 +95,7 @@ export class Scrubber {
       },
       () => this.#damagedTables.size,
     );
-    this.#logPass = new LogPass(parts.log);
+    this.#logPass = new LogPass(parts.recordLog);
     this.#pace = new Pacer(parts.env, () => this.#currentPace());
   }
 
@@ -161,11 +161,11 @@ export class Scrubber {
    * other keys. The first check also covers what the bounded check at startup left out.
    */
   async #checkTables(): Promise<void> {
-    const { env, log, disk, onTableDamage } = this.#parts;
+    const { env, recordLog, disk, onTableDamage } = this.#parts;
     let startMs = env.clock.monotonicMs();
     for await (const table of disk?.checkTables(SHARD_FOLDER) ?? []) {
       // If no rebuild is possible, the corrupt values of a readable table are healed instead.
-      if (!table.isReadable || (table.damage !== undefined && log.isRebuildable())) {
+      if (!table.isReadable || (table.damage !== undefined && recordLog.isRebuildable())) {
         this.#damagedTables.add(table.name);
         onTableDamage?.(damageText(SHARD_FOLDER, table));
       }
@@ -179,7 +179,7 @@ export class Scrubber {
   async #resume(): Promise<void> {
     const saved = await readPlaces(this.#parts.store);
     this.#place = saved?.place ?? this.#place;
-    this.#logPass = new LogPass(this.#parts.log, saved?.log);
+    this.#logPass = new LogPass(this.#parts.recordLog, saved?.log);
   }
 
   /**
@@ -200,7 +200,7 @@ export class Scrubber {
    * step, in ms.
    */
   async #turn(): Promise<number> {
-    const { env, log, cycleMs } = this.#parts;
+    const { env, recordLog, cycleMs } = this.#parts;
     if (!this.#isPlaced) await this.#resume();
     this.#isPlaced = true;
     await this.#recheck();
@@ -215,7 +215,7 @@ export class Scrubber {
       // A pass that fell due while the node was down starts behind its schedule.
       const dueMs = Math.max(beganAtMs + cycleMs, endedAtMs, nowMs - cycleMs);
       this.#place = placeAtStart(Math.min(nowMs, dueMs), this.#place);
-      this.#logPass = new LogPass(log);
+      this.#logPass = new LogPass(recordLog);
     }
     if (this.#isDone() || this.#isNoteDue()) await this.#savePlaces();
     const restMs = this.#isDone() ? beganAtMs + cycleMs - nowMs : this.#aheadMs();
@@ -243,7 +243,7 @@ export class Scrubber {
   }
 
   async #readIndex(from: Uint8Array): Promise<readonly Uint8Array[]> {
-    const { store, log } = this.#parts;
+    const { store, recordLog } = this.#parts;
     const limit = this.#pace.step(this.#limit);
     try {
       const page = await this.#pace.work(this.#parts.tasks.signal, () =>
@@ -258,8 +258,8 @@ export class Scrubber {
       return page.corrupt;
     } catch (error) {
       if (!(error instanceof StoreDamage)) throw error;
-      if (log.isRebuildable()) {
-        log.reportIndexDamage(error.message);
+      if (recordLog.isRebuildable()) {
+        recordLog.reportIndexDamage(error.message);
         throw error;
       }
       if (this.#limit === 1) await this.#skip(from, error);

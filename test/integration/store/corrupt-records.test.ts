@@ -73,7 +73,7 @@ it('the scrub finds corrupt records in a format 1 table, and repairing them rest
     store,
     events: { emit: () => undefined },
     cycleMs: 200,
-    log: store.engine.logUpkeep(),
+    recordLog: store.engine.logUpkeep(),
     sizeBytes: () => store.diskBytes(),
     namespaces: () => [1],
     heal: ({ key }) => {

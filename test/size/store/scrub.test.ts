@@ -54,7 +54,7 @@ describe('the scrub of 10 TB', () => {
       tasks,
       env: { clock, metrics, log: under.log.logger('scrub') },
       ...{ store, cycleMs, sizeBytes: () => LOG_BYTES, namespaces: () => [1] },
-      log: {
+      recordLog: {
         ...{ segments: () => SEGMENTS, checkSegment },
         ...{ isRebuildable: () => true, reportIndexDamage: () => undefined },
       },

@@ -66,7 +66,7 @@ describe('a partly unreadable index', () => {
       env: { clock, metrics, log: under.log.logger('scrub') },
       ...{ store, disk, cycleMs: STORE_LIMITS.scrubCycleMs, sizeBytes: () => 0 },
       ...{ namespaces: () => [1], events: { emit: () => undefined }, heal: () => undefined },
-      log: store.engine.logUpkeep(),
+      recordLog: store.engine.logUpkeep(),
       onTableDamage: (detail) => messages.push(detail),
     });
     const value = (): number => metrics.value('kv_store_damaged_tables');

@@ -62,7 +62,7 @@ function scrubberOf(store: BackgroundStore): Scrubber {
       },
     },
     events: { emit: ({ message }) => messages.push(message) },
-    log: kept.engine.logUpkeep(),
+    recordLog: kept.engine.logUpkeep(),
     cycleMs: CYCLE_MS,
     sizeBytes: () => 0,
     namespaces: () => namespaces,
