@@ -41,7 +41,7 @@ import { closeListeners, openListeners, seedEnv, type Listeners } from './listen
 import { findPeers } from './peer-finder.js';
 import { readyFacts, type ReadyFacts } from './ready-facts.js';
 import { advertisedListener, ListenerGossip } from './redis/listener-gossip.js';
-import { checkJoin, findCluster } from './seeds.js';
+import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
 import { reportWaiting, type WaitingOptions } from './waiting-node.js';
 
 /** A node running in this process. */
@@ -108,10 +108,8 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
     const known = await readIdentity(disk);
     node = await KvNode.start({
       env,
-      name: config.name ?? (known === undefined ? config.defaultName : undefined),
-      location: { host: config.host, rack: config.rack, dc: config.dc },
+      ...configuredOptions(config, known),
       addresses: listeners.addresses,
-      ...tuningOf(config),
       ...directoryOptionsOf(config, context),
       onWaiting: setStartingError,
       intent: await intentOf(config, {
@@ -133,11 +131,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   }
   try {
     logSizes(given, sized, log);
-    const tasks = new TaskGroup(base.clock);
-    const running = serve({ config, log, listeners, node, fatal, tasks, ballast, disk });
-    const search = { env: seedEnv(base, listeners.tls), node, join: config.join, tasks };
-    tasks.spawn('peer search', () => findPeers(search));
-    return running;
+    return serve({ config, env: base, listeners, node, fatal, ballast, disk });
   } catch (error) {
     await node.stop();
     await closeListeners(listeners);
@@ -176,30 +170,37 @@ function logSizes(config: NodeConfig, sized: SizedNode, log: PinoLogger): void {
   if (warning !== undefined) log.warn(warning);
 }
 
-type TuningOptions = Pick<
-  NodeConfig,
-  'initialNodes' | 'vnodes' | 'gossipIntervalMs' | 'scrubCycleMs'
-> &
-  Pick<NodeSizes, 'diskReserveBytes' | 'cacheBytes' | 'treeCacheBytes' | 'hintBytes' | 'storage'>;
-
-function tuningOf(config: TuningOptions): TuningOptions {
-  const { initialNodes, vnodes, gossipIntervalMs, scrubCycleMs } = config;
-  const { diskReserveBytes, cacheBytes, treeCacheBytes, hintBytes, storage } = config;
-  const sizes = { diskReserveBytes, cacheBytes, treeCacheBytes, hintBytes, storage };
-  return { initialNodes, vnodes, gossipIntervalMs, scrubCycleMs, ...sizes };
+/** The options of a node that follow from its settings and its machine alone. */
+function configuredOptions(config: NodeConfig & NodeSizes, known: Identity | undefined) {
+  const { host, rack, dc } = config;
+  return {
+    name: config.name ?? (known === undefined ? config.defaultName : undefined),
+    location: { host, rack, dc },
+    initialNodes: config.initialNodes,
+    vnodes: config.vnodes,
+    gossipIntervalMs: config.gossipIntervalMs,
+    scrubCycleMs: config.scrubCycleMs,
+    diskReserveBytes: config.diskReserveBytes,
+    cacheBytes: config.cacheBytes,
+    treeCacheBytes: config.treeCacheBytes,
+    hintBytes: config.hintBytes,
+    storage: config.storage,
+  } satisfies Partial<NodeOptions>;
 }
 
+/** Lets clients in, says that the node is ready, and starts the work of the process around it. */
 function serve(parts: {
   readonly config: NodeConfig;
-  readonly log: PinoLogger;
+  readonly env: SeedEnv & { readonly log: PinoLogger };
   readonly listeners: Listeners;
   readonly node: KvNode;
   readonly fatal: Deferred<KvError>;
-  readonly tasks: TaskGroup;
   readonly ballast: Ballast;
   readonly disk: LevelDisk;
 }): RunningNode {
-  const { config, log, listeners, node, fatal, tasks, ballast, disk } = parts;
+  const { config, env, listeners, node, fatal, ballast, disk } = parts;
+  const { log } = env;
+  const tasks = new TaskGroup(env.clock);
   announceRedis(node, listeners, config);
   const follow = (): void => {
     listeners.client.setServing(node.readiness.refusesClients() === undefined);
@@ -229,6 +230,8 @@ function serve(parts: {
   const watched = { tasks, members, events: node.events, dataDir: config.dataDir };
   tasks.spawn('descriptor watch', () => watchDescriptors(watched));
   tasks.spawn('ballast', () => ballast.fill(tasks.signal));
+  const search = { env: seedEnv(env, listeners.tls), node, join: config.join, tasks };
+  tasks.spawn('peer search', () => findPeers(search));
   return {
     facts: ready,
     failed: fatal.promise,

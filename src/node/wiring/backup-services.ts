@@ -1,7 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
-import { pause } from '../../env/pause.js';
 import { BackupService, type BackupEnv } from '../backup/backup-service.js';
 import { registerScheduleMetrics } from '../backup/schedule-status.js';
 import type { Recovery } from '../repair/recovery.js';

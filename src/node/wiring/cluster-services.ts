@@ -39,14 +39,10 @@ export interface ClusterServices {
 export function wireCluster(opened: OpenedNode, owner: NodeOwner): ClusterServices {
   const { options, directory, events, readiness, tasks, late } = opened;
   const { nodeId: ownId, name, meta: storage } = directory;
+  const { env: base, addresses } = options;
   const isMember = directory.plan.kind === 'member';
-  const peerSecurity = new PeerSecurity({
-    env: options.env,
-    events,
-    metadata: late.metadata,
-    isMember,
-  });
-  const env = { ...options.env, transport: peerSecurity.transport };
+  const peerSecurity = new PeerSecurity({ env: base, events, metadata: late.metadata, isMember });
+  const env = { ...base, transport: peerSecurity.transport };
   const { membership, failLog } = wireMembership(env, opened);
   const metadata = new LogService({
     env,
@@ -89,7 +85,6 @@ export function wireCluster(opened: OpenedNode, owner: NodeOwner): ClusterServic
   });
   const unknownPeers = new UnknownPeers(node, metadata);
   const others = othersOf(env, owner);
-  const { addresses } = options;
   const fault = () => peerSecurity.blockingFault();
   return {
     node,

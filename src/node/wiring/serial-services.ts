@@ -53,12 +53,11 @@ export function wireSerial(
   parts: SerialParts,
 ): SerialServices {
   const node = { ...base, log: base.log.child('serial') };
-  const { metadata, clock } = node;
   const { hlc, readiness } = opened;
   const { settings } = opened.late;
   const { hints, heal, recovery } = parts;
   const { context } = parts.coordinator;
-  const commits = new CommitQueue(clock);
+  const commits = new CommitQueue(node.clock);
   const paxos = wirePaxosState(node, opened, heal);
   const { state, lanes, gate, filter, acceptor, isOwned } = paxos;
   const ranges = new RangeState(paxos);
@@ -82,7 +81,7 @@ export function wireSerial(
     commits,
     stopping: node.tasks.signal,
     counters: serialMetrics(node.metrics, lanes),
-    contended: new ContendedPartitions(clock),
+    contended: new ContendedPartitions(node.clock),
     noteSequence: sequenceRecorder(node, parts.peerMemory),
   });
   const upkeep = new Upkeep({
@@ -97,11 +96,6 @@ export function wireSerial(
     acceptor,
     coordinator,
   });
-  const follow = (view: ClusterView | undefined): void => {
-    if (view === undefined || view.metadata.minFormat < MODES_FORMAT) return;
-    lanes.keepOnly(isOwned);
-    upkeep.start();
-  };
   return {
     coordinator,
     replica,
@@ -110,15 +104,27 @@ export function wireSerial(
       await acceptor.open();
       return lanes.unsettled.keys();
     },
-    start: () => {
-      follow(metadata.current());
-      metadata.subscribe(follow);
-    },
+    start: () => followMetadata(node, paxos, upkeep),
     close: () => {
       coordinator.close();
       commits.flush();
     },
   };
+}
+
+/** Starts the upkeep once serial namespaces can exist, and drops the lanes of moved ranges. */
+function followMetadata(
+  { metadata }: NodeContext,
+  { lanes, isOwned }: RangeStateParts,
+  upkeep: Upkeep,
+): void {
+  const follow = (view: ClusterView | undefined): void => {
+    if (view === undefined || view.metadata.minFormat < MODES_FORMAT) return;
+    lanes.keepOnly(isOwned);
+    upkeep.start();
+  };
+  follow(metadata.current());
+  metadata.subscribe(follow);
 }
 
 /** Builds the acceptor, and the stored state of the partitions that it guards. */

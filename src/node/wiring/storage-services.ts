@@ -1,7 +1,13 @@
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
-import { PinnedSpaceWatch, Scrubber, StorageJobs, Sweeper } from '../../store/api/open.js';
+import {
+  PinnedSpaceWatch,
+  Scrubber,
+  StorageJobs,
+  Sweeper,
+  type ScrubberParts,
+} from '../../store/api/open.js';
 import { StorageAdmin } from '../changes/storage-admin.js';
 import { DroppedCleaner } from '../cleanup/dropped-cleaner.js';
 import { UnownedRangeCleaner } from '../cleanup/unowned-range-cleaner.js';
@@ -41,23 +47,7 @@ export function wireStorage(
   const namespaces = (): readonly number[] =>
     metadata.current()?.metadata.namespaces.map(({ id }) => id) ?? [];
   usageMetrics(node.metrics, () => localUsage(metadata.current(), counts));
-  const scrubber = new Scrubber({
-    env: { ...node, log: node.log.child('scrub') },
-    tasks,
-    store,
-    events,
-    heal: data.heal,
-    namespaces,
-    cycleMs: options.scrubCycleMs ?? STORE_LIMITS.scrubCycleMs,
-    disk: node.disk,
-    onTableDamage: (detail) => store.reportIndexDamage(detail),
-    recordLog: engine.logUpkeep(),
-    sizeBytes: () => Math.max(store.diskBytes(), engine.logFigures().bytes),
-    keysOf: (namespace) => counts.of(namespace)?.keys,
-  });
-  engine.logUpkeep().onCorruptRecord((dataKey) => {
-    scrubber.suspect(decodeDataKey(dataKey));
-  });
+  const scrubber = wireScrubber(node, opened, { heal: data.heal, namespaces });
   const jobs = new StorageJobs({
     env: node,
     tasks,
@@ -107,4 +97,28 @@ export function wireStorage(
     unreadable: Math.max(scrubber.view().unreadable, Number(store.isIndexDamaged)),
   });
   return { scrubber, sweeper, dropped, clearing, pinned, admin, damage };
+}
+
+function wireScrubber(
+  node: NodeContext,
+  { store, options }: OpenedNode,
+  { heal, namespaces }: Pick<ScrubberParts, 'heal' | 'namespaces'>,
+): Scrubber {
+  const { engine, counts } = store;
+  const scrubber = new Scrubber({
+    env: { ...node, log: node.log.child('scrub') },
+    tasks: node.tasks,
+    store,
+    events: node.events,
+    heal,
+    namespaces,
+    cycleMs: options.scrubCycleMs ?? STORE_LIMITS.scrubCycleMs,
+    disk: node.disk,
+    onTableDamage: (detail) => store.reportIndexDamage(detail),
+    recordLog: engine.logUpkeep(),
+    sizeBytes: () => Math.max(store.diskBytes(), engine.logFigures().bytes),
+    keysOf: (namespace) => counts.of(namespace)?.keys,
+  });
+  engine.logUpkeep().onCorruptRecord((dataKey) => scrubber.suspect(decodeDataKey(dataKey)));
+  return scrubber;
 }

@@ -4,6 +4,7 @@ import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls
 import { MemoryMount } from '../../support/backup/backup-cluster.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import { defined } from '../../support/defined.js';
 
 /** Wraps a clock, and keeps an error with the stack of each timer that is still set. */
 function watched(clock: Clock, timers: Set<Error>): Clock {
@@ -54,7 +55,7 @@ const WORK: Record<string, (cluster: ChangingCluster) => Promise<unknown>> = {
     await createNamespace(cluster);
     cluster.isolate('n1');
     const { metadata } = cluster.at('n1').node;
-    const { id } = cluster.view('n1').metadata.namespaces.at(-1)!;
+    const { id } = defined(cluster.view('n1').metadata.namespaces.at(-1));
     const change = metadata.change(() => ({ kind: 'drop-namespace', id }), 5_000);
     change.catch((error: unknown) => expect(error).toMatchObject({ code: 'KV_NO_VOTER_MAJORITY' }));
     await cluster.scheduler.advance(100);
@@ -62,7 +63,7 @@ const WORK: Record<string, (cluster: ChangingCluster) => Promise<unknown>> = {
 };
 
 describe('a stopped node', () => {
-  it.each(Object.keys(WORK))('leaves no timer or task of %s', async (name) => {
+  it.each(Object.entries(WORK))('leaves no timer or task of %s', async (_, work) => {
     let timers = new Set<Error>();
     const cluster = await ChangingCluster.of(3, 1, (prepared) => {
       withLittleUpkeep(prepared);
@@ -75,7 +76,7 @@ describe('a stopped node', () => {
         failed: () => undefined,
       };
     });
-    await WORK[name]!(cluster);
+    await work(cluster);
     const { node } = cluster.at('n1');
     expect(node.tasks.running()).toContain('repair cycle');
 
