@@ -206,7 +206,9 @@ describe('two data centres', () => {
   });
 
   it('do not take one that responds with an untrusted certificate for lost', async () => {
-    const error = new KvError('KV_UNREACHABLE', 'its certificate is from another authority');
+    const error = new KvError('KV_UNREACHABLE', 'its certificate is from another authority', {
+      reason: 'untrusted',
+    });
     let isCut = false;
     const untrusted: LinkFault = (link, { machine }) => ({
       failure: () =>
