@@ -14,7 +14,7 @@ const RARE: readonly BuggifyPoint[] = [
   'metadata.eager-upkeep',
   'hints.small-batch',
   'hints.late-forget',
-  // Reached once per start, and only with a record log. The seeded simulations cover it.
+  // Reached only once per start. The seeded simulations cover it.
   'store.rebuilt-index',
 ];
 

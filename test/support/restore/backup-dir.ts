@@ -69,7 +69,7 @@ const LOG_FINDER: ClusterObserver = {
   failed: () => undefined,
 };
 
-/** Boots an empty cluster with record logs. With `graceMs`, it purges tombstones that soon. */
+/** Boots an empty cluster. With `graceMs`, it purges tombstones that soon. */
 export async function loggedCluster(
   size: number,
   { seed = 1, graceMs = 0, dc = 'dc1' } = {},
