@@ -5,7 +5,7 @@ import type { Clock, Timer } from './clock.js';
 const BEAT_MS = 200;
 /** A longer time between two beats is a pause. */
 const PAUSE_MS = 2 * BEAT_MS;
-/** A backlog is read within this time after a pause. Without a bound, a busy one would stay old. */
+/** A backlog is read within this time after a pause, or after it began. Without a bound, a busy one would stay old. */
 const BACKLOG_MS = 3_000;
 /** The turns of the event loop in which input gets from its socket through TLS and HTTP/2. */
 const READ_TURNS = 3;
@@ -96,12 +96,13 @@ export class Backlog {
   #sinceMs: number;
   #untilMs: number;
   #isHeld = false;
+  readonly #createdMs: number;
 
   /** `sinceMs` is the earliest time at which its first input may have arrived. */
   constructor(watch: PauseWatch, sinceMs = watch.readMs) {
     this.#watch = watch;
     this.#sinceMs = sinceMs;
-    this.#untilMs = watch.clock.monotonicMs();
+    this.#untilMs = this.#createdMs = watch.clock.monotonicMs();
     this.expect();
   }
 
@@ -109,7 +110,8 @@ export class Backlog {
   get sinceMs(): number {
     const { readMs, clock } = this.#watch;
     if (!this.#isHeld && readMs > this.#untilMs) return readMs;
-    return Math.max(this.#sinceMs, Math.min(readMs, clock.monotonicMs() - BACKLOG_MS));
+    const boundMs = Math.min(readMs, clock.monotonicMs() - BACKLOG_MS);
+    return boundMs > this.#createdMs ? Math.max(this.#sinceMs, boundMs) : this.#sinceMs;
   }
 
   /** The longest pause through which the input that is handled now may have waited, or 0. */

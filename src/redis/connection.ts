@@ -394,7 +394,10 @@ export class Connection {
 
   /** The connection may not need a password, and has not tried yet. */
   #logInOrClose(refusal: Reply, reason: CloseReason): void {
-    if (this.#client.isLoggedIn) return this.#schedule();
+    if (this.#client.isLoggedIn) {
+      this.#schedule();
+      return;
+    }
     if (this.#closesOnRefusal()) return;
     this.#isInBarrier = true;
     void this.#client

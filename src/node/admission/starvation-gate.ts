@@ -44,14 +44,20 @@ export class StarvationGate {
     const window = this.#window;
     const arrivedMs = clock.monotonicMs();
     if (isStarved()) this.#untilMs = arrivedMs + LINGER_MS;
-    if (arrivedMs >= this.#untilMs) return execute(request, remainingMs, done);
+    if (arrivedMs >= this.#untilMs) {
+      execute(request, remainingMs, done);
+      return;
+    }
     const refuse = (): void => {
       window.withdraw(place);
       done(this.#refusal);
     };
     const begin = (): void => {
       const leftMs = arrivedMs + remainingMs - clock.monotonicMs();
-      if (leftMs < remainingMs / 2) return refuse();
+      if (leftMs < remainingMs / 2) {
+        refuse();
+        return;
+      }
       execute(request, leftMs, (result) => {
         // Operations have their own deadlines, so the window must not take a failure for silence.
         window.recordReply(undefined);

@@ -114,7 +114,10 @@ export class Lane {
     this.#requested = undefined;
     this.#startNext((valueBytes) => {
       // Its quick end would widen the window.
-      if (valueBytes === 'unused') return window.withdraw(place);
+      if (valueBytes === 'unused') {
+        window.withdraw(place);
+        return;
+      }
       // Jobs have their own deadlines, so the window must not take a failure for silence.
       window.recordReply(valueBytes);
       window.leave(place);

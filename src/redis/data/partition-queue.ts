@@ -171,7 +171,10 @@ export class PartitionQueue {
       }
     }
     this.#continue();
-    if (waiting.length > 0) return release();
+    if (waiting.length > 0) {
+      release();
+      return;
+    }
     // Thousands of jobs may fail in a row, and on a starved process that would count as a pause.
     if (this.#parts.pauses?.isStarved === true) this.#parts.clock.after(0, () => release('unused'));
     else release('unused');

@@ -54,7 +54,10 @@ export class StepRunner {
     const { steps, watched } = work;
     const maySplit =
       watched === undefined ? steps[0]!.keys.length > 1 && isBulk(steps[0]!) : watched.length === 0;
-    if (!maySplit) return this.#runWhole(target, work);
+    if (!maySplit) {
+      this.#runWhole(target, work);
+      return;
+    }
     const start = (groups: readonly Group[]): void => {
       if (watched !== undefined && groups.length <= 1) this.#runWhole(target, work);
       else this.#split(target, work, groups);

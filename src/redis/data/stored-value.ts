@@ -1,3 +1,4 @@
+import { assert } from '../../stdx/assert.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { concatBytes, readU32be, writeU32be } from '../../stdx/bytes.js';
 import { eachIndex, type Steps } from '../../stdx/steps.js';
@@ -122,19 +123,21 @@ export function* withFields(
     return 2 * LENGTH_BYTES + field.length + value.length;
   };
   let from = 0;
-  let hasMoved = false;
+  let moves = 0;
   const existing = [...found];
   yield* eachIndex(existing.length, (index) => {
     const [name, start] = existing[index]!;
     pieces.push(hash.subarray(from, start));
     from = after(hash, after(hash, start));
-    if (add(positions.get(name)!) !== from - start) hasMoved = true;
+    const position = positions.get(name);
+    assert(position !== undefined, 'only fields that were asked for are found');
+    if (add(position) !== from - start) moves += 1;
     positions.delete(name);
   });
   pieces.push(hash.subarray(from));
   const missing = positions.size;
   const index = INDEXES.get(hash);
-  const kept = index?.latest === hash && !hasMoved ? index : undefined;
+  const kept = index?.latest === hash && moves === 0 ? index : undefined;
   if (kept !== undefined) kept.latest = undefined;
   let end = hash.length;
   yield* eachIndex(values.length, (at) => {

@@ -172,7 +172,10 @@ export class ServingStream<Request extends Served, Reply> {
 
   #start(request: Request, waitedMs: number): void {
     const leftMs = request.remainingMs - waitedMs;
-    if (leftMs > 0 || waitedMs === 0) return this.#serve(request, leftMs);
+    if (leftMs > 0 || waitedMs === 0) {
+      this.#serve(request, leftMs);
+      return;
+    }
     const reply = this.#service.expired?.(request);
     if (reply !== undefined) this.#sender.push(reply);
   }

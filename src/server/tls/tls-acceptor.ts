@@ -38,6 +38,8 @@ export interface AcceptorParts {
 /** Every TLS connection starts with this record type. No HTTP request does. */
 const TLS_HANDSHAKE = 0x16;
 const OPENING_MS = 5_000;
+/** The length of the accept queue that Node.js asks for. */
+const QUEUE_MAX = 512;
 /** Versions 1 and 2 of the header that a load balancer can send ahead of its client's bytes. */
 const PROXY_HEADER = /^(PROXY (TCP[46]|UNKNOWN)|\r\n\r\n\0\r\nQUIT\n)/;
 const NO_PROXY = 'the PROXY protocol is not supported: turn it off in the load balancer';
@@ -56,7 +58,9 @@ export class TlsAcceptor {
   readonly #parts: AcceptorParts;
   readonly #accepted = new Map<string, Accepted>();
   readonly #servers = new WeakMap<TlsFiles, Server>();
+  /** The accept queue, and how many connections in a row it has given that may have waited through a pause. */
   #queue: Backlog | undefined;
+  #overdue = 0;
 
   constructor(parts: AcceptorParts) {
     this.#parts = parts;
@@ -125,9 +129,10 @@ export class TlsAcceptor {
   #dequeued(): Backlog | undefined {
     const { pauses } = this.#parts;
     if (pauses === undefined) return undefined;
-    this.#queue ??= new Backlog(pauses);
-    this.#queue.expect();
-    return new Backlog(pauses, this.#queue.sinceMs);
+    this.#overdue = (this.#queue?.pausedMs ?? 0) > 0 ? this.#overdue + 1 : 0;
+    const sinceMs = this.#overdue <= QUEUE_MAX ? this.#queue?.sinceMs : undefined;
+    this.#queue = new Backlog(pauses, sinceMs);
+    return new Backlog(pauses, sinceMs);
   }
 
   #route(socket: Socket): void {

@@ -24,9 +24,9 @@ async function slowListener(lateMs: number) {
 }
 
 it.each([
-  ['16 pipelines on slow replicas', 0, 16, 12],
-  ['100 connections on a starved listener', 60, 100, 1],
-])('%s get slower, and do not fail', async (_, lateMs, connections, commands) => {
+  { what: '16 pipelines on slow replicas', lateMs: 0, connections: 16, commands: 12 },
+  { what: '100 connections on a starved listener', lateMs: 60, connections: 100, commands: 1 },
+])('$what get slower, and do not fail', async ({ lateMs, connections, commands }) => {
   const { connect } = await slowListener(lateMs);
   const clients = Array.from({ length: connections }, connect);
   for (const [at, client] of clients.entries())

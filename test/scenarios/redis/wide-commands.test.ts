@@ -6,7 +6,8 @@ import { addNamespace, DataStage } from '../../support/redis/data-stage.js';
 import { MemoryListener } from '../../support/redis/memory-client.js';
 
 const WIDTH = 4_000;
-const names = (prefix: string): string[] => Array.from({ length: WIDTH }, (_, i) => prefix + i);
+const names = (prefix: string): string[] =>
+  Array.from({ length: WIDTH }, (_, i) => `${prefix}${i}`);
 const pairs = names('f').flatMap((name) => [name, name]);
 let cluster: BootedCluster;
 let access: CallerAccess;
