@@ -1,14 +1,12 @@
 import { keyRefusal } from '../../core/size-refusals.js';
-import type { Steps } from '../../stdx/steps.js';
-import { errorReply, type ErrorReply, type Reply } from '../reply.js';
-import type { KeyDraft } from './key-draft.js';
+import { errorReply, type ErrorReply } from '../reply.js';
+import type { Applied, KeyDraft } from './key-draft.js';
 
 /** A command as the client sent it. The name comes first. */
 export type Args = readonly Uint8Array[];
 
 /** A command as a pure function. It may assume that the arity is valid, and returns steps if it can be long. */
 export type Apply = (draft: KeyDraft, args: Args) => Applied;
-export type Applied = Reply | Steps<Reply>;
 
 /** A row of the command table. */
 export interface CommandSpec {

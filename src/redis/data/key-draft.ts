@@ -2,9 +2,11 @@ import { keyRefusal } from '../../core/size-refusals.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { allSteps, type Steps } from '../../stdx/steps.js';
 import { isErrorReply, type Reply } from '../reply.js';
-import type { Applied } from './command.js';
 import { failureReply } from './failure-reply.js';
 import { workBytesOf } from './stored-value.js';
+
+/** The reply of a command, or the steps that lead to it. */
+export type Applied = Reply | Steps<Reply>;
 
 /** A live key. */
 export interface Entry {

@@ -6,10 +6,10 @@ import { formatSize } from '../../../stdx/size.js';
 import { allSteps, type Steps } from '../../../stdx/steps.js';
 import { compileGlob, type Glob } from '../../glob.js';
 import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../../reply.js';
-import { arityError, type Applied, type Apply, type Args } from '../command.js';
+import { arityError, type Apply, type Args } from '../command.js';
 import { DATA_LIMITS } from '../data-limits.js';
 import { failureReply } from '../failure-reply.js';
-import { DEFAULT_EXPIRY, type KeyDraft } from '../key-draft.js';
+import { DEFAULT_EXPIRY, type Applied, type KeyDraft } from '../key-draft.js';
 import {
   EMPTY_HASH,
   fieldCountOf,
