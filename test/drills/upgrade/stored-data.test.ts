@@ -48,11 +48,20 @@ async function contents(node: RealNode, namespaces: readonly string[]) {
   const reads = namespaces.flatMap((namespace) =>
     KEYS.map(async (key) => {
       const { values } = await kv.get(key, { namespace });
-      const stored = values.map((one) => [one.text(), one.version, one.expiresAtMs]);
+      const stored = values.map((one) => ({
+        text: one.text(),
+        version: one.version,
+        expiresAtMs: one.expiresAtMs,
+      }));
       return { namespace, key, stored };
     }),
   );
   return await Promise.all(reads);
+}
+
+/** A restore gives every value a new version, so siblings may also change their order. */
+function withoutVersions(reads: Awaited<ReturnType<typeof contents>>) {
+  return reads.map(({ stored }) => new Set(stored.map(({ version: _, ...rest }) => rest)));
 }
 
 function redis({ ready }: RealNode, command: string): Promise<string> {
@@ -97,16 +106,14 @@ it.each(Object.entries(RELEASES))(
     );
     await old.process.kill();
 
-    const nodes = [await startNode(stage, 'n1', REDIS)];
-    if (hasBackups) {
-      const fresh = await startNode(stage, 'fresh', ['--init', ...REDIS]);
-      const restore = await stage.command(['restore', backups, '-e', fresh.ready.listen]);
-      expect(restore.code, restore.stderr).toBe(0);
-      nodes.push(fresh);
-    }
-    for (const node of nodes) {
-      expect(await contents(node, namespaces)).toEqual(before);
-      if (hasRedis) expect(await redis(node, 'HGET user name')).toBe('$3\r\nana\r\n');
-    }
+    const upgraded = await startNode(stage, 'n1', REDIS);
+    expect(await contents(upgraded, namespaces)).toEqual(before);
+    if (!hasBackups) return;
+    const fresh = await startNode(stage, 'fresh', ['--init', ...REDIS]);
+    const restore = await stage.command(['restore', backups, '-e', fresh.ready.listen]);
+    expect(restore.code, restore.stderr).toBe(0);
+    expect(withoutVersions(await contents(fresh, namespaces))).toEqual(withoutVersions(before));
+    for (const node of hasRedis ? [upgraded, fresh] : [])
+      expect(await redis(node, 'HGET user name')).toBe('$3\r\nana\r\n');
   },
 );
