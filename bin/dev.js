@@ -4,7 +4,9 @@
 
 process.env.NODE_ENV = 'production';
 
-require('./launch.js').launch(async () => {
+const { launch, withFlagsLast } = require('./launch.js');
+
+launch(async () => {
   const { Plugin, execute, settings } = await import('@oclif/core');
 
   const { register } = await import('tsx/esm/api');
@@ -25,5 +27,8 @@ require('./launch.js').launch(async () => {
   ];
   for (const plugin of plugins) await plugin.load();
 
-  await execute({ loadOptions: { pjson, plugins, root } });
+  await execute({
+    args: withFlagsLast(process.argv.slice(2)),
+    loadOptions: { pjson, plugins, root },
+  });
 });

@@ -29,6 +29,25 @@ exports.launch = function launch(main) {
   });
 };
 
+/** The flags that users of etcdctl and kubectl type before the command. */
+const LEADING_SWITCH = /^(?:-q|--(?:json|quiet|no-color|no-header))$/;
+const LEADING_OPTION =
+  /^(?:-[ceno]|--(?:endpoints?|context|user|password-file|ca|cert|cert-key|(?:dial-)?timeout|namespace|consistency|output|color))(=|$)/;
+
+/** Moves such flags behind the command and its arguments, where oclif expects them. */
+exports.withFlagsLast = function withFlagsLast(args) {
+  let first = 0;
+  for (;;) {
+    const option = LEADING_OPTION.exec(args[first] ?? '');
+    if (option === null && !LEADING_SWITCH.test(args[first] ?? '')) break;
+    first += option?.[1] === '' ? 2 : 1;
+  }
+  const rest = args.slice(first);
+  if (rest.length === 0 || rest[0].startsWith('-')) return args;
+  const end = rest.includes('--') ? rest.indexOf('--') : rest.length;
+  return rest.toSpliced(end, 0, ...args.slice(0, first));
+};
+
 /**
  * Whether nothing but unanswered dials keeps the process running. gRPC cannot cancel a dial, so an
  * address behind a cut link would hold a finished command for minutes.

@@ -2,7 +2,7 @@
 // This setup must run before any other module loads, so every import below is dynamic.
 'use strict';
 
-const { launch } = require('./launch.js');
+const { launch, withFlagsLast } = require('./launch.js');
 const { runServer, serverArguments } = require('./servers.js');
 
 // In development mode, React leaks a measurement per render and oclif looks for sources to compile.
@@ -20,7 +20,7 @@ for (const stream of [process.stdout, process.stderr]) {
   });
 }
 
-const args = process.argv.slice(2);
+const args = withFlagsLast(process.argv.slice(2));
 const end = args.indexOf('--');
 const flags = end === -1 ? args : args.slice(0, end);
 

@@ -64,6 +64,7 @@ export const durationFlag = Flags.custom<number>({
 export const CONNECTION_FLAGS = {
   endpoint: Flags.string({
     char: 'e',
+    aliases: ['endpoints'],
     helpGroup: 'CONNECTION',
     helpValue: 'HOST:PORT,..',
     summary: 'nodes to try, in order [default: 127.0.0.1:7400, then the `kv dev` cluster]',

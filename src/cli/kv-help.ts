@@ -1,4 +1,4 @@
-import { Errors, Help, type Command, type Interfaces } from '@oclif/core';
+import { CommandHelp, Errors, Help, type Command, type Interfaces } from '@oclif/core';
 import { reportUnknown } from './errors/unknown-command.js';
 
 /** The first word of every command, by task. */
@@ -26,11 +26,22 @@ const SUMMARIES: Readonly<Record<string, string>> = {
   autocomplete: 'set up completion for bash, zsh or PowerShell',
 };
 
+/** Most readers want a line to copy, so the examples follow the usage and precede the flags. */
+class ExamplesFirst extends CommandHelp {
+  protected override sections(): ReturnType<CommandHelp['sections']> {
+    const place = ({ header }: { header: string }): number =>
+      -['EXAMPLES', 'USAGE'].indexOf(header);
+    return super.sections().sort((a, b) => place(a) - place(b));
+  }
+}
+
 /**
  * oclif's help, but the first page is grouped by task, usage lines list only arguments, and an
  * unknown command gives the same error as running it.
  */
 export class KvHelp extends Help {
+  protected override CommandHelpClass = ExamplesFirst;
+
   constructor(config: Interfaces.Config, options: Partial<Interfaces.HelpOptions> = {}) {
     super(config, { ...options, docopts: false });
   }

@@ -8,6 +8,7 @@ import {
 import {
   chosenEvents,
   EventFeed,
+  FirstReports,
   firstSelection,
   type EventFilter,
 } from '../cli/cluster/event-feed.js';
@@ -45,7 +46,7 @@ interface NodeEvents {
 export default class Events extends ClientCommand {
   static override readonly summary = 'show recent events from all nodes, oldest first';
 
-  static override readonly description = `Each node keeps its last ${LIMITS.events} events since startup: peers going down and coming back, cluster changes, disk and clock faults, hints and repairs. Several nodes may report the same event from their own point of view. Markers: ! warn, x bad.
+  static override readonly description = `Each node keeps its last ${LIMITS.events} events since startup: peers going down and coming back, cluster changes, disk and clock faults, hints and repairs. Several nodes may report the same event from their own point of view. A change of the cluster metadata is listed once, from the node that applied it first. Markers: ! warn, x bad.
 
 The command reads at most a million events in all, so --limit 0 may show only each node's latest in a large cluster.
 
@@ -116,7 +117,8 @@ The command reads at most a million events in all, so --limit 0 may show only ea
         })),
       );
       const all = found.responses.flatMap(({ events }) => events);
-      const shown = chosenEvents(all, filter).slice(limit === 0 ? 0 : -limit);
+      const first = new FirstReports();
+      const shown = first.take(chosenEvents(all, filter)).slice(limit === 0 ? 0 : -limit);
       if (!flags.follow) {
         await this.#show(found, shown);
         return;
@@ -127,7 +129,7 @@ The command reads at most a million events in all, so --limit 0 may show only ea
       for (const { node: name, events } of found.responses) feed.take(name, events);
       const lines = new EventLines(this.renderOptions);
       await this.#print(shown, (event) => event, lines);
-      await this.#follow(client, flags, { feed, missing, lines, filter });
+      await this.#follow(client, flags, { feed, first, missing, lines, filter });
     } finally {
       client.close();
     }
@@ -154,6 +156,7 @@ The command reads at most a million events in all, so --limit 0 may show only ea
     },
     on: {
       readonly feed: EventFeed;
+      readonly first: FirstReports;
       readonly missing: MissingNodes;
       readonly lines: EventLines;
       readonly filter: EventFilter;
@@ -170,7 +173,7 @@ The command reads at most a million events in all, so --limit 0 may show only ea
       for (const { node, missed } of fresh)
         if (missed > 0) await this.note(`missed ${missed} events from ${node}`);
       const events = fresh.flatMap((one) => one.events);
-      await this.#print(chosenEvents(events, on.filter), (event) => event, on.lines);
+      await this.#print(on.first.take(chosenEvents(events, on.filter)), (event) => event, on.lines);
     });
   }
 

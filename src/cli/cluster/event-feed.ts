@@ -40,6 +40,24 @@ export class EventFeed {
   }
 }
 
+/** Every node reports each entry of the metadata log. This keeps the first report of each. */
+export class FirstReports {
+  /** The messages of the latest entries. Each starts with its epoch. */
+  readonly #seen = new Set<string>();
+
+  /** @param events oldest first */
+  take(events: readonly EventView[]): readonly EventView[] {
+    const kept = events.filter(({ reason, severity, message }) => {
+      if ((reason !== 'entry' && reason !== 'plan') || severity !== 'info') return true;
+      const isFirst = !this.#seen.has(message);
+      this.#seen.add(message);
+      return isFirst;
+    });
+    for (const oldest of this.#seen) if (this.#seen.size > LIMITS.events) this.#seen.delete(oldest);
+    return kept;
+  }
+}
+
 function isAnotherRun(last: EventView, events: readonly EventView[]): boolean {
   const newest = events.at(-1);
   if (newest !== undefined && newest.sequence < last.sequence) return true;

@@ -165,6 +165,7 @@ const FLAGS: Readonly<Record<string, string>> = {
   '--password': 'password-file',
   '--username': 'user',
   '--tls': 'ca',
+  '--cacert': 'ca',
   '--vclock': 'causal-context',
   '--processes': 'jobs',
   '--in': 'file',

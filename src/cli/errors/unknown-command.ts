@@ -97,7 +97,7 @@ function usage(message: string, hints: readonly string[]): KvError {
   return new KvError('KV_USAGE', message, { hints });
 }
 
-/** Reports flags placed before the command name, as in `kv -e HOST:PORT get x`. */
+/** Reports flags placed before the command name, other than those that the launcher moves. */
 function flagsFirst(rest: readonly string[], commands: Commands): KvError {
   const [flag = ''] = rest;
   if (rest.length === 1 && (flag === '-v' || flag === '--verbose'))

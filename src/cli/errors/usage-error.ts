@@ -64,6 +64,10 @@ function messageOf(thrown: ParseErrorFields, accepts: Accepts): string {
 
 function unknownFlag(word: string, { flags }: Accepts): string {
   const name = word.replace(/=.*$/, '');
+  if ((name === '--yes' || name === '-y') && 'confirm' in flags)
+    return `unknown flag ${name}: this command is confirmed by name, with --confirm NAME`;
+  if (name === '--confirm' && 'yes' in flags)
+    return 'unknown flag --confirm: this command is confirmed with --yes';
   if (!name.startsWith('--')) {
     const isWord = /^-[^-]{2,}/.test(name);
     return `unknown flag ${name}${isWord ? ': put arguments that start with - after --' : ''}`;

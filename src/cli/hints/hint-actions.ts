@@ -59,9 +59,10 @@ export async function actOnHints(
       )),
     };
   });
+  // A node counts all its hints. It may have stored more held ones since the status was read.
   const acted = responses.map(({ node, hints }) => ({
     node,
-    hints: Math.max(0, hints - (held.on.get(node) ?? 0)),
+    hints: Math.min(hints, held.others.get(node) ?? hints),
   }));
   const hints = acted.reduce((sum, one) => sum + one.hints, 0);
   const isHeld = action === 'pause' || held.warnings.length > 0;
@@ -127,12 +128,12 @@ export function onlyHintsFor(view: StatusView, name: string): StatusView {
   return { ...view, nodes };
 }
 
-const NOTHING_HELD: HeldHints = { on: new Map(), warnings: [] };
+const NOTHING_HELD: HeldHints = { others: new Map(), warnings: [] };
 
 /** Hints that a replay skips, with the reasons. */
 interface HeldHints {
-  /** Hint count by holder name. */
-  readonly on: ReadonlyMap<string, number>;
+  /** For each holder of such hints, by name: how many of its hints the replay does send. */
+  readonly others: ReadonlyMap<string, number>;
   readonly warnings: readonly Warning[];
 }
 
@@ -146,7 +147,8 @@ export function heldHints(
   holders: readonly string[],
 ): HeldHints {
   const queried = new Set(holders);
-  const on = new Map<string, number>();
+  const sent = new Map<string, number>();
+  const holding = new Set<string>();
   const warnings: Warning[] = [];
   for (const hints of hintsByTarget(view)) {
     if (target !== '' && hints.target !== target && hints.nodeId !== target) continue;
@@ -157,16 +159,21 @@ export function heldHints(
         count > 0 &&
         (state === 'paused' || (away !== '' && state === 'waiting')),
     );
-    for (const { node, count } of held) on.set(node, (on.get(node) ?? 0) + count);
+    for (const one of hints.holders)
+      if (held.includes(one)) holding.add(one.node);
+      else sent.set(one.node, (sent.get(one.node) ?? 0) + one.count);
     const paused = held.flatMap(({ node, state }) => (state === 'paused' ? [node] : []));
     const print = (message: string): unknown => warnings.push({ code: 'KV_HINTS_HELD', message });
-    if (held.length > paused.length)
-      print(`${hints.target} is ${away}: its hints will be replayed when it is back`);
+    const waiting = held.reduce((sum, one) => sum + (one.state === 'paused' ? 0 : one.count), 0);
+    if (waiting > 0)
+      print(
+        `${hints.target} is ${away}: its ${countOf(waiting, 'hint')} will be replayed when it is back`,
+      );
     const where = paused.length === hints.holders.length ? '' : ` on ${namesText(paused)}`;
     if (paused.length > 0)
       print(`hints for ${hints.target} are paused${where} until you resume them`);
   }
-  return { on, warnings };
+  return { others: new Map([...holding].map((node) => [node, sent.get(node) ?? 0])), warnings };
 }
 
 /**

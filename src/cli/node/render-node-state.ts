@@ -39,7 +39,7 @@ export function stateText(state: ShownState, forMs: number): string {
 }
 
 /**
- * Returns a node's marker: `!` if it is up but not ready or not responding, `*` if it provided the
+ * Returns a node's marker: `!` if it is up but drained, not ready or not responding, `*` if it provided the
  * view.
  */
 export function nodeMark(node: NodeView): string {
@@ -53,6 +53,7 @@ export function nodeMark(node: NodeView): string {
 /** Returns the text of a node's STATE cell. */
 export function nodeStateText(node: NodeView): string {
   if (shownWord(node) !== node.state) return shownWord(node);
+  if (node.state === 'up' && node.report?.drained === true && !node.maintenance) return 'drained';
   if (node.state === 'up' && node.report?.ready === false) return 'not ready';
   if (node.state === 'up' && node.maintenance) return 'maintenance';
   const moved = node.state === 'joining' ? node.report?.planReport : undefined;
@@ -77,5 +78,5 @@ export function countStates(nodes: readonly NodeView[], paint: Paint): string {
 }
 
 function isHealthy(node: NodeView): boolean {
-  return node.report?.ready !== false && node.error === undefined;
+  return node.report?.ready !== false && node.report?.drained !== true && node.error === undefined;
 }

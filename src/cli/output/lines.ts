@@ -25,15 +25,17 @@ export function document(lines: readonly string[]): string {
   return lines.map((line) => `${line}\n`).join('');
 }
 
-/** Lists suggested commands, one per line for pasting. */
+/** Lists suggested commands, one per line for pasting, and then any flags to add. */
 export function adviceLines(
   commands: readonly string[],
   { advise }: Pick<RenderOptions, 'advise'>,
 ): readonly string[] {
-  const [first, ...others] = advised([...new Set(commands)], advise).map(cleanText);
-  return first === undefined
-    ? []
-    : [`try: ${first}`, ...others.map((command) => `     ${command}`)];
+  const all = advised([...new Set(commands)], advise).map(cleanText);
+  const labelled = (label: string, isFlag: boolean): readonly string[] =>
+    all
+      .filter((one) => one.startsWith('-') === isFlag)
+      .map((one, at) => `${at === 0 ? label : '    '} ${one}`);
+  return [...labelled('try:', false), ...labelled('add:', true)];
 }
 
 /** Formats a time in UTC, rounded down to the second. */

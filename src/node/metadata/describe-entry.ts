@@ -28,17 +28,24 @@ const PLAN_CHANGES: readonly MetadataEntry['change']['kind'][] = [
   'revise-plan',
 ];
 
-/** Returns the event that describes, in one line, the entry that produced `state`. */
-export function entryEvent(state: ClusterMetadata, entry: MetadataEntry): NewEvent {
+/** Returns the event for an entry, given the text from `describeChange`. */
+export function entryEvent(entry: MetadataEntry, text: string): NewEvent {
   const { epoch, by } = entry;
   const author = by && ` (by ${by.user ?? 'an anonymous client'} from ${by.address})`;
-  const message = `epoch ${epoch}: ${describeChange(state, entry)}${author ?? ''}`;
+  const message = `epoch ${epoch}: ${text}${author ?? ''}`;
   const reason = PLAN_CHANGES.includes(entry.change.kind) ? 'plan' : 'entry';
   return { kind: 'metadata', severity: 'info', reason, message };
 }
 
-/** Describes an entry without its epoch and author. */
-export function describeChange(state: ClusterMetadata, { change, epoch }: MetadataEntry): string {
+/**
+ * Describes the entry that led from `before` to `state`, without its epoch and author. Only `before`
+ * has the name of a node or namespace that the entry removes.
+ */
+export function describeChange(
+  { change, epoch }: MetadataEntry,
+  state: ClusterMetadata,
+  before: ClusterMetadata = state,
+): string {
   if (isSecurityChange(change)) return describeSecurity(change);
   const { nameOf, namespaceOf } = namesIn(state);
   switch (change.kind) {
@@ -49,7 +56,7 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
     case 'update':
       return describeUpdate(change);
     case 'remove':
-      return `${nameOf(change.nodeId)} is removed`;
+      return `${namesIn(before).nameOf(change.nodeId)} is removed`;
     case 'voters':
       return `the voters are ${change.voters.map(nameOf).join(', ')}`;
     case 'await-nodes':
@@ -61,7 +68,7 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
     case 'alter-namespace':
       return `namespace ${namespaceOf(change.id)} has new defaults${change.compression ? ` (compression ${change.compression})` : ''}${hasLimits(change) ? ` and limits: ${limitsText(change)}` : ''}`;
     case 'drop-namespace':
-      return `namespace ${change.id} is dropped`;
+      return `namespace ${namesIn(before).namespaceOf(change.id)} is dropped`;
     case 'set-restore':
       return `the restore of ${change.namespaceIds.map(namespaceOf).join(', ')} is ${change.restore === undefined ? 'abandoned' : restoreText(change.restore)}`;
     case 'stage-join':

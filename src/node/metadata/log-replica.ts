@@ -189,10 +189,12 @@ export class LogReplica {
         if (applied.length > 0) yield;
         if (entry.change.kind === 'stage-rebalance')
           yield* each(state.log.state?.members ?? [], tokensAfter(entry.change.moves));
+        const previous = state.log.state;
         state = learn(state, entry);
         assert(state.log.state !== undefined, 'a log with an entry has a state');
-        applied.push(entryEvent(state.log.state, entry));
-        audited.push([entry, describeChange(state.log.state, entry)]);
+        const text = describeChange(entry, state.log.state, previous);
+        applied.push(entryEvent(entry, text));
+        audited.push([entry, text]);
       }
       const log = yield* trimLog(state.log, LIMITS.metadataEntriesKept);
       if (log !== state.log && log.base !== undefined) yield* snapshotOf(log.base).steps();

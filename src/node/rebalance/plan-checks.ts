@@ -43,7 +43,7 @@ export function* checksOf(plan: CheckedPlan, inputs: PlanInputs): Steps<readonly
     yield* upCheck(plan, inputs),
     copiesCheck(plan),
     ...resumeChecks(plan),
-    ...(yield* hostChecks(plan.view, moves)),
+    ...(yield* hostChecks(plan, moves)),
     ...(yield* removalAdvice(plan.view, moves)),
     ...nodesChecks(plan),
     ...rackWarnings(plan).map(warning),
@@ -281,14 +281,19 @@ function nameIn(view: ClusterView, nodeId: NodeId): string {
  * does that only when there are fewer machines than replicas.
  */
 function* hostChecks(
-  { metadata: { members } }: ClusterView,
+  { view, changes }: CheckedPlan,
   moves: readonly Move[],
 ): Steps<readonly PlanCheck[]> {
+  const { members } = view.metadata;
   const hosts = new Map(members.map(({ nodeId, dc, host }) => [nodeId, `${dc}/${host}`]));
   const shared = (owners: readonly NodeId[]): number =>
     owners.length - new Set(owners.map((nodeId) => hosts.get(nodeId))).size;
-  // On a single machine, every replica shares it, and the operator knows that.
-  if (new Set(hosts.values()).size === 1) return [];
+  if (new Set(hosts.values()).size === 1) {
+    // Only new nodes suggest that the cluster will survive more than before.
+    if (!changes.some(({ kind }) => kind === 'join')) return [];
+    const message = `all nodes are on host ${members[0]?.host}, so all replicas fail together: add a host, or correct --host`;
+    return [{ name: 'nodes', passed: false, message }];
+  }
   const isCrowded = (one: MovedPiece): boolean => shared(one.next) > shared(one.old);
   const crowded: Move[] = [];
   for (const move of moves) if ((yield* countRanges([move], isCrowded)) > 0) crowded.push(move);

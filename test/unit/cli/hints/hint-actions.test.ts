@@ -33,13 +33,15 @@ const messagesOf = (view: StatusView, target = 'n4'): readonly string[] =>
 describe('a replay', () => {
   it('sends pending hints to a node that is up', () => {
     const view = viewOf('up', { n1: 'waiting', n2: 'replaying' });
-    expect(heldHints(view, '', HOLDERS)).toEqual({ on: new Map(), warnings: [] });
+    expect(heldHints(view, '', HOLDERS)).toEqual({ others: new Map(), warnings: [] });
   });
 
   it('skips a down node, with a warning', () => {
     const view = viewOf('down', {});
-    expect(messagesOf(view)).toEqual(['n4 is down: its hints will be replayed when it is back']);
-    expect(heldHints(view, '', ['n1']).on).toEqual(new Map([['n1', 212_000]]));
+    expect(messagesOf(view)).toEqual([
+      expect.stringMatching(/^n4 is down: its \d+ hints will be replayed when it is back$/),
+    ]);
+    expect(heldHints(view, '', ['n1']).others).toEqual(new Map([['n1', 0]]));
     expect(messagesOf(view, 'n3')).toEqual([]);
   });
 
@@ -48,7 +50,7 @@ describe('a replay', () => {
     expect(messagesOf(all)).toEqual(['hints for n4 are paused until you resume them']);
     const some = viewOf('up', { n1: 'paused' });
     expect(messagesOf(some)).toEqual(['hints for n4 are paused on n1 until you resume them']);
-    expect(heldHints(some, 'n4', HOLDERS).on).toEqual(new Map([['n1', 212_000]]));
+    expect(heldHints(some, 'n4', HOLDERS).others).toEqual(new Map([['n1', 0]]));
   });
 });
 
