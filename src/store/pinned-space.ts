@@ -10,7 +10,7 @@ const AFTER_ERROR_MS = 600_000;
 /** Smaller backup directories than this many share one entry, which bounds a node's report. */
 const DIRS_NAMED = 4;
 
-export interface PinnedSpaceParts {
+interface PinnedSpaceParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
   readonly nodeId: NodeId;
   readonly name: string;

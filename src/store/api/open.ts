@@ -7,7 +7,7 @@ export { LogDisk } from '../log/log-disk.js';
 export { refuseUnreadable } from '../loss/check-tables.js';
 export { LateTableDamage, noteLateDamage } from '../loss/late-damage.js';
 export { openStore } from '../open-store.js';
-export { PinnedSpaceWatch, type PinnedSpaceParts } from '../pinned-space.js';
+export { PinnedSpaceWatch } from '../pinned-space.js';
 export { Scrubber, type ScrubberParts } from '../scrub/scrubber.js';
 export { recoverShard } from '../shard-recovery.js';
 export { stallText, StallWatch } from '../stall-watch.js';
