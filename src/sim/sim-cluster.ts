@@ -87,6 +87,9 @@ export class SimCluster {
   readonly #runs = new Map<string, NodeRun>();
   #unsettled: NodeRun | undefined;
 
+  /** Small segments keep the collector busy, which triples the cost of a test that writes much. */
+  logLimits: LogLimits = SMALL_LOG;
+
   /** The machines whose node starts with `--accept-loss` until a start succeeds. */
   readonly acceptingLoss = new Set<string>();
 
@@ -314,7 +317,7 @@ export class SimCluster {
     const clock = new SimProcess('installer', this.scheduler);
     const parts = { clock, random: this.random, buggify: this.buggify };
     const recordsOf = ({ disk, log }: SimMachine): NodeEnv['records'] =>
-      new LogDisk({ ...parts, disk, log: log.logger(clock.name) }, SMALL_LOG);
+      new LogDisk({ ...parts, disk, log: log.logger(clock.name) }, this.logLimits);
     const formed = formCluster(this, { names, vnodes, release: SIM_FACTS.release, recordsOf });
     await this.scheduler.settle(formed, START_MS);
     clock.kill();
@@ -345,7 +348,7 @@ export class SimCluster {
     const disk = machine.disk.session((step) => this.#holdDisk(process, step));
     const log = machine.log.logger(name);
     const buggify: NodeEnv['buggify'] = (point) => this.buggify(point);
-    const records = new LogDisk({ disk, clock: process, random, log, buggify }, SMALL_LOG);
+    const records = new LogDisk({ disk, clock: process, random, log, buggify }, this.logLimits);
     const env: NodeEnv = {
       clock: process,
       random,

@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
+import { LOG_LIMITS } from '../../../src/store/log/log-limits.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { overriding } from '../../support/overriding.js';
 import { addNamespace } from '../../support/redis/data-stage.js';
@@ -11,7 +12,7 @@ const KEYS = 100;
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(1);
+  cluster = await BootedCluster.of(1, 1, (one) => (one.logLimits = LOG_LIMITS));
   await addNamespace(cluster, { name: 'redis' });
 });
 
