@@ -29,6 +29,7 @@ export class ClientLoadMonitor implements ClientLoad {
    */
   #delaysMs: readonly number[] = [];
   #state: ClientLoad['state'] = 'none';
+  /** Background work has read `state` in this period, so the period is no baseline. */
   #isQueried = false;
 
   constructor(parts: ClientLoadMonitorParts) {

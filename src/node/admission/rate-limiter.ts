@@ -63,7 +63,7 @@ export class RateLimiter {
       return limit && this.#take(namespace, limit, nowMs);
     const keys = (this.#keys ??= new Float64Array(SETS * WAYS * FIELDS).fill(-Infinity));
     const at = bucketOf(keys, { namespaceId: namespace.id, key: writtenKey }, nowMs) + FULL;
-    const fullMs = (keys[at] = settled(keys[at]!, keyLimit, nowMs));
+    const fullMs = (keys[at] = clampFullMs(keys[at]!, keyLimit, nowMs));
     const refusal =
       this.#refusal(namespace, 'key', { limit: keyLimit, debtMs: fullMs - nowMs }) ??
       (limit && this.#take(namespace, limit, nowMs));
@@ -86,7 +86,7 @@ export class RateLimiter {
 
   #take(namespace: Namespace, limit: RateLimit, nowMs: number): KvError | undefined {
     const account = this.#accountOf(namespace);
-    account.fullMs = settled(account.fullMs, limit, nowMs);
+    account.fullMs = clampFullMs(account.fullMs, limit, nowMs);
     const refusal = this.#refusal(namespace, 'namespace', {
       limit,
       debtMs: account.fullMs - nowMs,
@@ -95,7 +95,10 @@ export class RateLimiter {
     return refusal;
   }
 
-  /** The message has no key, because it may reach a log. */
+  /**
+   * Returns the refusal if a bucket owes its whole burst. `debtMs` is the time until it is full.
+   * The message names no key, because it may reach a log.
+   */
   #refusal(
     namespace: Namespace,
     scope: LimitScope,
@@ -144,8 +147,11 @@ function intervalMs({ count, periodMs }: RateLimit): number {
   return periodMs / count;
 }
 
-/** A bucket is at most full, and owes at most what this limit allows, so a raised limit applies at once. */
-function settled(fullMs: number, limit: RateLimit, nowMs: number): number {
+/**
+ * Bounds the time at which a bucket is full. An idle bucket saves up no extra tokens, and none owes
+ * more than this limit allows, so a raised limit applies at once.
+ */
+function clampFullMs(fullMs: number, limit: RateLimit, nowMs: number): number {
   return Math.min(Math.max(fullMs, nowMs), nowMs + limit.periodMs * BURST + intervalMs(limit));
 }
 

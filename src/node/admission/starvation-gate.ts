@@ -11,12 +11,15 @@ export interface StarvationGateParts {
   readonly execute: (request: ClientRequest, remainingMs: number, done: Done) => void;
 }
 
-/** The gate stays for this long after the last sign of starvation, which its own effect may hide. */
+/**
+ * The gate keeps limiting operations for this long after the last sign of starvation, because the
+ * limiting itself may hide the sign.
+ */
 const LINGER_MS = 3_000;
 const FIRST_OPERATIONS = 16;
 /** The window shrinks when operations take half of this. */
 const PACE_MS = 1_200;
-/** The sessions' own limits bound the bytes. */
+/** The limits of the gate's queue. It needs none for bytes, because each session has its own. */
 const QUEUE = { operations: 4_096, bytes: Infinity };
 
 /**

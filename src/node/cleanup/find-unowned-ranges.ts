@@ -18,7 +18,7 @@ export interface UnownedRangeSearch {
 }
 
 /** The result of one search step. */
-interface Searched {
+interface SearchStep {
   /** The token to resume from, or undefined at the end. */
   readonly next: Token | undefined;
   readonly sizeBytes: number;
@@ -49,7 +49,7 @@ async function scanFrom(
   search: UnownedRangeSearch,
   { namespace, from }: { readonly namespace: Namespace; readonly from: Token },
   found: SlotRun[],
-): Promise<Searched> {
+): Promise<SearchStep> {
   let token: Token | undefined = from;
   let sizeBytes = 0;
   for (let lookups = 0; lookups < LOOKUPS_PER_STEP && token !== undefined; lookups++) {

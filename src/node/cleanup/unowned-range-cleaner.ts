@@ -254,7 +254,7 @@ interface RangeClearParts extends RemovalParts {
  * watermarks are reset first. Otherwise a crash could leave a slot that lacks records below its
  * watermark and ignores them as obsolete when they are sent again.
  * @throws KvError KV_NOT_READY when the signal is aborted, KV_STORE_FAILED, KV_OVERLOADED, or the
- * error from `order.refuses`
+ * error from `request.refuses`
  */
 export async function clearRanges(
   parts: RangeClearParts,

@@ -66,7 +66,7 @@ export interface CoordinatorParts extends ContextParts<
   readonly hints: HintSink;
   /** Limits the bytes of client requests in flight on this node. */
   readonly budget: ByteBudget;
-  /** Counts operations by key. The node's own also keeps their history. */
+  /** Counts operations by key, to find the hot ones. The node's sketch also keeps their history. */
   readonly sketch?: HotSketch | undefined;
   /** Coordinates serial namespaces. It is created later, from this coordinator's `context`. */
   readonly serial?: (() => SerialCoordinator) | undefined;
@@ -75,14 +75,14 @@ export interface CoordinatorParts extends ContextParts<
 type Done = (result: ClientResult | KvError) => void;
 
 /** A value from a backup, and its record. */
-interface Restored {
+interface RestoredValue {
   readonly namespace: Namespace;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly record: StoredRecord;
 }
 
-interface Running {
+interface RunningOperation {
   readonly request: ClientRequest;
   readonly token: number;
   readonly startMs: number;
@@ -158,17 +158,21 @@ export class Coordinator {
    * plus one timer tick.
    */
   execute(request: ClientRequest, remainingMs: number, done: Done): void {
-    this.#start(this.#running(request, remainingMs, done), remainingMs);
+    this.#start(this.#newOperation(request, remainingMs, done), remainingMs);
   }
 
-  /** Like `execute`, for a serial operation that its first coordinator counts for the namespace. */
+  /**
+   * Like `execute`, for a serial operation that another coordinator forwarded. That node charges
+   * the namespace's limits and counts the operation in the namespace's metrics, so this one does
+   * neither.
+   */
   executeForwarded(request: ClientRequest, remainingMs: number, done: Done): void {
-    const running = this.#running(request, remainingMs, done);
+    const running = this.#newOperation(request, remainingMs, done);
     running.isForwarded = true;
     this.#start(running, remainingMs);
   }
 
-  #running(request: ClientRequest, remainingMs: number, done: Done): Running {
+  #newOperation(request: ClientRequest, remainingMs: number, done: Done): RunningOperation {
     const startMs = this.#parts.clock.monotonicMs();
     return {
       request,
@@ -182,7 +186,7 @@ export class Coordinator {
     };
   }
 
-  #start(running: Running, remainingMs: number): void {
+  #start(running: RunningOperation, remainingMs: number): void {
     const { request } = running;
     const refusal = this.#validator.refusalOf(request, remainingMs);
     if (refusal !== undefined) {
@@ -213,11 +217,11 @@ export class Coordinator {
   }
 
   /**
-   * Writes a record from a backup to a quorum in each data centre, which every later quorum or
-   * serial read meets. Calls `done` exactly once.
+   * Writes a record from a backup to a quorum in each data centre, so that every later quorum read
+   * or serial read finds it. Calls `done` exactly once.
    */
   restore(
-    { namespace, key, value, record }: Restored,
+    { namespace, key, value, record }: RestoredValue,
     remainingMs: number,
     done: (error: KvError | undefined) => void,
   ): void {
@@ -232,7 +236,7 @@ export class Coordinator {
       trace: false,
     } as const;
     const request = { level: 'each-quorum', ...put };
-    // Serial namespaces refuse that level to clients.
+    // Validate with the default level, because a serial namespace refuses `each-quorum`.
     const refusal = this.#validator.refusalOf({ level: '', ...put }, remainingMs);
     const sizeBytes = sizeOfRequest(request);
     if (refusal !== undefined || !budget.admit(sizeBytes)) {
@@ -291,7 +295,7 @@ export class Coordinator {
   }
 
   /** Starts a validated request with the protocol of its namespace's mode. */
-  #dispatch(running: Running, namespace: Namespace, done: Done): void {
+  #dispatch(running: RunningOperation, namespace: Namespace, done: Done): void {
     const { request } = running;
     switch (namespace.mode) {
       case 'serial':
@@ -309,20 +313,20 @@ export class Coordinator {
           new SiblingWriteOperation(
             this.#context,
             this.#handoff,
-            this.#writeTask(running, request, done),
+            this.#buildWriteTask(running, request, done),
           ).start();
         else this.#read(running, done);
         return;
     }
   }
 
-  #write(running: Running, request: WriteClientRequest, done: Done): void {
-    const task = this.#writeTask(running, request, done);
+  #write(running: RunningOperation, request: WriteClientRequest, done: Done): void {
+    const task = this.#buildWriteTask(running, request, done);
     if (sharesFlights(running) && this.#writeFlights.join(task)) return;
     new WriteOperation(this.#context, this.#handoff, task).start();
   }
 
-  #writeTask(running: Running, request: WriteClientRequest, done: Done): WriteTask {
+  #buildWriteTask(running: RunningOperation, request: WriteClientRequest, done: Done): WriteTask {
     const { token, deadlineMs, trace } = running;
     return {
       request,
@@ -330,13 +334,13 @@ export class Coordinator {
       deadlineMs,
       trace,
       done: (result) => {
-        done(result instanceof KvError ? result : this.#written(running, result));
+        done(result instanceof KvError ? result : this.#buildWriteResult(running, result));
       },
     };
   }
 
-  #written(
-    running: Running,
+  #buildWriteResult(
+    running: RunningOperation,
     { version, acks, warnings, route, context, overwrittenBy, isHot }: WriteResult,
   ): ClientResult {
     const written = withWarnings(
@@ -344,11 +348,11 @@ export class Coordinator {
         kind: 'written',
         version,
         acks,
-        coordinator: this.#name(),
+        coordinator: this.#ownName(),
         tookMs: this.#tookMs(running),
         warnings: [],
         context,
-        trace: this.#trace(running, { route, readRepair: 'none' }),
+        trace: this.#finishTrace(running, { route, readRepair: 'none' }),
       },
       warnings,
     );
@@ -356,7 +360,7 @@ export class Coordinator {
     return overwrittenBy ? { isHot, overwrittenBy, ...written } : { isHot, ...written };
   }
 
-  #read(running: Running, done: Done): void {
+  #read(running: RunningOperation, done: Done): void {
     const { request, token, deadlineMs, trace } = running;
     const { namespace, key, level } = request;
     const wantsRecord = request.kind === 'get';
@@ -366,7 +370,7 @@ export class Coordinator {
       deadlineMs,
       trace,
       done: (result) => {
-        done(result instanceof KvError ? result : this.#marked(running, result));
+        done(result instanceof KvError ? result : this.#buildMarkedRead(running, result));
       },
     };
     if (sharesFlights(running)) this.#readFlights.join(task);
@@ -374,8 +378,8 @@ export class Coordinator {
   }
 
   /** Builds the result of a read, and marks it if clients should spread the key's reads. */
-  #marked(running: Running, result: ReadResult): ClientResult | KvError {
-    const read = this.#found(running, result);
+  #buildMarkedRead(running: RunningOperation, result: ReadResult): ClientResult | KvError {
+    const read = this.#buildReadResult(running, result);
     const { heat } = running;
     if (heat === undefined || read instanceof KvError || read.kind !== 'read') return read;
     if (!this.#readFlights.needsSpreading(heat, result.route)) return read;
@@ -383,7 +387,7 @@ export class Coordinator {
     return { isHot: true, ...read };
   }
 
-  #found(running: Running, result: ReadResult): ClientResult | KvError {
+  #buildReadResult(running: RunningOperation, result: ReadResult): ClientResult | KvError {
     const { found, digest, record, route, repaired, siblings } = result;
     const readRepair =
       repaired.length === 0 ? 'none' : `repaired ${repaired.join(', ')} before answering`;
@@ -393,17 +397,20 @@ export class Coordinator {
       value: found && running.request.kind === 'get' ? record?.value : undefined,
       version: digest?.version,
       expiresAtMs: digest?.expiresAtMs,
-      coordinator: this.#name(),
+      coordinator: this.#ownName(),
       tookMs: this.#tookMs(running),
-      trace: this.#trace(running, { route, readRepair }),
+      trace: this.#finishTrace(running, { route, readRepair }),
     };
-    if (siblings === undefined) return this.#cacheable(running.request, read, result);
+    if (siblings === undefined) return this.#addCacheFields(running.request, read, result);
     if (running.request.kind !== 'get') return withSiblings(read, siblings, false);
     return oversizedError(record?.encoded) ?? withSiblings(read, siblings, true);
   }
 
-  /** Adds what a cache needs, if the request asks for it. An expired value has an absence's etag. */
-  #cacheable(
+  /**
+   * Adds the etag and the remaining lifetime, if the request came through a cache. An expired value
+   * gets the etag of a missing key.
+   */
+  #addCacheFields(
     request: ClientRequest,
     read: Extract<ClientResult, { readonly kind: 'read' }>,
     { found, digest, route }: ReadResult,
@@ -418,14 +425,14 @@ export class Coordinator {
     return withEtag({ ageMs: 0, lifeMs, ...read }, etagOf(route.namespace.id, live), request.etag);
   }
 
-  #trace(
-    { request, trace }: Running,
+  #finishTrace(
+    { request, trace }: RunningOperation,
     { route, readRepair }: { readonly route: ReadResult['route']; readonly readRepair: string },
   ): ReturnType<TraceRecorder['finish']> | undefined {
     const { plan, requirement } = route;
     return trace?.finish({
       operation: request.kind,
-      coordinator: this.#name(),
+      coordinator: this.#ownName(),
       coordinatorIsReplica: plan.replicas.some(({ nodeId }) => nodeId === this.#parts.ownId),
       level: requirement.level,
       needed: neededIn(requirement),
@@ -435,7 +442,7 @@ export class Coordinator {
     });
   }
 
-  #end(running: Running, result: ClientResult | KvError): void {
+  #end(running: RunningOperation, result: ClientResult | KvError): void {
     const { request, done } = running;
     const tookMs = this.#tookMs(running);
     const error = result instanceof KvError ? result : undefined;
@@ -460,16 +467,16 @@ export class Coordinator {
     return this.#plans;
   }
 
-  #name(): string {
+  #ownName(): string {
     return this.#context.router.nameOf(this.#parts.ownId);
   }
 
-  #tookMs({ startMs }: Running): number {
+  #tookMs({ startMs }: RunningOperation): number {
     return this.#parts.clock.monotonicMs() - startMs;
   }
 }
 
 /** A traced operation runs alone, so that its trace shows its own steps. */
-function sharesFlights({ heat, trace }: Running): boolean {
+function sharesFlights({ heat, trace }: RunningOperation): boolean {
   return heat?.isHot === true && trace === undefined;
 }

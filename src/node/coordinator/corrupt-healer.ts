@@ -105,7 +105,7 @@ export class CorruptHealer {
   ): void {
     const { router, clock } = this.#context;
     if (result instanceof KvError) {
-      void this.#restore(copy).then((isRestored) => {
+      void this.#restoreByHead(copy).then((isRestored) => {
         this.#end(copy, isRestored ? undefined : result.message);
       });
       return;
@@ -128,10 +128,11 @@ export class CorruptHealer {
   }
 
   /**
-   * The index keeps the version and checksum of a large value. A record that matches them is the
-   * one that was damaged, so a single replica can supply it, in any mode.
+   * Heals a large value after the quorum read has failed. The index still has the value's version
+   * and checksum, and a record that matches both is the one that was damaged. A single replica can
+   * therefore supply it, in any mode.
    */
-  async #restore({ namespace: name, key, nodeId }: CorruptCopy): Promise<boolean> {
+  async #restoreByHead({ namespace: name, key, nodeId }: CorruptCopy): Promise<boolean> {
     const { router, hlc } = this.#context;
     const token = tokenOf(key);
     const plans = this.#context.plans();
@@ -172,7 +173,7 @@ export class CorruptHealer {
   }
 }
 
-interface Failed {
+interface HealBackoff {
   readonly failures: number;
   /** Monotonic time. */
   readonly notBeforeMs: number;
@@ -187,8 +188,10 @@ interface Failed {
  */
 export class HealAttempts {
   readonly #running = new Set<string>();
-  /** An evicted record may be retried immediately. */
-  readonly #failed = new LruCache<string, Failed>({ maxEntries: LIMITS.failedHealsRemembered });
+  /** The records whose last attempt failed. One that is evicted may be retried at once. */
+  readonly #failed = new LruCache<string, HealBackoff>({
+    maxEntries: LIMITS.failedHealsRemembered,
+  });
 
   /**
    * Starts an attempt if one is allowed now. If it returns true, the caller must call `succeeded`

@@ -45,7 +45,10 @@ export abstract class FlightWaiter<R, T extends Task<R>> implements Waiter, Time
   }
 }
 
-/** Names the flights of a key at one level. The level is the client's text, so it has a length. */
+/**
+ * Names the flights of a key at one level. The level is the client's text, so its length is
+ * included: otherwise another level and key could give the same name.
+ */
 export function flightName(of: { namespace: string; level: string; key: Uint8Array }): string {
   return `${of.namespace} ${of.level.length} ${of.level}${byteText(of.key)}`;
 }

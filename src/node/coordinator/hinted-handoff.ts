@@ -20,7 +20,7 @@ export interface SentWrite {
   /** True once hints exist or are being stored, so the write may still apply through them. */
   hinted: boolean;
   /** Set while `HintedHandoff` waits for the remaining replicas. */
-  awaited?: Awaited | undefined;
+  awaited?: ReplyWait | undefined;
 }
 
 /**
@@ -32,7 +32,7 @@ export interface SentWrite {
 export class HintedHandoff {
   readonly #hints: HintSink;
   readonly #timers: OperationTimers;
-  readonly #awaited = new LinkedList<Awaited>();
+  readonly #awaited = new LinkedList<ReplyWait>();
   #awaitedBytes = 0;
 
   constructor(hints: HintSink, timers: OperationTimers) {
@@ -51,7 +51,7 @@ export class HintedHandoff {
       this.keep(attempt);
       return;
     }
-    const awaited = new Awaited(() => {
+    const awaited = new ReplyWait(() => {
       this.#end(attempt, awaited);
     });
     attempt.awaited = awaited;
@@ -61,7 +61,7 @@ export class HintedHandoff {
   }
 
   /** Handles a reply that arrives after the write has finished. */
-  replied(attempt: SentWrite, replica: number, reply: DataReply): void {
+  onLateReply(attempt: SentWrite, replica: number, reply: DataReply): void {
     const { awaited } = attempt;
     if (awaited === undefined) return;
     attempt.quorum.settle(replica, settlementOf(reply));
@@ -88,7 +88,7 @@ export class HintedHandoff {
     while (this.#awaited.first !== undefined) this.#awaited.first.onTimer();
   }
 
-  #end(attempt: SentWrite, awaited: Awaited): void {
+  #end(attempt: SentWrite, awaited: ReplyWait): void {
     this.#timers.cancel(awaited.timer);
     this.#awaited.delete(awaited);
     attempt.awaited = undefined;
@@ -98,11 +98,11 @@ export class HintedHandoff {
 }
 
 /** The timer of a write that is waiting for its remaining replicas. */
-class Awaited implements Timed {
+class ReplyWait implements Timed {
   readonly timer = new OperationTimer(this);
   readonly onTimer: () => void;
-  previous: Awaited | undefined;
-  next: Awaited | undefined;
+  previous: ReplyWait | undefined;
+  next: ReplyWait | undefined;
 
   constructor(onTimer: () => void) {
     this.onTimer = onTimer;

@@ -15,7 +15,7 @@ import {
 /** The state of a read that did not meet its consistency level. */
 export interface FailedRead {
   readonly requirement: Requirement;
-  /** With it, the error suggests a level that the read would have met. */
+  /** If the route is given, the error suggests a level that the read would have met. */
   readonly route?: UnmetLevel | undefined;
   /** Each replica's outcome, indexed by plan position. */
   readonly outcomes: readonly ReplicaOutcome[];

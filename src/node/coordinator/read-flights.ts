@@ -71,8 +71,8 @@ export class ReadFlights {
   }
 
   /**
-   * Whether clients should spread the key's reads. A node that is no replica needs fewer for that,
-   * because it sees only a part of the reads that are already spread.
+   * Whether clients should spread the key's reads over more nodes. A node that is no replica has a
+   * lower threshold, because it sees only its share of reads that are already spread.
    */
   needsSpreading({ readsPerSecond }: KeyHeat, route: Route): boolean {
     if (readsPerSecond >= LIMITS.spreadFromPerSecond) return true;
@@ -89,12 +89,12 @@ export class ReadFlights {
     metrics.sharedReads.inc(flight.waiters.length - 1);
     const wantsRecord = flight.waiters.some(({ task }) => task.parameters.wantsRecord);
     const kept = wantsRecord ? this.#kept.get(flight.name) : undefined;
-    if (kept?.record !== undefined) this.#confirm(flight, kept.record);
-    else this.#read(flight, wantsRecord, (result) => this.#keep(flight.name, result));
+    if (kept?.record !== undefined) this.#confirmKept(flight, kept.record);
+    else this.#read(flight, wantsRecord, (result) => this.#keepRecord(flight.name, result));
   }
 
   /** Reads only digests, and reads again in full if they show another record. */
-  #confirm(flight: ReadFlight, record: StoredRecord): void {
+  #confirmKept(flight: ReadFlight, record: StoredRecord): void {
     this.#read(flight, false, (result) => {
       if (sameDigest(result.digest, digestOf(record))) {
         this.#context.metrics.keptRecordReads.inc();
@@ -102,7 +102,7 @@ export class ReadFlights {
       }
       this.#kept.delete(flight.name);
       if (!result.found || result.record !== undefined) return result;
-      this.#read(flight, true, (full) => this.#keep(flight.name, full));
+      this.#read(flight, true, (full) => this.#keepRecord(flight.name, full));
       return undefined;
     });
   }
@@ -131,8 +131,11 @@ export class ReadFlights {
     operation.start();
   }
 
-  /** Level `all` keeps nothing, because it must check a value on disk. */
-  #keep(name: string, result: ReadResult): ReadResult {
+  /**
+   * Remembers the record of an `lww` key that this node does not store, and returns `result`. Level
+   * `all` keeps nothing, because it must check a value on disk.
+   */
+  #keepRecord(name: string, result: ReadResult): ReadResult {
     const { record, route } = result;
     if (record === undefined || route.namespace.mode !== 'lww') return result;
     if (route.requirement.level === 'all' || this.#isReplica(route)) return result;

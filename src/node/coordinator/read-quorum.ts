@@ -66,7 +66,7 @@ interface Replica {
 export class ReadQuorum {
   readonly #plan: ReadPlan;
   readonly #replicas: Replica[] = [];
-  /** Lets the usual read skip the rules for late replicas. */
+  /** Stays false in the usual read, which then skips `#ignoreLateDigests`. */
   #wasAnyLate = false;
 
   constructor(plan: ReadPlan, replicas: number) {
@@ -140,7 +140,7 @@ export class ReadQuorum {
     const toSend: ReadToSend[] = [];
     for (const group of this.#plan.requirement.groups) this.#recruit(group, toSend);
     if (toSend.length > 0) return { kind: 'send', toSend };
-    if (this.#wasAnyLate) this.#passOver();
+    if (this.#wasAnyLate) this.#ignoreLateDigests();
     let satisfied = true;
     for (const group of this.#plan.requirement.groups) {
       const replied = this.#count(group, 'replied');
@@ -151,6 +151,7 @@ export class ReadQuorum {
     return satisfied ? this.#compare() : WAIT;
   }
 
+  /** Adds requests until the group has enough replicas that have replied or may reply in time. */
   #recruit(group: QuorumGroup, toSend: ReadToSend[]): void {
     let short = group.needed;
     for (const member of group.members) {
@@ -162,12 +163,12 @@ export class ReadQuorum {
       if (short <= 0) return;
       if (this.#replicas[replica]!.status !== 'unsent' || !group.members.includes(replica))
         continue;
-      toSend.push(this.#toSend(replica));
+      toSend.push(this.#beginRequest(replica));
       short -= 1;
     }
   }
 
-  #toSend(replica: number): ReadToSend {
+  #beginRequest(replica: number): ReadToSend {
     const state = this.#replicas[replica]!;
     state.status = 'pending';
     const lacksRecord =
@@ -184,7 +185,7 @@ export class ReadQuorum {
    * It is safe to miss a newer version that only this replica reported. If a quorum had held that
    * version before the read started, one of the others would have reported it too.
    */
-  #passOver(): void {
+  #ignoreLateDigests(): void {
     const { groups } = this.#plan.requirement;
     for (const { members, needed } of groups)
       if (members.filter((member) => isPrompt(this.#replicas[member]!)).length < needed) return;

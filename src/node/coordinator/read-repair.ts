@@ -9,7 +9,7 @@ import {
   outcomesOf,
   type AttemptProgress,
   type OperationContext,
-  type Replied,
+  type TimedReply,
 } from '../routing/operation-context.js';
 import { OperationTimer, type Timed } from '../routing/operation-timers.js';
 import type { ReplicaOutcome } from '../routing/replica-outcome.js';
@@ -69,7 +69,7 @@ export class ReadRepair implements Timed, Waiter {
   readonly #context: OperationContext;
   readonly #task: ReadRepairTask;
   readonly #sentAtMs: (number | undefined)[];
-  readonly #replies: (Replied | undefined)[];
+  readonly #replies: (TimedReply | undefined)[];
   readonly #timer = new OperationTimer(this);
   #isHedged = false;
   #ended = false;
@@ -114,7 +114,7 @@ export class ReadRepair implements Timed, Waiter {
       trace ? [trace] : [],
     );
     this.#isHedged = isHedge;
-    if (late.length > 0) this.#recruit();
+    if (late.length > 0) this.#sendToSpares();
     else this.#wakeAt(nextMs);
   }
 
@@ -123,7 +123,7 @@ export class ReadRepair implements Timed, Waiter {
   }
 
   hasSpare(): boolean {
-    return this.#spares().length > 0;
+    return this.#listSpares().length > 0;
   }
 
   /** Stops sending. `onEnd` will not be called. */
@@ -192,23 +192,24 @@ export class ReadRepair implements Timed, Waiter {
     if (this.#ended) return;
     const verdict = this.#task.writeBack.quorum.verdict();
     if (verdict === 'waiting') return;
-    if (verdict === 'acknowledged') this.#end({ kind: 'written-back', taken: this.#taken() });
-    else if (this.#spares().length > 0) this.#recruit();
+    if (verdict === 'acknowledged')
+      this.#end({ kind: 'written-back', taken: this.#listConfirmed() });
+    else if (this.#listSpares().length > 0) this.#sendToSpares();
     else this.#end({ kind: 'impossible' });
   }
 
-  #recruit(): void {
-    const spares = this.#spares();
+  #sendToSpares(): void {
+    const spares = this.#listSpares();
     for (const replica of spares) this.#task.writeBack.quorum.begin(replica, 'pending');
     this.#sendAll(spares);
   }
 
-  #spares(): readonly number[] {
+  #listSpares(): readonly number[] {
     const { attempt, writeBack } = this.#task;
     return attempt.order.filter((replica) => writeBack.quorum.states[replica] === 'unsent');
   }
 
-  #taken(): readonly number[] {
+  #listConfirmed(): readonly number[] {
     const { confirms } = this.#task.writeBack;
     return [...this.#replies.keys()].filter((replica) => {
       const replied = this.#replies[replica];
@@ -219,7 +220,7 @@ export class ReadRepair implements Timed, Waiter {
   #end(end: ReadRepairEnd): void {
     const { targets } = this.#task.writeBack;
     if (this.#isHedged && end.kind === 'written-back' && targets.some((one) => this.isAwaited(one)))
-      this.#context.hedging.won();
+      this.#context.hedging.countWin();
     this.cancel();
     this.#task.onEnd(end);
   }
@@ -257,7 +258,7 @@ export function repairWriteBack(
 }
 
 /** An expiry that a read is about to report. `stamp` is the coordinator's hybrid clock. */
-interface Expired {
+interface FoundExpiry {
   readonly expiredMs: number;
   readonly key: Uint8Array;
   readonly stamp: Stamp;
@@ -275,7 +276,7 @@ export function expiryWatermarkOf(reply: DataReply | undefined): number {
  */
 export function expiryWriteBack(
   attempt: RepliedAttempt,
-  { expiredMs, key, stamp }: Expired,
+  { expiredMs, key, stamp }: FoundExpiry,
 ): WriteBack | undefined {
   const { plan, quorum, replies, route } = attempt;
   const holdings = plan.replicas.map((_, replica) => {

@@ -24,7 +24,7 @@ import {
   traceSkipped,
   type AttemptProgress,
   type OperationContext,
-  type Replied,
+  type TimedReply,
 } from '../routing/operation-context.js';
 import { OperationTimer, type Timed } from '../routing/operation-timers.js';
 import { needsOne, withNeighbours } from '../routing/requirement.js';
@@ -53,7 +53,7 @@ interface ReadParameters {
 }
 
 /** The record that enough replicas agree on. */
-interface Agreed {
+interface AgreedRecord {
   readonly digest: RecordDigest | undefined;
   /** Undefined if there is no record, or only the digest was requested. */
   readonly record: StoredRecord | undefined;
@@ -62,7 +62,7 @@ interface Agreed {
 }
 
 /** The outcome of a read. */
-export interface ReadResult extends Agreed {
+export interface ReadResult extends AgreedRecord {
   /** False if the key is missing, deleted or expired. */
   readonly found: boolean;
   /** Set in a `siblings` namespace. */
@@ -79,7 +79,7 @@ interface ReadAttempt extends AttemptProgress {
   /** Candidate replicas, best first. */
   readonly order: readonly number[];
   readonly sentAtMs: (number | undefined)[];
-  readonly replies: (Replied | undefined)[];
+  readonly replies: (TimedReply | undefined)[];
   /** The records received, indexed by plan position. */
   readonly records: (StoredRecord | undefined)[];
 }
@@ -285,7 +285,7 @@ export class ReadOperation implements Timed, Waiter {
   }
 
   #countWin({ quorum }: ReadAttempt): void {
-    if (this.#isHedged && quorum.hasLate()) this.#context.hedging.won();
+    if (this.#isHedged && quorum.hasLate()) this.#context.hedging.countWin();
   }
 
   #reconcile(attempt: ReadAttempt, newest: readonly number[]): void {
@@ -304,10 +304,12 @@ export class ReadOperation implements Timed, Waiter {
   }
 
   /** Evaluates expiry once, by this node's clock and the watermarks of the replicas that replied. */
-  #evaluateExpiry(attempt: ReadAttempt, agreed: Agreed): void {
+  #evaluateExpiry(attempt: ReadAttempt, agreed: AgreedRecord): void {
     const { dataKey, route } = attempt;
     const { digest, record } = agreed;
     const mayExpire = digest?.expiresAtMs !== undefined && !digest.tombstone;
+    // `nowMs` may be written back to the replicas. `ownMs` comes from a clock that no peer has
+    // checked, so it only decides what this read shows.
     const nowMs = mayExpire ? expiryTimeOf(this.#context, attempt) : 0;
     const { hlc } = this.#context;
     const ownMs =
@@ -338,7 +340,10 @@ export class ReadOperation implements Timed, Waiter {
     );
   }
 
-  /** Responds once no later read can miss the expiry at `expiredMs`. */
+  /**
+   * Responds after raising enough replicas' expiry watermarks to `expiredMs`, if that is set.
+   * Otherwise a later read with a slower clock could return the value that this one hid.
+   */
   #respondAfter(attempt: ReadAttempt, result: ReadResult, expiredMs: number | undefined): void {
     const clock =
       expiredMs === undefined
@@ -499,7 +504,10 @@ function beginReadAttempt(
  * Builds the result of a read whose replies match. `from` is the replica that sent the record, if
  * any.
  */
-function agreementOf({ order, quorum, records }: ReadAttempt, from: number | undefined): Agreed {
+function agreementOf(
+  { order, quorum, records }: ReadAttempt,
+  from: number | undefined,
+): AgreedRecord {
   const replied = order.find((replica) => quorum.readOf(replica) !== undefined);
   assert(replied !== undefined, 'an agreement has at least one reply');
   return {

@@ -28,7 +28,10 @@ export interface RequestValidatorParts extends ContextParts<
   readonly expiry: Pick<ExpiryClock, 'formerMs'>;
 }
 
-/** How long it is trusted that no member is too old, so that a request need not check them all. */
+/**
+ * How long the finding that no member is too old for Redis stays valid, so that not every request
+ * checks them all.
+ */
 const UPGRADE_CHECK_MS = 1_000;
 
 /** Validates client requests before anything is planned or sent. */
@@ -95,8 +98,8 @@ export class RequestValidator {
   }
 
   /**
-   * A node with a badly skewed clock would assign wrong timestamps and expire values at the wrong
-   * time for all clients.
+   * Refuses to coordinate while this node's clock is beyond the skew limit. It would assign wrong
+   * timestamps and expire values at the wrong time for all clients.
    */
   ownClockRefusal({ clockSkewMaxMs }: ClusterSettings): KvError | undefined {
     const offsetMs = this.#parts.liveness.clockOffsetMs();
@@ -110,7 +113,8 @@ export class RequestValidator {
 
   #writeRefusal(request: ClientRequest, settings: ClusterSettings): KvError | undefined {
     if (!isWrite(request)) return undefined;
-    // A disk image may name former owners, which would delete the write once they have caught up.
+    // The metadata in a disk image may name former owners, which would take the write and delete it
+    // once they learn of the move.
     if (this.#parts.liveness.abstains?.(this.#parts.ownId) === true)
       return new KvError(
         'KV_NOT_READY',
@@ -146,8 +150,9 @@ export class RequestValidator {
   }
 
   /**
-   * Tells a client that versions lead the clocks. With its own time, a write would lose to older
-   * ones, and the former expiry watermark would hide it.
+   * Refuses a client's version that is too low because the cluster's clocks were set back, and says
+   * which version to restamp above. Otherwise the write would lose to older ones, or the former
+   * expiry watermark would hide it.
    */
   #laggingRefusal(
     request: ClientRequest,

@@ -19,7 +19,7 @@ import {
   outcomesOf,
   type AttemptProgress,
   type OperationContext,
-  type Replied,
+  type TimedReply,
 } from '../routing/operation-context.js';
 import { OperationTimer, type Timed } from '../routing/operation-timers.js';
 import {
@@ -35,11 +35,16 @@ import { issue, WriteOperation } from './write.js';
 
 /**
  * How long an owner may take to assign a dot before the next one is asked too. This is far longer
- * than a hedge waits, because the first owner's copy can return after the set has forgotten its id.
+ * than a hedge waits, because asking twice has a price: the first owner's copy of the value can
+ * come back after the set has forgotten the request's id.
  */
 const SLOW_OWNER_MS = 250;
 /** Refusals that concern the write itself, so asking another owner is pointless. */
-const FINAL = ['KV_TOO_MANY_SIBLINGS', 'KV_CONTEXT_INVALID', 'KV_VALUE_TOO_LARGE'] as const;
+const FINAL_REFUSALS = [
+  'KV_TOO_MANY_SIBLINGS',
+  'KV_CONTEXT_INVALID',
+  'KV_VALUE_TOO_LARGE',
+] as const;
 const REQUEST_HASH_KEY = { hi: 0x6b762d72, lo: 0x65717374 };
 
 /** One search for an owner that assigns the dot, using one route. */
@@ -51,7 +56,7 @@ interface Attempt extends AttemptProgress {
   /** The owners still to ask, best first. */
   readonly untried: number[];
   readonly sentAtMs: (number | undefined)[];
-  readonly replies: (Replied | undefined)[];
+  readonly replies: (TimedReply | undefined)[];
 }
 
 /**
@@ -64,21 +69,23 @@ interface Attempt extends AttemptProgress {
 export class SiblingWriteOperation implements Timed, Waiter {
   readonly requestKind = 'write';
   readonly #context: OperationContext;
-  readonly #missed: HintedHandoff;
+  readonly #handoff: HintedHandoff;
   readonly #task: WriteTask;
   readonly #timer = new OperationTimer(this);
+  /** Identifies the write to its owners. A replan keeps it, so that readers see the value once. */
   #id: Version | undefined;
   #attempt: Attempt | undefined;
   /** When to ask the next owner, or to give up, in monotonic time. */
   #nextOwnerAtMs = 0;
+  /** An owner that was asked may have stored the write, so a failure has an unknown outcome. */
   #mayApply = false;
   #replans = 0;
   /** The write has failed, or has a dot and is being replicated. */
   #isOver = false;
 
-  constructor(context: OperationContext, missed: HintedHandoff, task: WriteTask) {
+  constructor(context: OperationContext, handoff: HintedHandoff, task: WriteTask) {
     this.#context = context;
-    this.#missed = missed;
+    this.#handoff = handoff;
     this.#task = task;
     this.#id = task.request.version;
   }
@@ -150,8 +157,9 @@ export class SiblingWriteOperation implements Timed, Waiter {
     const { hlc } = this.#context;
     const context = request.context === undefined ? [] : decodeContext(dataKey, request.context);
     if (context instanceof KvError) return context;
-    // Owners refuse a future dot, but only after retries. A real dot is within the skew limit
-    // of its owner's clock, and that clock and this one are each within the limit of their peers'.
+    // Owners refuse a context with a future dot too, but the client would learn that only after
+    // retries. A real dot is at most three skew limits ahead: it is within one of its owner's
+    // clock, and that clock and this one are each within one of their peers'.
     const latestMs = hlc.versionMs() + 3 * planCache.view.metadata.settings.clockSkewMaxMs;
     if (context.some(({ ms }) => ms > latestMs))
       return new KvError(
@@ -206,12 +214,12 @@ export class SiblingWriteOperation implements Timed, Waiter {
       attempt.replies[replica] = { reply, atMs: clock.monotonicMs() };
       const verified = verifyReply(dataKey, reply);
       if (step !== undefined) trace?.end(step, noteOfRead(verified));
-      if (verified.record === undefined) this.#refused(attempt, reply);
+      if (verified.record === undefined) this.#onRefusal(attempt, reply);
       else this.#replicate(attempt, verified.record);
     });
   }
 
-  #refused(attempt: Attempt, reply: DataReply): void {
+  #onRefusal(attempt: Attempt, reply: DataReply): void {
     const final = finalRefusal(reply);
     if (final !== undefined) this.#fail(final);
     else if (reply.kind !== 'fenced') this.#sendNext(attempt);
@@ -242,7 +250,7 @@ export class SiblingWriteOperation implements Timed, Waiter {
   #replicate(attempt: Attempt, record: StoredRecord): void {
     this.#stop();
     const { request, deadlineMs, trace, done } = this.#task;
-    new WriteOperation(this.#context, this.#missed, {
+    new WriteOperation(this.#context, this.#handoff, {
       request,
       deadlineMs,
       trace,
@@ -289,7 +297,7 @@ function isPending({ sentAtMs, replies }: Attempt, replica: number): boolean {
 
 function finalRefusal(reply: DataReply): KvError | undefined {
   if (reply.kind !== 'failed') return undefined;
-  const code = FINAL.find((one) => one === reply.code);
+  const code = FINAL_REFUSALS.find((one) => one === reply.code);
   return code && new KvError(code, reply.message);
 }
 
@@ -300,7 +308,10 @@ function codeOf(outcome: ReplicaOutcome): string | undefined {
 }
 
 function provesUnassigned(outcome: ReplicaOutcome): boolean {
-  return provesNotApplied(outcome) || [...FINAL, 'KV_CLOCK_SKEW'].includes(codeOf(outcome) ?? '');
+  return (
+    provesNotApplied(outcome) ||
+    [...FINAL_REFUSALS, 'KV_CLOCK_SKEW'].includes(codeOf(outcome) ?? '')
+  );
 }
 
 function noOwner(outcomes: readonly ReplicaOutcome[], timedOut: boolean): KvError {
@@ -323,7 +334,8 @@ function resultOf(
   const set = setOf(record);
   const count = visibleValues(set, 0).length;
   const message = `the key has ${count} siblings, and the limit is ${SIBLING_LIMITS.values}; ${MERGE_ADVICE}`;
-  // The clock covers every value of the set, so the client may have it only if it knows them all.
+  // The set's clock covers all its values, and a write with that context replaces them. The client
+  // gets it only if the set holds no value but its own, or it would overwrite unseen ones.
   const knowsAll = set.values.every(({ request }) => request === write.request);
   return {
     version: dotOfRequest(set, write.request) ?? record.version,

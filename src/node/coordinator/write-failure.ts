@@ -20,7 +20,7 @@ import {
 /** The state of a write that did not meet its consistency level. */
 export interface FailedWrite {
   readonly requirement: Requirement;
-  /** With it, the error suggests a level that the write would have met. */
+  /** If the route is given, the error suggests a level that the write would have met. */
   readonly route?: UnmetLevel | undefined;
   /** The outcomes of the last attempt, indexed by plan position. */
   readonly outcomes: readonly ReplicaOutcome[];

@@ -17,7 +17,10 @@ class Writer extends FlightWaiter<WriteResult, WriteTask> {
   version = this.task.request.version;
   /** A higher version that an earlier flight found on the replicas. */
   newer: Version | undefined;
-  /** Its own KV_SUPERSEDED, if it has won a flight. Only then may a replica have stored it. */
+  /**
+   * The KV_SUPERSEDED that this write got as the winner of a flight. Only a winner is sent, so only
+   * then may a replica have stored it.
+   */
   superseded: KvError | undefined;
   /** The write that is sent in its place. */
   winner: WriteOperation | undefined;
@@ -83,7 +86,10 @@ export class WriteFlights {
     this.#flights.close();
   }
 
-  /** Neither hints nor older replicas report that they newly stored a record. */
+  /**
+   * Followers succeed only on replies that say the winner was newly stored. Hints (level `any`) and
+   * replicas of an older release never say so, and such writes are not merged.
+   */
   #mayMerge({ request: { namespace, key, level }, token = tokenOf(key) }: WriteTask): boolean {
     const route = findRoute(this.#context, { operation: 'write', namespace, token, level });
     if (route instanceof KvError || route.requirement.level === 'any') return false;
@@ -105,22 +111,23 @@ export class WriteFlights {
     const { version } = winner.task.request;
     const others = writers.filter((writer) => writer !== winner);
     if (version === undefined)
-      this.#send({ winner, followers: this.#stamp(others, newer), finish });
+      this.#send({ winner, followers: this.#stampFollowers(others, newer), finish });
     else if (newer !== undefined && compareVersions(version, newer) < 0) {
       finish();
       const error = supersededBy(newer);
       for (const writer of writers) writer.end(writer.superseded ?? error);
     } else {
-      // Another copy of the winner is not overwritten by it, and may have other bytes.
+      // A write with the winner's version is not overwritten by it and may have other bytes, so it
+      // is sent alone.
       const copies = others.filter((writer) => hasVersion(writer, version));
       const followers = others.filter((writer) => !hasVersion(writer, version));
       this.#send({ winner, followers, finish });
-      for (const copy of copies) this.#leave(copy);
+      for (const copy of copies) this.#sendAlone(copy);
     }
   }
 
   /** Gives each follower a version, below the one that this node will issue for their winner. */
-  #stamp(followers: readonly Writer[], newer: Version | undefined): readonly Writer[] {
+  #stampFollowers(followers: readonly Writer[], newer: Version | undefined): readonly Writer[] {
     const { hlc } = this.#context;
     if (newer !== undefined) hlc.observe(newer);
     const stamped: Writer[] = [];
@@ -145,15 +152,15 @@ export class WriteFlights {
       ...winner.task,
       reportsNew: followers.length > 0,
       done: (result) => {
-        if (result instanceof KvError) this.#failed(flight, result);
-        else this.#written(flight, result);
+        if (result instanceof KvError) this.#onFailed(flight, result);
+        else this.#onWritten(flight, result);
       },
     });
     for (const follower of followers) follower.winner = operation;
     operation.start();
   }
 
-  #written({ winner, followers, finish }: WriteFlight, result: WriteResult): void {
+  #onWritten({ winner, followers, finish }: WriteFlight, result: WriteResult): void {
     const { version: overwrittenBy, acks, warnings, route } = result;
     if (result.isNew !== true) {
       this.#requeue(followers, finish, overwrittenBy);
@@ -170,7 +177,7 @@ export class WriteFlights {
     winner.end({ isHot: true, ...result });
   }
 
-  #failed({ winner, followers, finish }: WriteFlight, error: KvError): void {
+  #onFailed({ winner, followers, finish }: WriteFlight, error: KvError): void {
     if (error.supersededBy !== undefined) {
       winner.superseded = error;
       winner.startTimer();
@@ -181,11 +188,12 @@ export class WriteFlights {
     else {
       // A refusal may concern only the winner: a full disk still takes deletes.
       finish();
-      for (const follower of followers) this.#leave(follower);
+      for (const follower of followers) this.#sendAlone(follower);
     }
     winner.end(error);
   }
 
+  /** Puts writes on the next flight. One that has had its last flight is sent alone. */
   #requeue(writers: readonly Writer[], finish: Finish<Writer>, newer: Version | undefined): void {
     const again: Writer[] = [];
     const spent: Writer[] = [];
@@ -195,11 +203,11 @@ export class WriteFlights {
       (writer.flights < LIMITS.writeFlights ? again : spent).push(writer);
     }
     finish(again);
-    for (const writer of spent) this.#leave(writer);
+    for (const writer of spent) this.#sendAlone(writer);
   }
 
   /** Gives a write the result that it would have had without flights. */
-  #leave(writer: Writer): void {
+  #sendAlone(writer: Writer): void {
     if (writer.superseded !== undefined) writer.end(writer.superseded);
     if (!writer.isWaiting(this.#context.clock.monotonicMs())) return;
     writer.stopTimer();

@@ -27,8 +27,9 @@ export type WriteVerdict = 'waiting' | 'acknowledged' | 'superseded' | 'impossib
  * Counts the replies to one write attempt. The attempt is acknowledged exactly when every group has
  * enough confirmations.
  *
- * A quorum shows that no newer write was acknowledged, which a recovering replica cannot know. It
- * counts only if the whole group has the write, or if the level needs one replica and shows nothing.
+ * A quorum of confirmations also shows that no newer write was acknowledged. A recovering replica
+ * cannot show that, because it may have lost the newer write. Its reply therefore counts only if
+ * the whole group has the write, or if the level needs one replica and makes no such promise.
  */
 export class WriteQuorum {
   readonly #requirement: Requirement;
@@ -85,6 +86,7 @@ export class WriteQuorum {
       else if (state === 'superseded') superseded += 1;
       else if (state === 'stored') stored += 1;
     }
+    // A group is met by `needed` confirmations, or by `copies` replicas that hold the write.
     const copies = needed === 1 ? 1 : Math.max(needed, members.length);
     const missing = Math.min(needed, copies - stored) - confirmed;
     if (missing <= 0) return 'acknowledged';

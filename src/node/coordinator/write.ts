@@ -19,7 +19,7 @@ import {
   traceSkipped,
   type AttemptProgress,
   type OperationContext,
-  type Replied,
+  type TimedReply,
 } from '../routing/operation-context.js';
 import { OperationTimer, type Timed } from '../routing/operation-timers.js';
 import { provesNotApplied, reportOutcomes } from '../routing/replica-outcome.js';
@@ -89,14 +89,14 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
     this.context.timers.set(this.#timer, this.#task.deadlineMs);
     const verdict = attempt.quorum.verdictOfReplies();
     if (verdict === 'superseded') this.#restampIfLate(attempt);
-    else if (verdict === 'impossible' && takesHints(attempt)) this.#handOver(attempt);
+    else if (verdict === 'impossible' && takesHints(attempt)) this.#fallBackToHints(attempt);
   }
 
   isAwaited(replica: number): boolean {
     return this.#attempt?.quorum.states[replica] === 'pending';
   }
 
-  /** A restamp sends the write again. */
+  /** Always true: a write that gives up on a late replica is restamped, which sends it again. */
   hasSpare(): boolean {
     return true;
   }
@@ -109,8 +109,8 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
   #restampIfLate(attempt: WriteAttempt): void {
     const { context, trace } = this;
     const { late, isHedge, nextMs } = context.hedging.evaluate(attempt, this, trace ? [trace] : []);
-    if (isHedge) context.hedging.won();
-    if (late.length > 0) this.#superseded(attempt);
+    if (isHedge) context.hedging.countWin();
+    if (late.length > 0) this.#restampOrFail(attempt);
     else this.#wakeAt(nextMs);
   }
 
@@ -168,7 +168,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
 
   #send(attempt: WriteAttempt): void {
     this.#attempt = attempt;
-    // A hint is more likely to succeed than replicas that are silent for this long.
+    // Level `any` falls back to hints once the replicas have been silent for half of the time left.
     if (takesHints(attempt)) this.#wakeAt(this.#task.deadlineMs - this.remainingMs() / 2);
     sendWrite(this, attempt);
     // With no live replica, no reply will arrive.
@@ -193,7 +193,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
   }
 
   onLateReply(attempt: WriteAttempt, replica: number, reply: DataReply): void {
-    this.#handoff.replied(attempt, replica, reply);
+    this.#handoff.onLateReply(attempt, replica, reply);
   }
 
   #wakeAt(atMs: number): void {
@@ -208,16 +208,16 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
         this.#acknowledge(attempt);
         return;
       case 'superseded':
-        this.#superseded(attempt);
+        this.#restampOrFail(attempt);
         return;
       case 'impossible':
-        if (takesHints(attempt)) this.#handOver(attempt);
+        if (takesHints(attempt)) this.#fallBackToHints(attempt);
         else this.#fail();
     }
   }
 
   /** Satisfies level `any` with durable hints for all replicas, when none accepts the write. */
-  #handOver(attempt: WriteAttempt): void {
+  #fallBackToHints(attempt: WriteAttempt): void {
     if (attempt.hinted) return;
     this.#handoff.keep(attempt, (kept) => {
       if (attempt !== this.#attempt) return;
@@ -252,7 +252,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
   }
 
   /** Handles a write that can meet its level only with a newer version. */
-  #superseded(attempt: WriteAttempt): void {
+  #restampOrFail(attempt: WriteAttempt): void {
     const highest = highestKnown(attempt);
     const reason = `a newer version ${formatVersion(highest)} exists`;
     if (this.#task.assigned !== undefined) {
@@ -291,7 +291,10 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
     this.#planAfter(this.context.metadata.catchUp(epoch, this.remainingMs()));
   }
 
-  /** Abandons an attempt. Later replies to it do not affect the result. */
+  /**
+   * Abandons an attempt, and remembers whether it may still apply. Later replies to it do not
+   * affect the result.
+   */
   #retire(attempt: WriteAttempt): void {
     this.#earlierMayApply ||=
       attempt.hinted || !outcomesOf(this.context, attempt).every(provesNotApplied);
@@ -350,12 +353,16 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
   }
 }
 
+/** False if the namespace was recreated: with another mode, or for a restore with another id. */
 function appliesTo({ assigned, restoresInto }: WriteTask, { id, mode }: Namespace): boolean {
   if (restoresInto !== undefined) return id === restoresInto;
   return mode === (assigned === undefined ? 'lww' : 'siblings');
 }
 
-/** A restored record waits for clients' writes, and succeeds if a replica has a newer one. */
+/**
+ * Makes an attempt a background repair: it yields to clients' writes, and succeeds if a replica has
+ * a newer record.
+ */
 function asRestore(attempt: WriteAttempt): WriteAttempt {
   const { kind, epoch, namespace, key, record: encoded } = attempt.request;
   const request = { kind, epoch, namespace, key, record: encoded, repair: true, background: true };
@@ -453,13 +460,13 @@ interface WriteAttempt extends AttemptProgress, SentWrite {
   readonly route: Route;
   readonly version: Version;
   readonly sentAtMs: (number | undefined)[];
-  readonly replies: (Replied | undefined)[];
+  readonly replies: (TimedReply | undefined)[];
   /** Trace step indexes by plan position; empty if tracing is off. */
   readonly steps: number[];
 }
 
 /** A write request with its version. */
-interface Stamped extends Pick<WriteTask, 'assigned' | 'reportsNew'> {
+interface StampedWrite extends Pick<WriteTask, 'assigned' | 'reportsNew'> {
   readonly request: WriteClientRequest;
   readonly token: number;
   readonly version: Version;
@@ -470,7 +477,7 @@ interface Stamped extends Pick<WriteTask, 'assigned' | 'reportsNew'> {
  * Creates an attempt. Marks every live replica as pending before sending, because replies can be
  * synchronous.
  */
-function beginWriteAttempt(route: Route, stamped: Stamped): WriteAttempt {
+function beginWriteAttempt(route: Route, stamped: StampedWrite): WriteAttempt {
   const { plan, requirement, alive, namespace } = route;
   const quorum = new WriteQuorum(requirement, plan.replicas.length);
   for (let replica = 0; replica < alive.length; replica++)
@@ -503,7 +510,7 @@ const NO_VALUE = new Uint8Array(0);
 
 function recordOf(
   namespace: Namespace,
-  { request, token, version, expiresAtMs }: Stamped,
+  { request, token, version, expiresAtMs }: StampedWrite,
 ): Uint8Array {
   const dataKey = encodeDataKey({ namespace: namespace.id, token, key: request.key });
   const content = {

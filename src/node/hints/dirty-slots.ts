@@ -90,7 +90,7 @@ export class DirtySlots {
       });
     });
     if (isGone) return gone.length;
-    this.noted(gone);
+    this.noteDurable(gone);
     return 0;
   }
 
@@ -116,7 +116,7 @@ export class DirtySlots {
     return [...missing].map((number) => this.#put(slotOfNumber(number)));
   }
 
-  noted(slots: readonly MarkedSlot[]): void {
+  noteDurable(slots: readonly MarkedSlot[]): void {
     for (const slot of slots) this.#note(slot);
   }
 

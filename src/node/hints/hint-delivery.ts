@@ -58,8 +58,8 @@ export class HintDelivery {
     if (view === undefined || hint === undefined) return 'later';
     const namespace = view.metadata.namespaces.find((one) => one.id === id.namespace);
     if (namespace === undefined) return 'moot';
-    const concerned = this.#concernedBy(id.target, view.ownersOf(namespace, id.token));
-    if (concerned.length === 0) return 'later';
+    const recipients = this.#recipientsOf(id.target, view.ownersOf(namespace, id.token));
+    if (recipients.length === 0) return 'later';
     const request: WriteRequest = {
       kind: 'write',
       epoch: view.metadata.epoch,
@@ -70,7 +70,7 @@ export class HintDelivery {
       background: true,
     };
     const ends = await Promise.all(
-      concerned.map(async (nodeId) => {
+      recipients.map(async (nodeId) => {
         const reply = await send(fanout, nodeId, request);
         if (reply.kind === 'corrupt')
           this.#parts.reportCorrupt({ namespace: namespace.name, key: hint.key, nodeId });
@@ -92,7 +92,10 @@ export class HintDelivery {
     return Promise.all(ends);
   }
 
-  /** Returns the owners whose hints for the same write go to themselves, if this hint does. */
+  /**
+   * Returns the other owners that may have a hint for the same write. Returns none if the target is
+   * no longer an owner, because its hint then goes to all owners anyway.
+   */
   peersOf({ id }: StoredHint): readonly NodeId[] {
     const view = this.#parts.metadata.current();
     const namespace = view?.metadata.namespaces.find((one) => one.id === id.namespace);
@@ -107,7 +110,7 @@ export class HintDelivery {
    * is also leaving. It sends the hint to the other new owners that are up. The write then survives
    * even if the hint was its only copy, and repair delivers it to the rest.
    */
-  #concernedBy(target: NodeId, { next, write }: Owners): readonly NodeId[] {
+  #recipientsOf(target: NodeId, { next, write }: Owners): readonly NodeId[] {
     const { liveness, isLeaving } = this.#parts;
     const stays = next.includes(target);
     if (isLeaving?.() === true && !(stays && liveness.stateOf(target) !== 'down'))

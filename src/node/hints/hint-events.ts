@@ -26,7 +26,7 @@ export class HintEvents {
     this.#parts = parts;
   }
 
-  kept(target: NodeId, outcome: KeepOutcome): void {
+  countKept(target: NodeId, outcome: KeepOutcome): void {
     const unreported = this.#unreportedFor(target);
     if (outcome === 'kept') unreported.kept += 1;
     else if (outcome !== 'failed') unreported.refused += 1;
@@ -41,12 +41,12 @@ export class HintEvents {
       if (nowMs >= unreported.reportedMs + LIMITS.hintEventMs) this.#report(target, unreported);
   }
 
-  begun(target: NodeId, count: number): void {
+  reportBegun(target: NodeId, count: number): void {
     this.#reportNow(target);
     this.#emit('info', `started replaying ${hints(count)} to ${this.#parts.nameOf(target)}`);
   }
 
-  ended(
+  reportEnded(
     target: NodeId,
     { delivered, left }: { readonly delivered: number; readonly left: number },
   ): void {
@@ -56,7 +56,7 @@ export class HintEvents {
     this.#emit('info', `replayed ${hints(delivered)} to ${name}, ${rest}`);
   }
 
-  purged(target: NodeId, count: number): void {
+  reportPurged(target: NodeId, count: number): void {
     this.#reportNow(target);
     const name = this.#parts.nameOf(target);
     this.#emit('warn', `purged ${hints(count)} for ${name}; their ranges need repair`);

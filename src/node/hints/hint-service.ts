@@ -121,7 +121,7 @@ export class HintService implements HintSink {
     this.#hints.keep(targets, missed, (outcome, target) => {
       if (outcome === 'kept') this.#metrics.kept.inc();
       else if (outcome !== 'failed') this.#metrics.refused.inc();
-      this.#events.kept(target, outcome);
+      this.#events.countKept(target, outcome);
       kept &&= outcome === 'kept';
       left -= 1;
       if (left === 0) done?.(kept);
@@ -167,7 +167,7 @@ export class HintService implements HintSink {
         'the hints are being replayed; pause them first, or retry',
       );
     const gone = await this.#tasks.track('hint purge', replay.purge());
-    if (gone > 0) this.#events.purged(target, gone);
+    if (gone > 0) this.#events.reportPurged(target, gone);
     return gone;
   }
 
@@ -211,12 +211,13 @@ export class HintService implements HintSink {
     if (this.#tasks.isStopping() || !this.#started) return;
     if (!this.#hints.recovered) this.#recover();
     else
-      for (const [target, tally] of this.#hints.tallies.all()) this.#check(target, tally.oldestMs);
+      for (const [target, tally] of this.#hints.tallies.all())
+        this.#startDueWork(target, tally.oldestMs);
     this.#events.tick();
     if (!this.#hints.recovered || this.count > 0) this.#schedule();
   }
 
-  #check(target: NodeId, oldestMs: number): void {
+  #startDueWork(target: NodeId, oldestMs: number): void {
     const replay = this.#replayOf(target);
     if (!this.#mayReplay(target)) replay.forgetFailures();
     if (this.#remote.isGathering(target) || !replay.isDue()) return;
@@ -275,10 +276,10 @@ export class HintService implements HintSink {
       leftMs: (storedMs) => this.#leftMs(storedMs),
       mayReplay: () => this.#mayReplay(target),
       onBegun: (delivered) => {
-        this.#events.begun(target, delivered + (this.#hints.tallies.of(target)?.count ?? 0));
+        this.#events.reportBegun(target, delivered + (this.#hints.tallies.of(target)?.count ?? 0));
       },
       onEnded: (delivered, left) => {
-        this.#events.ended(target, { delivered, left });
+        this.#events.reportEnded(target, { delivered, left });
       },
     });
     this.#replays.set(target, replay);

@@ -95,8 +95,9 @@ export class HintStore {
   }
 
   /**
-   * Stores a hint for each target. Their ids differ only in the target, so that each leads to the
-   * others. Calls `done` once per target, when its hint is durable or has been rejected.
+   * Stores a hint for each target. Their ids differ only in the target, so that the replay of one
+   * can find the others. Calls `done` once per target, when its hint is durable or has been
+   * rejected.
    */
   keep(
     targets: readonly NodeId[],
@@ -189,7 +190,7 @@ export class HintStore {
       });
     });
     if (!written) return false;
-    this.#parts.marks.noted(slots);
+    this.#parts.marks.noteDurable(slots);
     const bytes = hints.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     this.#tallies.remove(target, { count: hints.length, bytes });
     return true;

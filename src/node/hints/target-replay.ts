@@ -66,7 +66,10 @@ export class TargetReplay {
   #failures = 0;
   /** Hints delivered since `onBegun`. */
   #delivered = 0;
-  /** While the target's disk is full, no delete up to this hint is waiting. */
+  /**
+   * The last hint that `#sendDeletes` has read while the target's disk is full. Its next pass
+   * starts after it.
+   */
   #scannedUpTo: StoredHint | undefined;
 
   constructor(parts: TargetReplayParts) {
@@ -98,7 +101,10 @@ export class TargetReplay {
     return this.#failures >= LIMITS.hintRefusals;
   }
 
-  /** Call it while the target is away: failures before its return say nothing about it after. */
+  /**
+   * Resets `isStuck`. Call it while the target is away, so that old failures do not count against
+   * it once it is back.
+   */
   forgetFailures(): void {
     this.#failures = 0;
   }
@@ -230,6 +236,8 @@ export class TargetReplay {
       const sent = await this.#send(deletes);
       if (sent.end !== 'taken' && sent.end !== 'later') break;
       this.#scannedUpTo = page.at(-1);
+      // Hints that are read and not sent are paced at the highest rate, and deletes at the current
+      // one.
       const readBytes = (bytesOf(page) * this.#limit) / PACE.hintRate.max;
       await this.#pacer.pass(readBytes + bytesOf(deletes), this.#parts.stopping);
     }

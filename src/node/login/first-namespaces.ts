@@ -88,7 +88,10 @@ export class FirstNamespaces {
     return node.admin.namespaces.change({ action: 'create', namespace }, timeoutMs, by);
   }
 
-  /** A change also waits for all other nodes, which could take a write's whole timeout. */
+  /**
+   * Waits until this node knows the namespace, or the change has ended. The change also waits for
+   * all other nodes, which could take a write's whole timeout.
+   */
   async #untilCreated(name: string, end: Promise<unknown>): Promise<void> {
     const { clock, node, timeoutMs } = this.#parts;
     const created = new Deferred<void>();

@@ -30,7 +30,7 @@ export interface LoginObserver {
 
 export interface NodeLoginsParts extends FirstNamespacesParts {
   readonly random: Random;
-  /** A `KvNode` fits. */
+  /** The parts of `KvNode` that a caller uses. */
   readonly node: FirstNamespacesParts['node'] &
     Pick<CallerAccess, 'execute' | 'scan'> & {
       readonly readiness: Pick<Readiness, 'refusesClients'>;
@@ -38,7 +38,7 @@ export interface NodeLoginsParts extends FirstNamespacesParts {
   readonly observer?: LoginObserver | undefined;
 }
 
-interface Shared extends NodeLoginsParts {
+interface SharedLoginParts extends NodeLoginsParts {
   readonly context: LocalContext;
   readonly namespaces: FirstNamespaces;
   readonly open: Set<NodeAccess>;
@@ -48,7 +48,7 @@ const CREATE: Need = { action: 'change-cluster' };
 
 /** Gives callers inside this process access to the data, with the checks of the client port. */
 export class NodeLogins {
-  readonly #shared: Shared;
+  readonly #shared: SharedLoginParts;
 
   constructor(parts: NodeLoginsParts) {
     const { clock, random, node } = parts;
@@ -83,13 +83,13 @@ export class NodeLogins {
 
 class NodeAccess implements CallerAccess {
   readonly user: string | undefined;
-  readonly #shared: Shared;
+  readonly #shared: SharedLoginParts;
   readonly #caller: Caller;
   readonly #ending = new AbortController();
   readonly #byRights: string;
   readonly #byAddress: string;
 
-  constructor(shared: Shared, caller: Caller) {
+  constructor(shared: SharedLoginParts, caller: Caller) {
     const { salt = '', issuedMs = '' } = caller.login() ?? {};
     this.user = caller.user;
     this.#shared = shared;
@@ -98,7 +98,9 @@ class NodeAccess implements CallerAccess {
     this.#byAddress = `${this.#byRights} ${caller.address}`;
   }
 
-  /** The audit log names the connection of each operation that it records. */
+  /**
+   * Includes the address while operations are audited, because the log names each one's connection.
+   */
   get identity(): string {
     return this.#shared.observer?.watchesData() === true ? this.#byAddress : this.#byRights;
   }
@@ -176,6 +178,7 @@ class NodeAccess implements CallerAccess {
     this.#shared.open.delete(this);
   }
 
+  /** Ends the access if new metadata no longer accepts its caller. */
   review(): void {
     if (!this.#caller.isAccepted()) this.#ending.abort();
   }

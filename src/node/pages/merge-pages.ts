@@ -23,7 +23,7 @@ export interface Page extends Pick<PageReply, 'until' | 'restMs' | 'clockMs'> {
   readonly copies: readonly Copy[];
 }
 
-interface Viewing {
+interface EntryOptions {
   readonly keysOnly: boolean;
   readonly nowMs: number;
   readonly formerMs: number;
@@ -45,6 +45,7 @@ export function pageOf(replies: readonly PageReply[], lt: Uint8Array): Page {
   };
 }
 
+/** Returns the key below which every part is complete, and at most `lt`. */
 export function coveredBy(parts: readonly Pick<Page, 'until'>[], lt: Uint8Array): Uint8Array {
   return parts.map(({ until }) => until).reduce(lower, lt);
 }
@@ -87,13 +88,13 @@ function isSet(record: Copy['record']): record is StoredRecord {
 }
 
 /** Returns what a client sees of a merged record, or undefined if it is deleted or expired. */
-export function entryOf({ dataKey, record }: Copy, viewing: Viewing): ScannedKey | undefined {
-  if ('encoded' in record && isSetRecord(record)) return entryOfSet(dataKey, record, viewing);
-  if (effectiveView(record, viewing.nowMs) !== 'found') return undefined;
-  if (expiredFormerly(record.version, record.expiresAtMs, viewing.formerMs)) return undefined;
+export function entryOf({ dataKey, record }: Copy, options: EntryOptions): ScannedKey | undefined {
+  if ('encoded' in record && isSetRecord(record)) return entryOfSet(dataKey, record, options);
+  if (effectiveView(record, options.nowMs) !== 'found') return undefined;
+  if (expiredFormerly(record.version, record.expiresAtMs, options.formerMs)) return undefined;
   return {
     key: dataKey.subarray(DATA_KEY_HEADER),
-    value: 'encoded' in record && !viewing.keysOnly ? record.value : NO_VALUE,
+    value: 'encoded' in record && !options.keysOnly ? record.value : NO_VALUE,
     sizeBytes: valueBytesOf(record),
     version: record.version,
     expiresAtMs: record.expiresAtMs,
@@ -103,7 +104,7 @@ export function entryOf({ dataKey, record }: Copy, viewing: Viewing): ScannedKey
 function entryOfSet(
   dataKey: Uint8Array,
   record: StoredRecord,
-  { keysOnly, ...times }: Viewing,
+  { keysOnly, ...times }: EntryOptions,
 ): ScannedKey | undefined {
   const { values, context } = siblingViewOf(dataKey, record, times);
   const newest = values.at(-1);

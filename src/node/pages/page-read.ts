@@ -70,7 +70,7 @@ export class PageRead {
       if (!isBelow(range.gte, this.#until)) break;
     }
     await this.#loadValues();
-    const copies = this.#covered().map((match) => copyOf(match, body));
+    const copies = this.#listCovered().map((match) => copyOf(match, body));
     return { copies, until: this.#until, failure: this.#failure };
   }
 
@@ -101,9 +101,12 @@ export class PageRead {
     }
   }
 
-  /** A value may be newer, and larger, than the head that the walk saw. */
+  /**
+   * Reads the large values of the matches. A value may be newer and larger than the head that the
+   * walk saw, so the byte budget is checked again.
+   */
   async #loadValues(): Promise<void> {
-    const large = this.#covered().filter(
+    const large = this.#listCovered().filter(
       ({ record }) => !('encoded' in record) && this.#needsValue(record),
     );
     if (large.length === 0) return;
@@ -149,7 +152,7 @@ export class PageRead {
     this.#failure = failure;
   }
 
-  #covered(): readonly Match[] {
+  #listCovered(): readonly Match[] {
     return this.#matches.slice(
       0,
       this.#matches.findLastIndex(({ dataKey }) => isBelow(dataKey, this.#until)) + 1,

@@ -21,7 +21,7 @@ interface Page extends Pick<
 interface Cursor {
   readonly runs: readonly LeafRun[];
   readonly after: Uint8Array;
-  /** The gainers may have the page already, so it is kept small. */
+  /** A probe is a small page, used where the gainers may have the records already. */
   readonly isProbe: boolean;
 }
 
@@ -45,7 +45,7 @@ export interface BulkCopyParts {
   readonly pace: (bytes: number) => Promise<void>;
   /** Maximum bytes to read per page. */
   readonly pageBytes: () => number;
-  /** The least that a record counts for, towards the pace and the size of a page. */
+  /** The fewest bytes that a record is charged, towards the pace and the size of a page. */
   readonly minRecordBytes?: (() => number) | undefined;
   /** The limits of a plan on each source. They replace `pace` and `pageBytes`. */
   readonly sources?: SourcePace | undefined;
@@ -104,13 +104,17 @@ export class BulkCopy {
     while (page !== undefined && cursor !== undefined) {
       cursor = await this.#cursorAfter(page, cursor.runs, at);
       // Write each page at once, so that a crash loses little, and fetch the next one meanwhile.
-      const next: Promise<Page | undefined> = this.#paced(page, at, cursor);
+      const next: Promise<Page | undefined> = this.#paceThenFetch(page, at, cursor);
       [page] = await Promise.all([next, this.#write(page, at)]);
     }
   }
 
   /** Waits until the limits allow a page, then fetches the next one. */
-  async #paced(page: Page, at: readonly number[], next?: Cursor): Promise<Page | undefined> {
+  async #paceThenFetch(
+    page: Page,
+    at: readonly number[],
+    next?: Cursor,
+  ): Promise<Page | undefined> {
     const { pace, sources, minRecordBytes } = this.#parts;
     const bytes = Math.max(bytesOf(page), page.copies.length * (minRecordBytes?.() ?? 0));
     if (bytes > 0) await (sources?.pass(bytes, page.from, at) ?? pace(bytes));
@@ -174,7 +178,7 @@ export class BulkCopy {
     return dataKeys.length > 0;
   }
 
-  /** How many times its size a record counts for. */
+  /** Returns the factor by which `minRecordBytes` inflates the records of the last page. */
   #weight(): number {
     return Math.max(1, (this.#parts.minRecordBytes?.() ?? 0) / this.#recordBytes);
   }

@@ -71,7 +71,7 @@ export class DirtySlotRepair {
     try {
       if (count === 0) this.#pending = undefined;
       else if (this.#pending === undefined) this.#pending = await this.#requestRepair();
-      else this.#pending = await this.#requestAgain(this.#pending);
+      else this.#pending = await this.#pollRepair(this.#pending);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       this.#pending = undefined;
@@ -111,7 +111,7 @@ export class DirtySlotRepair {
     return { owner, slots: some, since: { boot, nowMs }, untilMs };
   }
 
-  async #requestAgain(pending: PendingRepair): Promise<PendingRepair | undefined> {
+  async #pollRepair(pending: PendingRepair): Promise<PendingRepair | undefined> {
     const { owner, since, slots: some, untilMs } = pending;
     const partner = this.#partnerOf(owner, some);
     if (partner === undefined || this.#parts.clock.monotonicMs() > untilMs) return undefined;

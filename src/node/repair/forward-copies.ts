@@ -41,7 +41,8 @@ async function send(
   group: readonly RepairPartner[],
   copies: readonly SentCopy[],
 ): Promise<readonly RepairPartner[]> {
-  // They take turns, because only the forwarder's reply reports its load to the throttle.
+  // The partners take turns as the forwarder, because only the forwarder's reply reports its load
+  // to the throttle.
   const forwarder = group[tokenOfData(copies[0]!.dataKey) % group.length]!;
   const forwardTo = group.flatMap((one) => (one === forwarder ? [] : (one.remote?.nodeId ?? [])));
   try {

@@ -17,7 +17,7 @@ import type { Random } from '../../env/random.js';
 import type { PurgeWatermarks } from '../../store/api/access.js';
 import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
 import type { ContextParts } from '../services.js';
-import { RangeRepair, type Begun, type RangeRepairParts } from './range-repair.js';
+import { RangeRepair, type BegunReply, type RangeRepairParts } from './range-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { isCurrent, type RepairGroup } from './repair-groups.js';
 import { RepairPace } from './repair-pace.js';
@@ -89,7 +89,7 @@ interface Tries {
 interface BegunAttempt {
   readonly view: ClusterView;
   readonly queried: readonly NodeId[];
-  readonly begun: readonly Begun[];
+  readonly begun: readonly BegunReply[];
 }
 
 /** Repairs groups of ranges among their live owners. The driving node need not be an owner. */
@@ -122,7 +122,7 @@ export class GroupRepairs {
     for (;;) {
       const known = tries.refusals.size;
       try {
-        return await this.#try(group, options, tries);
+        return await this.#attempt(group, options, tries);
       } catch (error) {
         // The loop terminates because each retry excludes another owner.
         if (!(error instanceof KvError) || tries.refusals.size === known) throw error;
@@ -130,7 +130,7 @@ export class GroupRepairs {
     }
   }
 
-  async #try(
+  async #attempt(
     group: RepairGroup,
     options: GroupRepairOptions,
     tries: Tries,
@@ -151,7 +151,7 @@ export class GroupRepairs {
       checkpoint();
     };
     const owners = group.owners.filter((nodeId) => options.without?.includes(nodeId) !== true);
-    const found = this.#partners({ ...group, owners }, tries.refusals, wait);
+    const found = this.#findPartners({ ...group, owners }, tries.refusals, wait);
     const [queried, partners] = [[...found.keys()], [...found.values()]];
     const isEnough = options.isEnough?.(queried) !== false;
     // A sole owner is trivially in sync, and still needs repairs to purge old tombstones.
@@ -159,7 +159,10 @@ export class GroupRepairs {
     const [refusal] = tries.refusals.values();
     if (refusal !== undefined && (isAlone || !isEnough)) throw refusal;
     if (!isEnough)
-      throw new KvError('KV_UNAVAILABLE', `too few owners are up: ${this.#away(group, queried)}`);
+      throw new KvError(
+        'KV_UNAVAILABLE',
+        `too few owners are up: ${this.#describeAbsent(group, queried)}`,
+      );
     if (partners.length === 0) throw new KvError('KV_UNAVAILABLE', 'no owner is alive');
     if (isAlone) return 'alone';
     const isWhole = partners.length === group.owners.length;
@@ -167,7 +170,7 @@ export class GroupRepairs {
     const gainers = queried.flatMap((id, partnerIndex) =>
       group.gainers?.includes(id) ? [partnerIndex] : [],
     );
-    const watermarkMs = isWhole && !isMoving ? this.#watermarkMs(group, view.metadata) : 0;
+    const watermarkMs = isWhole && !isMoving ? this.#nextWatermarkMs(group, view.metadata) : 0;
     const rate = options.bytesPerSecond;
     const bulkRate = (): number => (isMoving ? rate : this.#refillRate(group.owners.length));
     const isFar = partners.some(({ scans }) => scans === 'far');
@@ -190,7 +193,7 @@ export class GroupRepairs {
         },
         pause: wait,
         requireEnough: (begun) => this.#requireIntact(group, { view, queried, begun }, options),
-        skipCorrupt: group.gainers && this.#skipping(group, { view, queried }, options),
+        skipCorrupt: group.gainers && this.#buildSkipCorrupt(group, { view, queried }, options),
         handover: this.#handoverOf(group, { ...steps, checkpoint, pause: wait }),
         ...paces,
       },
@@ -200,9 +203,11 @@ export class GroupRepairs {
   }
 
   /**
+   * Refuses a transfer whose partners are too few once those that lost data are left out.
+   *
    * An old owner that lost data cannot stand in for an absent one, which may hold the only copy of
-   * an acknowledged write. Declaring that owner dead gives such writes up. The decisions of a serial
-   * namespace need `--forget`, because a cancellation could otherwise bring them back.
+   * an acknowledged write. Declaring that owner dead gives such writes up. The decisions of a
+   * serial namespace need `--forget`, because a cancellation could otherwise bring them back.
    * @throws KvError KV_NOT_READY
    */
   #requireIntact(
@@ -214,7 +219,7 @@ export class GroupRepairs {
     if (absent.every((nodeId) => memberOf(view.metadata, nodeId)?.isForgotten === true)) return;
     const areDead = absent.every((nodeId) => isDeclaredDead(view.metadata, nodeId));
     const isSerial = modeOf(view, group) === 'serial';
-    const counts = ({ hasLost, droppedFrame = false }: Begun): boolean =>
+    const counts = ({ hasLost, droppedFrame = false }: BegunReply): boolean =>
       !hasLost || (areDead && (droppedFrame || !isSerial));
     const intact = queried.filter(
       (nodeId, at) => counts(begun[at]!) || group.gainers?.includes(nodeId) === true,
@@ -223,7 +228,7 @@ export class GroupRepairs {
     const otherwise = areDead ? 'remove it with --forget' : 'remove it';
     throw new KvError(
       'KV_NOT_READY',
-      `an owner lost data while another is down (${this.#away(group, queried)}): bring that one back, or ${otherwise}`,
+      `an owner lost data while another is down (${this.#describeAbsent(group, queried)}): bring that one back, or ${otherwise}`,
     );
   }
 
@@ -232,7 +237,7 @@ export class GroupRepairs {
    * write, or if no owner is left to wait for. The record stays, so a cancellation loses nothing,
    * and the next owners heal it after the plan.
    */
-  #skipping(
+  #buildSkipCorrupt(
     group: RepairGroup,
     { view, queried }: Omit<BegunAttempt, 'begun'>,
     { isEnough, onCorrupt }: GroupRepairOptions,
@@ -252,7 +257,7 @@ export class GroupRepairs {
       if (settled.length < group.owners.length)
         throw new KvError(
           'KV_CORRUPT',
-          `a record is corrupt on ${names} while another owner is down (${this.#away(group, settled)}): bring that one back, or remove it with --forget, which may undo the key's last write`,
+          `a record is corrupt on ${names} while another owner is down (${this.#describeAbsent(group, settled)}): bring that one back, or remove it with --forget, which may undo the key's last write`,
         );
       onCorrupt?.(names);
     };
@@ -287,7 +292,7 @@ export class GroupRepairs {
   }
 
   /** Returns the reachable owners that have not refused. Later refusals are added to `refusals`. */
-  #partners(
+  #findPartners(
     { owners, namespace, gainers }: RepairGroup,
     refusals: Map<NodeId, KvError>,
     wait: (delayMs: number) => Promise<void>,
@@ -298,12 +303,15 @@ export class GroupRepairs {
       if (partner === undefined) continue;
       const noting = notingRefusals(partner, (refusal) => refusals.set(nodeId, refusal));
       const watched = this.pace.watch(nodeId, noting, wait);
-      partners.set(nodeId, gainers === undefined ? watched : this.#streams.queued(nodeId, watched));
+      partners.set(
+        nodeId,
+        gainers === undefined ? watched : this.#streams.queueWrites(nodeId, watched),
+      );
     }
     return partners;
   }
 
-  #away({ owners }: RepairGroup, present: readonly NodeId[]): string {
+  #describeAbsent({ owners }: RepairGroup, present: readonly NodeId[]): string {
     const away = owners.filter((nodeId) => !present.includes(nodeId));
     return `cannot reach ${away.map((nodeId) => this.#parts.peers.nameOf(nodeId)).join(' ')}`;
   }
@@ -316,7 +324,7 @@ export class GroupRepairs {
    * Returns the purge watermark to set once the owners are in sync, or 0 for no change. No hint,
    * delayed write or skewed clock can add a version at or below it.
    */
-  #watermarkMs(
+  #nextWatermarkMs(
     { namespace, runs }: RepairGroup,
     { settings, namespaces }: ClusterMetadata,
   ): number {

@@ -86,7 +86,7 @@ export class JobProgress {
   }
 
   /** Resumes with these groups. */
-  planned(groups: readonly RepairGroup[]): void {
+  resumeWith(groups: readonly RepairGroup[]): void {
     this.#record = plannedRepair(this.#record, groups);
   }
 
@@ -117,25 +117,25 @@ export class JobProgress {
   }
 
   /** Updates the totals of the current attempt. */
-  moving(soFar: RangeRepairResult): void {
+  noteMoves(soFar: RangeRepairResult): void {
     this.#moving = soFar;
-    this.#reach(this.#bytes.done + Math.min(soFar.sentBytes, this.#bytes.group));
+    this.#raiseDone(this.#bytes.done + Math.min(soFar.sentBytes, this.#bytes.group));
     this.#recordProgress();
   }
 
   /** Adds a finished attempt to the job's totals, even if it failed. */
-  tried(): void {
+  endAttempt(): void {
     this.#set({ moves: sumOf(this.#record.moves, this.#moving) });
     this.#moving = NOTHING_DONE;
   }
 
-  lacks(node: string): void {
+  noteAway(node: string): void {
     const { away } = this.#record;
     if (!away.includes(node)) this.#set({ away: [...away, node].sort() });
   }
 
   /** Records why the job is not making progress. */
-  stuck(problem: string): void {
+  noteProblem(problem: string): void {
     this.#set({ problem });
   }
 
@@ -156,13 +156,13 @@ export class JobProgress {
       cursor: cursorAfter(cursor, index, isCompared || outcome === 'alone'),
       problem: isCompared ? this.#failure : problem,
     });
-    this.#reach((this.#bytes.done += this.#bytes.group));
+    this.#raiseDone((this.#bytes.done += this.#bytes.group));
     this.#recordProgress();
   }
 
   /** Finishes a job that cannot continue. */
   interrupt(problem: string): void {
-    this.stuck(problem);
+    this.noteProblem(problem);
     this.end('interrupted');
   }
 
@@ -171,17 +171,20 @@ export class JobProgress {
     const { counts, ranges } = this.#record;
     const isThrough = state === 'done' || state === 'failed';
     this.#set({ state, counts: isThrough ? { ...counts, done: ranges } : counts });
-    this.rest();
+    this.clearStep();
   }
 
   /** Clears the current step and ranges. */
-  rest(): void {
+  clearStep(): void {
     this.#step = '';
     this.#at = '';
   }
 
-  /** Raises `done` to the same share of the ranges. Only the end of the job completes them. */
-  #reach(doneBytes: number): void {
+  /**
+   * Raises the ranges shown as done to the share that `doneBytes` has of all bytes. The last range
+   * is done only when the job ends.
+   */
+  #raiseDone(doneBytes: number): void {
     const { counts, ranges } = this.#record;
     const done = Math.min(ranges - 1, Math.round((ranges * doneBytes) / this.#bytes.total));
     if (done > counts.done) this.#set({ counts: { ...counts, done } });

@@ -6,7 +6,10 @@ import type { ContextParts } from '../services.js';
 import type { RepairJobRecord } from './repair-job-record.js';
 import type { RepairJobStore } from './repair-job-store.js';
 
-/** A slow disk must not hide a job. */
+/**
+ * The longest that `flush` waits for the disk, so that a slow disk does not keep a job from being
+ * listed.
+ */
 const FLUSH_MS = 500;
 
 export interface JobSaverParts extends ContextParts<'clock' | 'log'> {
@@ -38,13 +41,13 @@ export class JobSaver {
   }
 
   /** Schedules a write within a few seconds. */
-  soon(): void {
+  saveSoon(): void {
     if (this.#timer !== undefined) return;
     const { clock } = this.#parts;
     const dueMs = this.#keptMs + REPAIR_LIMITS.jobKeepMs - clock.monotonicMs();
     this.#timer = clock.after(Math.max(0, dueMs), () => {
       this.#timer = undefined;
-      this.#writing = this.#writing.then(() => this.tryNow());
+      this.#writing = this.#writing.then(() => this.trySave());
     });
   }
 
@@ -52,7 +55,7 @@ export class JobSaver {
    * Persists the job and deletes the `forgotten` jobs in the same batch. Resolves when durable.
    * @throws KvError KV_OVERLOADED, KV_STORE_FAILED
    */
-  async now(forgotten: readonly number[] = []): Promise<void> {
+  async saveNow(forgotten: readonly number[] = []): Promise<void> {
     const { clock, kept } = this.#parts;
     this.#keptMs = clock.monotonicMs();
     this.#isUnsaved = true;
@@ -61,9 +64,9 @@ export class JobSaver {
   }
 
   /** Persists the job, logging any failure. */
-  async tryNow(): Promise<void> {
+  async trySave(): Promise<void> {
     try {
-      await this.now();
+      await this.saveNow();
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       const fields = { repair: this.#record().id, error };
@@ -73,7 +76,7 @@ export class JobSaver {
 
   /** Brings a scheduled write forward, and waits for it briefly. */
   async flush(): Promise<void> {
-    if (this.#timer !== undefined) this.#writing = this.#writing.then(() => this.tryNow());
+    if (this.#timer !== undefined) this.#writing = this.#writing.then(() => this.trySave());
     this.#timer?.cancel();
     this.#timer = undefined;
     const written = new AbortController();
@@ -86,6 +89,6 @@ export class JobSaver {
     this.#timer?.cancel();
     this.#timer = undefined;
     await this.#writing;
-    await this.tryNow();
+    await this.trySave();
   }
 }

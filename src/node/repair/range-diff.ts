@@ -18,7 +18,7 @@ export interface RangeDiffParts extends BulkCopyParts {
   readonly hasSpans: readonly boolean[];
 }
 
-type Hashed = Extract<RepairReply, { readonly kind: 'hashes' }>;
+type HashesReply = Extract<RepairReply, { readonly kind: 'hashes' }>;
 
 /** A piece whose hash differs between partners. */
 interface DifferingPiece {
@@ -62,7 +62,7 @@ export class RangeDiff {
    */
   async differing(runs: readonly LeafRun[], pieces: number): Promise<readonly DifferingPiece[]> {
     const { gainers } = this.#parts;
-    const hashed = await this.#hashes(runs, pieces);
+    const hashed = await this.#fetchHashes(runs, pieces);
     const replies = hashed.map(({ hashes }) => hashes);
     const differing = [];
     for (let index = 0; index < pieces; index++) {
@@ -75,7 +75,7 @@ export class RangeDiff {
   }
 
   /** Returns each partner's hashes of the pieces. */
-  async #hashes(runs: readonly LeafRun[], pieces: number): Promise<readonly Hashed[]> {
+  async #fetchHashes(runs: readonly LeafRun[], pieces: number): Promise<readonly HashesReply[]> {
     return await Promise.all(
       this.#parts.partners.map((one) =>
         callPartner(one, { kind: 'hashes', runs, pieces }, 'hashes'),
@@ -98,7 +98,7 @@ export class RangeDiff {
    * slots at most, and saves a comparison and a scan for each slot. Large slots save too little, and
    * are evaluated one by one.
    */
-  async #farBehind(pieces: readonly (readonly LeafRun[])[]): Promise<readonly number[]> {
+  async #findFarBehind(pieces: readonly (readonly LeafRun[])[]): Promise<readonly number[]> {
     if (pieces.length < SAMPLE.minPieces) return [];
     const step = Math.ceil(pieces.length / SAMPLE.runs);
     const runs = pieces
@@ -106,7 +106,7 @@ export class RangeDiff {
       .map((piece) => piece[0]!)
       .map(({ from, to }) => ({ from, to: Math.min(to, from + SAMPLE.runSlots) }));
     const slots = leavesIn(runs);
-    const hashed = await this.#hashes(runs, slots);
+    const hashed = await this.#fetchHashes(runs, slots);
     const replies = hashed.map(({ hashes }) => hashes);
     const occupied = Array.from({ length: slots }, (_, index) => index).filter((index) =>
       replies.some((hashes) => !isEmptyAt(hashes, index)),
@@ -128,7 +128,7 @@ export class RangeDiff {
   }
 
   /** Returns the pieces to copy in bulk, with the gainers that lack most of each. */
-  async #lacked(
+  async #findLackedPieces(
     pieces: readonly (readonly LeafRun[])[],
     found: readonly DifferingPiece[],
     slots: number,
@@ -137,7 +137,7 @@ export class RangeDiff {
     const unclear = open
       .filter(({ behind, empty }) => behind.some((gainer) => !empty.includes(gainer)))
       .map(({ index }) => pieces[index]!);
-    const far = slots === REPAIR_LIMITS.pieceSlots[0] ? await this.#farBehind(unclear) : [];
+    const far = slots === REPAIR_LIMITS.pieceSlots[0] ? await this.#findFarBehind(unclear) : [];
     const lacked: LackedPiece[] = [];
     for (const piece of open) {
       const runs = pieces[piece.index]!;
@@ -145,7 +145,7 @@ export class RangeDiff {
         piece.records === 0 && piece.behind.includes(one) && far.includes(one);
       const at =
         slots === 1
-          ? await this.#lackingSlot(runs[0]!.from, piece)
+          ? await this.#findLackingGainers(runs[0]!.from, piece)
           : this.#parts.gainers.filter((one) => piece.empty.includes(one) || isFar(one));
       if (at.length > 0) lacked.push({ runs, at });
     }
@@ -156,7 +156,7 @@ export class RangeDiff {
    * Returns the gainers that need a copy of a whole slot. A gainer that has most of a large slot,
    * after an interrupted copy or a small data loss, gets only the records that it lacks.
    */
-  async #lackingSlot(
+  async #findLackingGainers(
     slot: number,
     { behind, empty, records }: DifferingPiece,
   ): Promise<readonly number[]> {
@@ -183,7 +183,7 @@ export class RangeDiff {
       this.#parts.checkpoint();
       const pieces = splitRuns(runs, Math.ceil(leavesIn(runs) / slots));
       let found = await this.differing(runs, pieces.length);
-      const lacked = await this.#lacked(pieces, found, slots);
+      const lacked = await this.#findLackedPieces(pieces, found, slots);
       const isFilled = await this.#bulk.fill(lacked);
       for (const run of lacked.flatMap((piece) => piece.runs)) this.#filled.raise(run, 1);
       // Most pieces match after the copy, so compare again and narrow down only the rest.
@@ -194,7 +194,7 @@ export class RangeDiff {
   }
 }
 
-function recordsAt(replies: readonly Hashed[], index: number): number {
+function recordsAt(replies: readonly HashesReply[], index: number): number {
   return Math.max(...replies.map(({ records }) => records[index] ?? 0));
 }
 

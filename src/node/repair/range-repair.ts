@@ -60,7 +60,7 @@ export interface RangeRepairPlan {
  */
 export type RepairStep = 'begin' | 'settle' | 'hash' | 'wait' | 'hints' | 'sync' | 'complete';
 
-export type Begun = Extract<RepairReply, { readonly kind: 'begun' }>;
+export type BegunReply = Extract<RepairReply, { readonly kind: 'begun' }>;
 
 export interface RangeRepairParts {
   /** Monotonic time. */
@@ -80,12 +80,12 @@ export interface RangeRepairParts {
   readonly pageBytes: () => number;
   /** Limits the size of a fetch from the partner at an index. */
   readonly fetchBytes?: ((holder: number) => number) | undefined;
-  /** The least that a record counts for in a bulk copy. */
+  /** The fewest bytes that a record is charged in a bulk copy. */
   readonly minRecordBytes?: (() => number) | undefined;
-  /** Set for a plan's transfer. */
+  /** The limits on each source. Set only for a plan's transfer. */
   readonly sources?: SourcePace | undefined;
   /** Throws if too few of the partners that replied can vouch for their data. */
-  readonly requireEnough?: ((begun: readonly Begun[]) => void) | undefined;
+  readonly requireEnough?: ((begun: readonly BegunReply[]) => void) | undefined;
   /** Set for a plan's transfer. Throws if it must wait for these partners' corrupt records. */
   readonly skipCorrupt?:
     ((holders: readonly number[], lost: readonly number[]) => void) | undefined;
@@ -150,7 +150,7 @@ export class RangeRepair {
     const { handover } = this.#parts;
     if (handover !== undefined) await handover.finishOpen(lost);
     const emptied = lost.filter((partnerIndex) => begun[partnerIndex]!.droppedFrame !== true);
-    const search = this.#searchFor([...(this.#plan.gainers ?? []), ...emptied]);
+    const search = this.#newRangeDiff([...(this.#plan.gainers ?? []), ...emptied]);
     const differing = await search.slots(runs);
     if (differing.length > 0) await this.#repairSlots(search, differing);
     this.#requireNoneFull();
@@ -184,7 +184,7 @@ export class RangeRepair {
   }
 
   /** @param gainers indexes of the partners that lack most of the data */
-  #searchFor(gainers: readonly number[]): RangeDiff {
+  #newRangeDiff(gainers: readonly number[]): RangeDiff {
     const { bulkPace: pace } = this.#parts;
     const add = this.#add.bind(this);
     return new RangeDiff({
@@ -202,7 +202,7 @@ export class RangeRepair {
    */
   async #settle(watermarks: readonly ValuedRun[]): Promise<void> {
     this.#step('settle');
-    await this.#each(async (partner) => {
+    await this.#forEachPartner(async (partner) => {
       let after: Uint8Array | undefined;
       do {
         this.#parts.checkpoint();
@@ -241,7 +241,7 @@ export class RangeRepair {
       partners: this.#plan.partners,
       hasSpans: !this.#hasSpans.includes(false),
       random: this.#parts.random,
-      checkpoint: () => this.#goOn(),
+      checkpoint: () => this.#checkAndReport(),
     });
     for (let at = 0; at < slots.length; at += REPAIR_LIMITS.hashes) {
       const some = slots.slice(at, at + REPAIR_LIMITS.hashes);
@@ -283,7 +283,7 @@ export class RangeRepair {
     const [first, ...more] = asked;
     if (first === undefined || more.length === 0 || this.#listsSingly) return slots;
     if (this.#hasSpans.includes(false)) return slots;
-    this.#goOn();
+    this.#checkAndReport();
     const request = { kind: 'list', after: undefined, more, ...first } as const;
     const replies = await this.#sendToAll(request, 'listed');
     this.#listsSingly = replies.some((reply) => reply.more === undefined);
@@ -372,7 +372,7 @@ export class RangeRepair {
     { slot, parts }: SlotDifference,
     { range, after }: ListedPage,
   ): Promise<{ replicas: readonly ReplicaList[]; until: Uint8Array | undefined }> {
-    this.#goOn();
+    this.#checkAndReport();
     const request = { kind: 'list', slot, after, parts: parts ?? [], range } as const;
     const lists = await this.#sendToAll(request, 'listed');
     // An older release reads every value that it lists, and has no limit of its own.
@@ -396,7 +396,7 @@ export class RangeRepair {
 
   async #carryOut(tasks: readonly CopyTask[]): Promise<void> {
     const drops = this.#plan.partners.map((_, replica) => dropsOf(tasks, replica));
-    await this.#each(async (partner, replica) => {
+    await this.#forEachPartner(async (partner, replica) => {
       if (drops[replica]!.length === 0) return;
       await callPartner(partner, { kind: 'apply', copies: [], drops: drops[replica]! }, 'applied');
       this.#add({ dropped: drops[replica]!.length });
@@ -433,7 +433,7 @@ export class RangeRepair {
       ),
     );
     const forwarded = forwardCopies(partners, copiesAt);
-    await this.#each(async (partner, replica) => {
+    await this.#forEachPartner(async (partner, replica) => {
       const copies = copiesAt[replica]!;
       if (copies.length === 0) return;
       try {
@@ -451,7 +451,10 @@ export class RangeRepair {
     return records.length;
   }
 
-  /** A partner that refused values is not in sync. */
+  /**
+   * Fails the repair if a partner refused values for lack of space, because that partner is not in
+   * sync.
+   */
   #requireNoneFull(): void {
     const [refusal] = this.#full.values();
     if (refusal !== undefined) throw refusal;
@@ -462,7 +465,7 @@ export class RangeRepair {
   }
 
   /** A checkpoint that also reports progress, because a large slot takes many requests. */
-  #goOn(): void {
+  #checkAndReport(): void {
     this.#checkpoint();
     this.#parts.onDone?.(this.#tally);
   }
@@ -481,7 +484,9 @@ export class RangeRepair {
     );
   }
 
-  async #each(work: (partner: RepairPartner, replica: number) => Promise<void>): Promise<void> {
+  async #forEachPartner(
+    work: (partner: RepairPartner, replica: number) => Promise<void>,
+  ): Promise<void> {
     await Promise.all(this.#plan.partners.map(work));
   }
 }

@@ -26,7 +26,7 @@ export interface RecoveryParts extends ContextParts<'ownId' | 'clock' | 'events'
 export class Recovery {
   readonly #parts: RecoveryParts;
   #lossMs: number | undefined;
-  /** The ranges that are restored in every namespace. */
+  /** How many ranges are restored in every namespace, as last reported. */
   #back = 0;
 
   constructor(parts: RecoveryParts) {
@@ -80,14 +80,14 @@ export class Recovery {
     const left = shared.filter((group) => !this.#isBack(group));
     const partners = new Set(left.flatMap(({ owners }) => owners));
     const ranges = rangesOf(shared);
-    // A new namespace has no repair times yet, but it has lost nothing.
+    // Keep the count from falling: a new namespace has no repair times yet, but has lost nothing.
     this.#back = Math.min(ranges, Math.max(this.#back, ranges - rangesOf(left)));
     return {
       forMs: Math.max(0, this.#parts.clock.wallMs() - sinceMs),
       ranges,
       back: this.#back,
       awaited: [...partners].filter((nodeId) => this.#parts.liveness.stateOf(nodeId) === 'down'),
-      ...this.#alone(groups),
+      ...this.#countUnshared(groups),
       ...(this.#lossMs === undefined && { droppedFrame: true, alone: 0, aloneIn: [] }),
       ...(this.#parts.store.droppedFrames.isCopy && { copied: true }),
     };
@@ -116,7 +116,7 @@ export class Recovery {
     }
     await writeWithRetry(store, () => [{ type: 'del', key: LOSS_KEY }], clock);
     this.#lossMs = undefined;
-    const forGood = lostForGoodText(this.#alone(groups));
+    const forGood = lostForGoodText(this.#countUnshared(groups));
     const message =
       shared.length === 0
         ? 'the data this node lost cannot be recovered: no other node has a replica'
@@ -132,7 +132,7 @@ export class Recovery {
     return this.#lossMs ?? this.#parts.store.droppedFrames.atMs;
   }
 
-  #alone(groups: readonly RepairGroup[]): Pick<RecoveryReport, 'alone' | 'aloneIn'> {
+  #countUnshared(groups: readonly RepairGroup[]): Pick<RecoveryReport, 'alone' | 'aloneIn'> {
     const alone = groups.filter((group) => !isShared(group));
     const ids = new Set(alone.map(({ namespace }) => namespace));
     const namespaces = this.#parts.metadata.current()?.metadata.namespaces ?? [];

@@ -62,7 +62,10 @@ export function groupsLeft(
   return groups.flatMap((_, index) => (index >= next || failed.has(index) ? [index] : []));
 }
 
-/** Hashes a plan. A short one has the name that release 0.2.0 gives it, so that its job resumes. */
+/**
+ * Hashes a plan. A short plan gets the same hash as in release 0.2.0, so that a job started by that
+ * release resumes.
+ */
 function planName(groups: readonly RepairGroup[]): string {
   const text = canonicalJson(groups.length <= GROUPS_AT_ONCE ? groups : sumsOf(groups));
   const { hi, lo } = hash64(utf8Encode(text), PLAN_KEY);

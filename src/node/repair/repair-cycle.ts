@@ -62,7 +62,8 @@ export class RepairCycle {
    */
   report(): RepairReport {
     const { clock, times, hlc, cycleMs, recovery, metadata } = this.#parts;
-    // The age may be that of the previous ring for a moment, but a recovery must miss no range.
+    // Regrouping in the background may report the previous ring's age for a moment. A recovery must
+    // miss no range, so it regroups at once.
     if (recovery.isOver() && this.#known.length > 0) void inTurns(clock, this.#learnGroups());
     else allSteps(this.#learnGroups());
     const nowMs = hlc.ownMs();
@@ -121,7 +122,7 @@ export class RepairCycle {
     try {
       await this.#parts.times.recover();
       await inTurns(this.#parts.clock, this.#learnGroups());
-      await this.#recover();
+      await this.#advanceRecovery();
       await this.#beginTimes();
       const known = this.#known;
       next = await inBatches(this.#parts.clock, this.#turns.next(known));
@@ -217,7 +218,7 @@ export class RepairCycle {
       const { placementEpoch, namespaces } = view.metadata;
       // Comparing by identity works because epochs share an unchanged namespace list.
       if (this.#latest?.placementEpoch !== placementEpoch || this.#latest.namespaces !== namespaces)
-        this.#latest = { placementEpoch, namespaces, known: new Lazy(this.#progressIn(view)) };
+        this.#latest = { placementEpoch, namespaces, known: new Lazy(this.#buildProgress(view)) };
       const known = yield* this.#latest.known.steps();
       if (view !== this.#parts.metadata.current()) continue;
       this.#known = known;
@@ -225,8 +226,11 @@ export class RepairCycle {
     }
   }
 
-  /** In ring order, so that a recovery restores whole ranges instead of one namespace after another. */
-  *#progressIn(view: ClusterView): Steps<readonly RepairProgress[]> {
+  /**
+   * Lists this node's groups with their progress. They are in ring order, so that a recovery
+   * restores whole ranges instead of one namespace after another.
+   */
+  *#buildProgress(view: ClusterView): Steps<readonly RepairProgress[]> {
     const { ownId: owner, clock } = this.#parts;
     const before = new Map<string, RepairProgress>();
     yield* each(this.#known, (progress) => before.set(progress.key, progress));
@@ -239,7 +243,7 @@ export class RepairCycle {
     return known.sort((a, b) => (a.group.indexes?.[0] ?? 0) - (b.group.indexes?.[0] ?? 0));
   }
 
-  async #recover(): Promise<void> {
+  async #advanceRecovery(): Promise<void> {
     const { metadata, recovery } = this.#parts;
     if (metadata.current()?.metadata.opened === true)
       await recovery.settle(this.#known.map(({ group }) => group));

@@ -56,7 +56,10 @@ export class RepairJobStore {
     ]);
   }
 
-  /** A failure must not hide the intact jobs. The next startup tries again. */
+  /**
+   * Deletes corrupt jobs. A failure is only logged, so that it does not hide the intact jobs. The
+   * next startup tries again.
+   */
   async #discard(numbers: readonly number[]): Promise<void> {
     const { log } = this.#parts;
     for (const number of numbers) log.warn('deleting a corrupt repair job', { number });

@@ -75,7 +75,7 @@ export class RepairJob {
    */
   async begin(groups: readonly RepairGroup[], forgotten: readonly number[]): Promise<void> {
     this.#groups = groups;
-    const kept = this.#saver.now(forgotten);
+    const kept = this.#saver.saveNow(forgotten);
     const text = `repair ${this.id} of ${this.#progress.scope} started`;
     this.#spawn(
       kept.then(
@@ -92,7 +92,7 @@ export class RepairJob {
   /** Resumes after a restart, with the groups now in scope. @param plan may throw KvError */
   resume(plan: () => Promise<readonly RepairGroup[]>): void {
     // Persist the restart count first, so that a job that crashes the process cannot do so forever.
-    this.#spawn(this.#saver.tryNow().then(() => this.#run(() => this.#plan(plan))));
+    this.#spawn(this.#saver.trySave().then(() => this.#run(() => this.#plan(plan))));
   }
 
   /** Marks the job as interrupted instead of resuming it. */
@@ -110,7 +110,7 @@ export class RepairJob {
     this.#abort.abort();
     if (this.isRunning) this.#progress.end('cancelled');
     try {
-      await this.#saver.now();
+      await this.#saver.saveNow();
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       const message = `repair ${this.id} has stopped, but will resume after a restart: ${error.message}`;
@@ -164,7 +164,7 @@ export class RepairJob {
     }
     if (this.#isStopped()) return undefined;
     if (this.#groups.length === 0) return 'its scope matches no ranges after a restart';
-    this.#progress.planned(this.#groups);
+    this.#progress.resumeWith(this.#groups);
     const { counts, ranges } = this.#progress.record();
     const done = `${counts.done} of ${ranges} ranges are done`;
     this.#emitEvent(
@@ -201,7 +201,8 @@ export class RepairJob {
       groupWeights(joinedView(metadata), ownId, store.counts),
     );
     for (const index of left) {
-      // Groups without live owners fail without any I/O.
+      // Yield now and then: groups without live owners fail without any I/O, and would block the
+      // event loop.
       if ((index + 1) % GROUPS_PER_TURN === 0) await nextTurn(this.#parts.clock);
       if (this.#isStopped()) return;
       const group = this.#groups[index]!;
@@ -211,7 +212,7 @@ export class RepairJob {
       const outcome = this.#isGone(group) ? 'alone' : await this.#repair(group, at);
       if (outcome === undefined) return;
       this.#progress.recordGroup(group, index, outcome);
-      this.#saver.soon();
+      this.#saver.saveSoon();
     }
   }
 
@@ -224,8 +225,8 @@ export class RepairJob {
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
         if (this.#isStopped()) return undefined;
-        this.#progress.stuck(`${at}: ${error.message}`);
-        this.#saver.soon();
+        this.#progress.noteProblem(`${at}: ${error.message}`);
+        this.#saver.saveSoon();
         this.#parts.counters.failures.inc();
         // The owners are unlikely to return before the next attempt.
         if (error.code === 'KV_UNAVAILABLE') break;
@@ -255,7 +256,7 @@ export class RepairJob {
     this.#owners = group.owners;
     for (const nodeId of group.owners)
       if (!this.#parts.repairs.isAlive(nodeId))
-        this.#progress.lacks(this.#parts.peers.nameOf(nodeId));
+        this.#progress.noteAway(this.#parts.peers.nameOf(nodeId));
     try {
       return await this.#parts.repairs.run(group, {
         signal: this.#abort.signal,
@@ -264,12 +265,12 @@ export class RepairJob {
           this.#progress.stepTo(step);
         },
         onDone: (soFar) => {
-          this.#progress.moving(soFar);
-          this.#saver.soon();
+          this.#progress.noteMoves(soFar);
+          this.#saver.saveSoon();
         },
       });
     } finally {
-      this.#progress.tried();
+      this.#progress.endAttempt();
     }
   }
 
@@ -293,7 +294,7 @@ export class RepairJob {
       // Retry for a node that may only be starting. A full or failed disk would outlast the
       // retries.
       if (!isLast && refusal.code === 'KV_NOT_READY') throw refusal;
-      this.#progress.lacks(peers.nameOf(nodeId));
+      this.#progress.noteAway(peers.nameOf(nodeId));
     }
     counters.ranges.inc();
     return end;
@@ -306,7 +307,7 @@ export class RepairJob {
   async #end(blocker?: string): Promise<void> {
     const { counts } = this.#progress.record();
     // A shutdown does not finish the job, which resumes at the next start.
-    if (this.#isStopped()) this.#progress.rest();
+    if (this.#isStopped()) this.#progress.clearStep();
     else if (blocker !== undefined) this.#progress.interrupt(blocker);
     else this.#progress.end(counts.failed > 0 ? 'failed' : 'done');
     await this.#saver.end();

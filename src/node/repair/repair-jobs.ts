@@ -45,7 +45,7 @@ export class RepairJobs {
 
   /** Resumes the jobs that were unfinished before the restart. */
   resume(): void {
-    this.#ready().catch((error: unknown) => {
+    this.#loadOnce().catch((error: unknown) => {
       if (!(error instanceof KvError)) throw error;
       this.#parts.log.warn('could not read the stored repair jobs', { error });
     });
@@ -61,7 +61,7 @@ export class RepairJobs {
    * @throws KvError as `plan`, KV_OVERLOADED if too many are running, KV_STORE_FAILED
    */
   async start(scope: RepairScope): Promise<StartedRepair> {
-    await this.#ready();
+    await this.#loadOnce();
     const groups = await this.#planGroups(scope);
     const plan = await this.#planOf(groups);
     const running = [...this.#jobs.values()].filter(({ isRunning }) => isRunning);
@@ -79,7 +79,7 @@ export class RepairJobs {
 
   /** Lists all jobs, oldest first, or only the one with `id`. @throws KvError KV_STORE_FAILED */
   async list(id: string | undefined): Promise<readonly RepairJobView[]> {
-    await this.#ready();
+    await this.#loadOnce();
     const jobs = [...this.#jobs.values()];
     const listed = jobs.filter((job) => id === undefined || job.id === id);
     return await Promise.all(listed.map((job) => job.savedView()));
@@ -91,7 +91,7 @@ export class RepairJobs {
    * @throws KvError if the write fails
    */
   async cancel(id: string): Promise<readonly RepairJobView[]> {
-    await this.#ready();
+    await this.#loadOnce();
     await this.#jobs.get(id)?.cancel();
     return await this.list(id);
   }
@@ -100,7 +100,7 @@ export class RepairJobs {
    * Loads the stored jobs once.
    * @throws KvError KV_STORE_FAILED, after which the next call retries
    */
-  async #ready(): Promise<void> {
+  async #loadOnce(): Promise<void> {
     this.#recovered ??= this.#parts.tasks.track('repair job list', this.#recover());
     try {
       await this.#recovered;

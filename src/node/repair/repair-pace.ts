@@ -25,7 +25,7 @@ export function slownessOf(
 }
 
 /** The rate-limit state of one node, derived from its replies. */
-interface Tracked {
+interface NodeThrottle {
   bytesPerSecond: number;
   why: string;
   /** Moving average of the time to apply a batch; undefined before the first batch. */
@@ -41,7 +41,7 @@ interface Tracked {
 }
 
 const BOUNDS = PACE.repair;
-const FRESH: Tracked = {
+const FRESH: NodeThrottle = {
   bytesPerSecond: BOUNDS.max,
   why: '',
   typicalMs: undefined,
@@ -75,7 +75,7 @@ const UP_SHARE = 1 / 64;
  */
 export class RepairPace {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  readonly #nodes = new Map<NodeId, Tracked>();
+  readonly #nodes = new Map<NodeId, NodeThrottle>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
@@ -125,8 +125,8 @@ export class RepairPace {
         } catch (error) {
           if (!(error instanceof KvError)) throw error;
           const isRefused = error.code === 'KV_OVERLOADED';
-          if (isRefused) this.#slow(nodeId, 'is overloaded');
-          else if (error.code === 'KV_READ_TIMEOUT') this.#slow(nodeId, 'is timing out');
+          if (isRefused) this.#slowDown(nodeId, 'is overloaded');
+          else if (error.code === 'KV_READ_TIMEOUT') this.#slowDown(nodeId, 'is timing out');
           const isLast = delayMs > REPAIR_LIMITS.refusedMaxMs || request.kind === 'complete';
           if (!isRefused || isLast) throw error;
           await wait(delayMs);
@@ -149,13 +149,13 @@ export class RepairPace {
     const why = state === 'none' ? '' : slowness;
     const min = rateUnder(pressure, BOUNDS.min);
     const delaysClients = state === 'late' && pressure > 0 && tracked.bytesPerSecond >= min;
-    if (why !== '') this.#slow(nodeId, why);
-    else if (delaysClients) this.#slow(nodeId, 'keeps clients waiting', min);
+    if (why !== '') this.#slowDown(nodeId, why);
+    else if (delaysClients) this.#slowDown(nodeId, 'keeps clients waiting', min);
     else this.#speedUp(tracked, pressure);
   }
 
   /** Lowers the rate as pressure rises, because finding the limit from above would delay clients. */
-  #startSlowly(tracked: Tracked, pressure: number): void {
+  #startSlowly(tracked: NodeThrottle, pressure: number): void {
     const nowMs = this.#clock.monotonicMs();
     // Intermittent clients must not reset the rate each time they return.
     const peak = nowMs - tracked.pressedMs > KNOWN_MS ? 0 : tracked.peakPressure;
@@ -169,7 +169,7 @@ export class RepairPace {
     tracked.why = 'serves clients';
   }
 
-  #slownessOf(tracked: Tracked, { queuedBytes }: AppliedReply, tookMs: number): string {
+  #slownessOf(tracked: NodeThrottle, { queuedBytes }: AppliedReply, tookMs: number): string {
     const typicalMs = tracked.typicalMs ?? tookMs;
     tracked.typicalMs =
       typicalMs + (tookMs - typicalMs) * (tookMs < typicalMs ? DOWN_SHARE : UP_SHARE);
@@ -179,7 +179,7 @@ export class RepairPace {
     return isSlow ? 'writes more slowly than usual' : '';
   }
 
-  #speedUp(tracked: Tracked, pressure: number): void {
+  #speedUp(tracked: NodeThrottle, pressure: number): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - tracked.changedMs < REPAIR_LIMITS.paceMs) return;
     tracked.changedMs = nowMs;
@@ -189,7 +189,7 @@ export class RepairPace {
     if (tracked.bytesPerSecond === BOUNDS.max) tracked.why = '';
   }
 
-  #slow(nodeId: NodeId, why: string, min: number = BOUNDS.min): void {
+  #slowDown(nodeId: NodeId, why: string, min: number = BOUNDS.min): void {
     const tracked = this.#of(nodeId);
     const nowMs = this.#clock.monotonicMs();
     tracked.lastReplyMs = nowMs;
@@ -202,7 +202,7 @@ export class RepairPace {
     tracked.why = why;
   }
 
-  #of(nodeId: NodeId): Tracked {
+  #of(nodeId: NodeId): NodeThrottle {
     const known = this.#nodes.get(nodeId);
     const isKnown = this.#clock.monotonicMs() - (known?.lastReplyMs ?? -Infinity) <= KNOWN_MS;
     if (known !== undefined && isKnown) return known;

@@ -99,7 +99,7 @@ export class RepairReplica {
         if (isMoving) return { kind: 'settled', dropped: 0, until: undefined };
         return { kind: 'settled', ...(await this.#settle(namespace, body)) };
       case 'hashes':
-        return await this.#hashes(namespace, body);
+        return await this.#hashPieces(namespace, body);
       case 'sums':
         return { kind: 'sums', slots: await this.#reader.sums(scope, body) };
       case 'spans':
@@ -198,7 +198,7 @@ export class RepairReplica {
     return { kind: 'mended', boot, ...requestRepair(namespace, runs, sinceMs) };
   }
 
-  async #hashes(
+  async #hashPieces(
     namespace: number,
     { runs, pieces }: { readonly runs: readonly LeafRun[]; readonly pieces: number },
   ): Promise<RepairReply> {
@@ -223,7 +223,9 @@ export class RepairReplica {
   ): Promise<void> {
     const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs;
     await Promise.all([
-      ...copies.map((copy) => this.#take(copy, deadlineMs, isMoving && this.#isOldOwner(copy))),
+      ...copies.map((copy) =>
+        this.#applyCopy(copy, deadlineMs, isMoving && this.#isOldOwner(copy)),
+      ),
       ...drops.map((drop) => this.#drop(drop, deadlineMs)),
     ]);
   }
@@ -236,7 +238,11 @@ export class RepairReplica {
     return found !== undefined && view?.ownersOf(found, token).old.includes(ownId) === true;
   }
 
-  async #take({ dataKey, record }: SentCopy, deadlineMs: number, isMoving: boolean): Promise<void> {
+  async #applyCopy(
+    { dataKey, record }: SentCopy,
+    deadlineMs: number,
+    isMoving: boolean,
+  ): Promise<void> {
     const { store, hlc } = this.#parts;
     const parts = decodeDataKey(dataKey);
     // The store has not verified the record yet. At worst, a corrupt version resets a watermark
@@ -289,7 +295,7 @@ export class RepairReplica {
     const { store, times, hlc } = this.#parts;
     if (boot !== this.#parts.boot)
       throw new KvError('KV_EPOCH_CHANGED', 'this node restarted during the repair');
-    const heldMs = Math.min(watermarkMs, this.#oldMs());
+    const heldMs = Math.min(watermarkMs, this.#maxWatermarkMs());
     if (heldMs > 0) await store.watermarks.raise(namespace, runs, heldMs);
     // The driver sends an age, so the stored time depends only on the local clock.
     await times.note(namespace, runs, Math.floor(hlc.ownMs() - agoMs));
@@ -300,7 +306,7 @@ export class RepairReplica {
    * Returns the highest watermark that the local clock allows, whatever the driver requests.
    * Returns 0 until the clock is compared with a peer's.
    */
-  #oldMs(): number {
+  #maxWatermarkMs(): number {
     const { hlc, metadata } = this.#parts;
     const settings = metadata.current()?.metadata.settings;
     if (settings === undefined || !hlc.isCompared()) return 0;

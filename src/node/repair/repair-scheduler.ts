@@ -51,11 +51,11 @@ export class RepairScheduler {
       const mine = ready.filter((progress) => this.#isMine(progress));
       wanted.push(...ready.filter((progress) => this.#isWanted(progress)));
       outdated.push(...mine.filter((progress) => this.#isUrgent(progress)));
-      const oldest = nowMs < this.#nextTurnMs ? undefined : this.#regular(mine);
+      const oldest = nowMs < this.#nextTurnMs ? undefined : this.#pickRegular(mine);
       if (oldest !== undefined) due.push(oldest);
     }
     const urgent = [...wanted, ...outdated];
-    const regular = this.#regular(due);
+    const regular = this.#pickRegular(due);
     if (regular !== undefined) {
       this.#nextTurnMs = nowMs + this.#parts.cycleMs / known.length;
       return regular;
@@ -74,7 +74,7 @@ export class RepairScheduler {
    * Picks the least recently attempted group that is due. A failed group stays due but goes behind
    * the others.
    */
-  #regular(mine: readonly RepairProgress[]): RepairProgress | undefined {
+  #pickRegular(mine: readonly RepairProgress[]): RepairProgress | undefined {
     const { clock, cycleMs } = this.#parts;
     const nowMs = clock.monotonicMs();
     const ages = mine.map((progress) => ({ progress, doneMs: this.#doneMs(progress) }));
@@ -105,12 +105,14 @@ export class RepairScheduler {
     return driverOf(group, (nodeId) => this.#isAlive(nodeId)) === this.#parts.ownId;
   }
 
+  /** Whether all owners are up, and a repair was requested that no full repair has served yet. */
   #isWanted({ group, wantedMs, wholeMs }: RepairProgress): boolean {
     return (
       wantedMs >= 0 && wantedMs >= wholeMs && group.owners.every((nodeId) => this.#isAlive(nodeId))
     );
   }
 
+  /** Whether all owners are up, and one has restarted or been away since the last full repair. */
   #isUrgent(progress: RepairProgress): boolean {
     const nowMs = this.#parts.clock.monotonicMs();
     const { group, repairedMs, boots } = progress;

@@ -8,8 +8,8 @@ import type { RepairGroup } from './repair-groups.js';
 export type GroupWeight = (group: RepairGroup) => number;
 
 /**
- * Weighs groups by this node's part of each namespace. One that it does not store counts like the
- * largest.
+ * Estimates a group's bytes from this node's bytes per range in the same namespace. A namespace
+ * that this node does not store counts like its largest.
  */
 export function groupWeights(
   view: ClusterView,

@@ -16,8 +16,8 @@ export function resumedRepair(record: RepairJobRecord, atMs: number): RepairJobR
 
 /**
  * Applies a new plan to a resumed job. The job keeps its progress if the ranges and owners are
- * unchanged, and otherwise starts over. Failed groups are retried. `done` stays until the job has
- * caught up with it.
+ * unchanged, and otherwise starts over. Failed groups are retried. The share shown as `done` never
+ * falls: it stands still until the job has caught up with it.
  */
 export function plannedRepair(
   record: RepairJobRecord,

@@ -41,8 +41,8 @@ type RequestOf<K extends RepairRequestBody['kind']> = Extract<
 /** A page is assumed to hold records of at least this size, with their keys. */
 const SMALL_RECORD_BYTES = 128;
 /**
- * How far the storage may read beyond a page. It omits records that are removed during the scan. If
- * more are, the copy ends early and the repair supplies the rest.
+ * How many records a scan may read beyond a page, to make up for those that are removed while it
+ * runs. If more are removed, the copy ends early and the repair supplies the rest.
  */
 const SPARE_RECORDS = 16;
 
@@ -62,7 +62,7 @@ export interface ReadScope {
 }
 
 /** A listing in progress. */
-interface Listing {
+interface OpenListing {
   readonly copies: ListedCopy[];
   readonly unreadable: Uint8Array[];
   last: Uint8Array | undefined;
@@ -152,7 +152,7 @@ export class SlotReader {
     const { hashTree, store } = this.#parts;
     const { namespace, deadlineMs } = scope;
     const { slot, parts } = request;
-    const listing: Listing = { copies: [], unreadable: [], last: undefined, keyBytes: 0 };
+    const listing: OpenListing = { copies: [], unreadable: [], last: undefined, keyBytes: 0 };
     const { gte: first, lt } = boundsOf(namespace, request);
     let gte = first;
     let until: Uint8Array | undefined;
@@ -237,10 +237,10 @@ export class SlotReader {
     return { copies, until: undefined };
   }
 
-  async #add(listing: Listing, head: HashedHead, deadlineMs: number): Promise<void> {
+  async #add(listing: OpenListing, head: HashedHead, deadlineMs: number): Promise<void> {
     const { key } = head;
     const record = this.#parts.store.corruptRecords.isSuspect(key)
-      ? await this.#withValue(head, deadlineMs)
+      ? await this.#checkValue(head, deadlineMs)
       : head.record;
     listing.last = key;
     listing.keyBytes += key.length;
@@ -251,8 +251,11 @@ export class SlotReader {
     }
   }
 
-  /** An intact head does not show that its value is corrupt. */
-  async #withValue({ key, record }: HashedHead, deadlineMs: number): Promise<DecodedHead> {
+  /**
+   * Reads the value of a suspect record, because an intact head does not show that the value is
+   * corrupt.
+   */
+  async #checkValue({ key, record }: HashedHead, deadlineMs: number): Promise<DecodedHead> {
     if (typeof record === 'string') return record;
     return await this.#parts.hashTree.readLimit.read(deadlineMs, async (cost) => {
       cost.bytes += record.encodedBytes;
@@ -286,7 +289,7 @@ export class SlotReader {
   }
 }
 
-function isFull({ copies, unreadable, keyBytes }: Listing): boolean {
+function isFull({ copies, unreadable, keyBytes }: OpenListing): boolean {
   const { listKeys, batchBytes } = REPAIR_LIMITS;
   return copies.length + unreadable.length >= listKeys || keyBytes >= batchBytes;
 }

@@ -56,7 +56,7 @@ export class StreamPace {
   constructor(parts: StreamPaceParts) {
     const { ownId, limit, isJoining } = parts;
     this.#parts = parts;
-    this.#own = this.#pacer(() => {
+    this.#own = this.#newPacer(() => {
       const min = isJoining() ? PACE.stream.joinerMin : PACE.stream.receiverMin;
       const max = Math.max(limit(), LIMITS.planBytesPerSecond);
       return Math.min(limit(), this.#rateOf(ownId, { min, max }));
@@ -71,8 +71,8 @@ export class StreamPace {
   ): GroupPace {
     const { pace, clients } = this.#parts;
     const share = (): number => (pace.slowest(owners)?.bytesPerSecond ?? 0) / PACE.repair.max;
-    const single = this.#pacer(() => max.rate * share());
-    const bulk = this.#pacer(() => max.bulkRate() * share());
+    const single = this.#newPacer(() => max.rate * share());
+    const bulk = this.#newPacer(() => max.bulkRate() * share());
     const isBusy = (): boolean => pace.isAnyBusy(owners) || (clients?.()?.pressure ?? 0) > 0;
     // Small pages would starve a repair between data centres.
     const fetchBytes = (): number =>
@@ -90,14 +90,17 @@ export class StreamPace {
   of(partners: readonly NodeId[], abort: Abort): GroupPace {
     const { ownId, pace } = this.#parts;
     const pass = async (bytes: number, nodeIds: readonly NodeId[]): Promise<void> => {
-      const peers = nodeIds.filter((nodeId) => nodeId !== ownId).map((one) => this.#peer(one));
+      const peers = nodeIds.filter((nodeId) => nodeId !== ownId).map((one) => this.#pacerOf(one));
       await passAll([this.#own, ...peers], bytes, abort);
     };
     // Outside a bulk copy, any partner may be the source.
     const passSlowest = (bytes: number): Promise<void> =>
       pass(bytes, [pace.slowest(partners.filter((one) => one !== ownId))?.nodeId ?? ownId]);
     const pageBytes = (partnerIndex = 0): number =>
-      pageOf(this.#peer(partners[partnerIndex]!), this.#own.rate() / PACE.pages.receiverPerSecond);
+      pageOf(
+        this.#pacerOf(partners[partnerIndex]!),
+        this.#own.rate() / PACE.pages.receiverPerSecond,
+      );
     return {
       pageBytes,
       fetchBytes: pageBytes,
@@ -107,7 +110,7 @@ export class StreamPace {
         Math.ceil(PACE.recordBytes.stream * Math.min(1, 2 * this.#yieldOf(partners))),
       sources: {
         delayMs: (partnerIndex) =>
-          this.#peer(partners[partnerIndex]!).delayMs(REPAIR_LIMITS.batchBytes),
+          this.#pacerOf(partners[partnerIndex]!).delayMs(REPAIR_LIMITS.batchBytes),
         pageBytes,
         pass: (bytes, from, to) =>
           pass(
@@ -119,7 +122,7 @@ export class StreamPace {
   }
 
   /** Wraps a partner so that all streams together keep few batches in flight to it. */
-  queued(nodeId: NodeId, partner: RepairPartner): RepairPartner {
+  queueWrites(nodeId: NodeId, partner: RepairPartner): RepairPartner {
     const turns = this.#writes.get(nodeId) ?? new Semaphore(REPAIR_LIMITS.streamWrites);
     this.#writes.set(nodeId, turns);
     const call = (request: RepairRequestBody): Promise<RepairReply> =>
@@ -129,19 +132,26 @@ export class StreamPace {
     return { ...partner, call };
   }
 
-  /** These rates follow the nodes' replies, which already allow for their clients. */
-  #pacer(rate: () => number): Pacer {
+  /**
+   * Creates a pacer that does not yield to clients itself. Its rate follows the nodes' replies,
+   * which already allow for their clients.
+   */
+  #newPacer(rate: () => number): Pacer {
     const { clock } = this.#parts;
     return new Pacer({ clock }, () => ({ bytesPerSecond: rate(), burstMs: PACE.stream.burstMs }));
   }
 
-  #peer(nodeId: NodeId): Pacer {
-    const known = this.#peers.get(nodeId) ?? this.#pacer(() => this.#rateOf(nodeId, PACE.stream));
+  #pacerOf(nodeId: NodeId): Pacer {
+    const known =
+      this.#peers.get(nodeId) ?? this.#newPacer(() => this.#rateOf(nodeId, PACE.stream));
     this.#peers.set(nodeId, known);
     return known;
   }
 
-  /** Squared, so that a node that has just begun to recover is not flooded. */
+  /**
+   * Returns a node's rate between `min` and `max`. It rises with the square of the node's headroom,
+   * so that a node that has just begun to recover is not flooded.
+   */
   #rateOf(nodeId: NodeId, { min, max }: { readonly min: number; readonly max: number }): number {
     const level = 1 - this.#yieldOf([nodeId]);
     return min + (max - min) * level * level;

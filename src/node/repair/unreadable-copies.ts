@@ -1,7 +1,7 @@
 import type { ReplicaList } from '../../core/repair/compare-copies.js';
 import type { SlotDifference } from './slot-comparison.js';
 
-interface Noted {
+interface UnreadableSlot {
   readonly of: SlotDifference;
   /** Number of unreadable records, by partner index. */
   readonly copies: readonly number[];
@@ -9,7 +9,7 @@ interface Noted {
 
 /** Tracks the records that each partner could not read in the latest listing of each slot. */
 export class UnreadableCopies {
-  readonly #slots = new Map<number, Noted>();
+  readonly #slots = new Map<number, UnreadableSlot>();
 
   /** Records one page of a slot's listings from all partners. */
   note(of: SlotDifference, lists: readonly Pick<ReplicaList, 'unreadable'>[]): void {

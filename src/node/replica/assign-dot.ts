@@ -67,7 +67,8 @@ export function assignDot(
     nextDot: () => store.siblings.dotOf(hlc.issue(), token),
   });
   const query = { namespace, token, key, deadlineMs };
-  // Unlike the writer, a read checks that a damaged index is not hiding the record.
+  // Read the head first. Unlike the store's writer, a read checks that a damaged index is not
+  // hiding the record.
   store.readHead(query, (head) => {
     if (head.kind !== 'found' && head.kind !== 'missing') {
       done(head);

@@ -54,7 +54,7 @@ export interface ReplicaParts extends ContextParts<'ownId' | 'clock' | 'metadata
   readonly nowMs?: (() => number | undefined) | undefined;
   /** Whether this node lost data in a key's slot, and has not recovered it. */
   readonly hasLostKey?: ((namespace: number, token: number) => boolean) | undefined;
-  /** Whether it has, and another owner is alive. */
+  /** Whether this node lost data in a key's slot, and another owner is alive to serve it. */
   readonly isReadElsewhere?: ((namespace: number, token: number) => boolean) | undefined;
 }
 
@@ -68,7 +68,7 @@ const SET_REFUSED: DataReply = {
 type Done = (reply: DataReply) => void;
 
 /** An admitted request's cluster view, token and deadline. */
-interface Admitted {
+interface AdmittedRequest {
   readonly view: ClusterView;
   readonly token: number;
   readonly deadlineMs: number;
@@ -116,7 +116,7 @@ export class Replica implements ReplicaService {
       return;
     }
     if (request.kind === 'serial') {
-      this.#serial(request, deadlineMs, done);
+      this.#serveSerial(request, deadlineMs, done);
       return;
     }
     const token = tokenOf(request.key);
@@ -127,7 +127,7 @@ export class Replica implements ReplicaService {
     this.#serve(request, { view, token, deadlineMs }, done);
   }
 
-  #serial(request: SerialRequest, deadlineMs: number, done: Done): void {
+  #serveSerial(request: SerialRequest, deadlineMs: number, done: Done): void {
     const { serial } = this.#parts;
     if (request.key.length > 0) this.#served += 1;
     if (serial !== undefined) serial(request, deadlineMs, done);
@@ -164,7 +164,11 @@ export class Replica implements ReplicaService {
     return view.ownersOf(namespace, token).write.includes(this.#parts.ownId);
   }
 
-  #serve(request: Exclude<DataRequest, SerialRequest>, admitted: Admitted, done: Done): void {
+  #serve(
+    request: Exclude<DataRequest, SerialRequest>,
+    admitted: AdmittedRequest,
+    done: Done,
+  ): void {
     if (request.kind !== 'write' || request.background !== true) this.#served += 1;
     switch (request.kind) {
       case 'write':
@@ -181,21 +185,22 @@ export class Replica implements ReplicaService {
     }
   }
 
-  #write(request: WriteRequest, { view, token, deadlineMs }: Admitted, done: Done): void {
+  #write(request: WriteRequest, { view, token, deadlineMs }: AdmittedRequest, done: Done): void {
     const refusal = refusalOf(request, view);
     if (refusal !== undefined) {
       done(failure(refusal));
       return;
     }
-    const forgotten = this.#forgottenBy(request, view);
+    const forgotten = this.#supersedeIfTooOld(request, view);
     if (forgotten !== undefined) {
-      done(this.#refused({ kind: 'superseded', version: forgotten }));
+      done(this.#toRefusal({ kind: 'superseded', version: forgotten }));
       return;
     }
     const { namespace, key, record, repair, reportsNew } = request;
     const priority = request.background === true ? 'background' : 'live';
     if (priority === 'live') this.#countBytes(record);
-    // Only a client's write needs to be the newest, and sibling sets merge.
+    // A replica that lost data cannot show that it had no newer version, and says so in its reply.
+    // That matters only for a client's write of a plain record: sibling sets merge.
     const isRecovering =
       this.#parts.hasLostKey?.(namespace, token) === true &&
       !(repair || priority === 'background' || isSetRecord({ header: record }));
@@ -203,22 +208,23 @@ export class Replica implements ReplicaService {
       { namespace, token, key, record, repair, reportsNew, priority, deadlineMs },
       (outcome) => {
         if (priority === 'background' && !repair) this.#noteHint(outcome, namespace);
-        const moved = this.#movedSince(view);
+        const moved = this.#fenceIfMoved(view);
         if (moved !== undefined) done(moved);
         else if (outcome.kind === 'superseded' && isSetRecord({ header: record }))
           done(SET_REFUSED);
         else
           done(
             outcome.kind === 'written'
-              ? this.#written(record, outcome.isNew, isRecovering)
-              : this.#refused(outcome),
+              ? this.#confirmWrite(record, outcome.isNew, isRecovering)
+              : this.#toRefusal(outcome),
           );
       },
     );
   }
 
   #noteHint({ kind }: ApplyOutcome, namespace: number): void {
-    // The read repairs of serial mode look the same, and never end under load.
+    // Repairs wait while hints arrive. The read repairs of serial mode look like hints and never
+    // end under load, so they do not count.
     if (this.#namespaces?.byId.get(namespace)?.mode === 'serial') return;
     if (kind === 'written' || kind === 'superseded')
       this.#hintReceivedMs = this.#parts.clock.monotonicMs();
@@ -228,11 +234,11 @@ export class Replica implements ReplicaService {
     this.#served += Math.floor(length / LIMITS.clientRequestBytes);
   }
 
-  #assign(request: AssignRequest, admitted: Admitted, done: Done): void {
+  #assign(request: AssignRequest, admitted: AdmittedRequest, done: Done): void {
     assignDot(this.#parts, { request, ...admitted }, (outcome) => {
-      const moved = this.#movedSince(admitted.view);
+      const moved = this.#fenceIfMoved(admitted.view);
       if (moved !== undefined) done(moved);
-      else if (outcome.kind !== 'assigned') done(this.#refused(outcome));
+      else if (outcome.kind !== 'assigned') done(this.#toRefusal(outcome));
       else done({ kind: 'value', record: outcome.record.encoded, stamp: this.#parts.hlc.read() });
     });
   }
@@ -243,13 +249,17 @@ export class Replica implements ReplicaService {
    * Once this node applies a rebalance step, it confirms and serves nothing planned earlier. A
    * transfer from this node therefore includes every write it confirmed under older plans.
    */
-  #movedSince(view: ClusterView): DataReply | undefined {
+  #fenceIfMoved(view: ClusterView): DataReply | undefined {
     const now = this.#parts.metadata.current()?.metadata;
     if (now === undefined || now.placementEpoch <= view.metadata.epoch) return undefined;
     return { kind: 'fenced', epoch: now.epoch };
   }
 
-  #discard({ namespace, key }: DiscardRequest, { token, deadlineMs }: Admitted, done: Done): void {
+  #discard(
+    { namespace, key }: DiscardRequest,
+    { token, deadlineMs }: AdmittedRequest,
+    done: Done,
+  ): void {
     const change = {
       namespace,
       token,
@@ -260,7 +270,7 @@ export class Replica implements ReplicaService {
     } as const;
     this.#parts.store.swap(change, (outcome) => {
       const isDone = outcome.kind === 'written';
-      done(isDone ? { kind: 'written', stamp: this.#parts.hlc.read() } : this.#refused(outcome));
+      done(isDone ? { kind: 'written', stamp: this.#parts.hlc.read() } : this.#toRefusal(outcome));
     });
   }
 
@@ -273,7 +283,7 @@ export class Replica implements ReplicaService {
    * above the returned version, which is too recent to be purged soon, yet in the past for every
    * clock within the skew limit.
    */
-  #forgottenBy(
+  #supersedeIfTooOld(
     { record, repair, background }: WriteRequest,
     view: ClusterView,
   ): Version | undefined {
@@ -288,7 +298,7 @@ export class Replica implements ReplicaService {
    * Confirms a durable write. The clock merges the timestamp only now, after the store has verified
    * the record.
    */
-  #written(record: Uint8Array, isNew: true | undefined, isRecovering: boolean): DataReply {
+  #confirmWrite(record: Uint8Array, isNew: true | undefined, isRecovering: boolean): DataReply {
     const { hlc } = this.#parts;
     hlc.observe(versionOfRecord(record));
     const stamp = hlc.read();
@@ -297,7 +307,7 @@ export class Replica implements ReplicaService {
   }
 
   /** Builds the reply for a change that was not applied. */
-  #refused(outcome: Exclude<ApplyOutcome, { readonly kind: 'written' }>): DataReply {
+  #toRefusal(outcome: Exclude<ApplyOutcome, { readonly kind: 'written' }>): DataReply {
     const { hlc } = this.#parts;
     switch (outcome.kind) {
       case 'superseded':
@@ -312,7 +322,7 @@ export class Replica implements ReplicaService {
     }
   }
 
-  #read(request: ReadRequest, admitted: Admitted, done: Done): void {
+  #read(request: ReadRequest, admitted: AdmittedRequest, done: Done): void {
     const { hlc, expiry, store } = this.#parts;
     const { view, token, deadlineMs } = admitted;
     hlc.observe(request.stamp);
@@ -328,7 +338,8 @@ export class Replica implements ReplicaService {
       return;
     }
     const { namespace, key } = request;
-    // The coordinator of a quorum may reach owners that this node takes for down.
+    // A replica that lost the key never counts towards a quorum, whose coordinator may reach owners
+    // that this node takes for down. It answers a single-replica read if no other owner is alive.
     const refuses = request.needsOne ? this.#parts.isReadElsewhere : this.#parts.hasLostKey;
     if (refuses?.(namespace, token) === true) {
       const message = 'this node lost data in this range and has not recovered it yet';
@@ -339,11 +350,11 @@ export class Replica implements ReplicaService {
     // The index holds a large value's head, so only the whole record shows damage to the value.
     if (request.mode === 'value' || request.skipsCache === true)
       store.read(query, (outcome) => {
-        done(this.#movedSince(view) ?? this.#toReply(request, outcome));
+        done(this.#fenceIfMoved(view) ?? this.#toReply(request, outcome));
       });
     else
       store.readHead(query, (outcome) => {
-        done(this.#movedSince(view) ?? this.#toReply(request, outcome));
+        done(this.#fenceIfMoved(view) ?? this.#toReply(request, outcome));
       });
   }
 

@@ -28,7 +28,10 @@ export type WriteForwarderParts = ContextParts<
  */
 export class WriteForwarder {
   readonly #parts: WriteForwarderParts;
-  /** Apart from the node's budget, so that a silent replica cannot overload this node. */
+  /**
+   * Bounds the forwarded writes. It is separate from the node's budget, so that a silent replica
+   * cannot overload this node.
+   */
   readonly #budget = new ByteBudget(LIMITS.forwardQueueBytes);
   readonly #budgets = new WeakMap<PeerLink, ByteBudget>();
   readonly #forwarded: Counter;
@@ -74,8 +77,8 @@ export class WriteForwarder {
     this.#forwarded.inc();
     link.data(request, remainingMs, (reply) => {
       budget.release(sizeBytes);
-      // The coordinator has not checked another boot for a rolled-back disk, and would credit its
-      // store sequence to the boot that it knows.
+      // Pass on no reply from a boot that the coordinator does not know. It has not checked that
+      // boot for a rolled-back disk, and would credit the store sequence to the boot that it knows.
       const isKnown = reply.kind === 'failed' || link.remote()?.boot === target.boot;
       done(isKnown ? reply : this.#failure('KV_UNREACHABLE', target, 'it has restarted'));
     });

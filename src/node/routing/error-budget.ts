@@ -17,7 +17,10 @@ const RETRIED: ReadonlySet<ErrorCode> = new Set([
 const SLOW_MS = LIMITS.requestMs / 2;
 /** A call with the default deadline outlasts an outage of this length. */
 const BRIEF_MS = LIMITS.clientTotalMs - SLOW_MS;
-/** Longer than any backoff, so no call is still retrying. */
+/**
+ * A gap without failures that ends an outage. It is longer than any backoff, so no call is still
+ * retrying.
+ */
 const QUIET_MS = 2_000;
 
 /** Tells the failed attempts that a retry hides from those that probably fail their call. */

@@ -51,7 +51,7 @@ export class Recipient {
   onReply(reply: DataReply, via: NodeId | undefined): void {
     const done = this.#done;
     this.#copies -= 1;
-    if (this.#copies > 0 && mayBeOfPath(reply)) {
+    if (this.#copies > 0 && mayBePathFailure(reply)) {
       this.#mayHaveApplied ||= !isRefusal(reply);
       return;
     }
@@ -69,7 +69,7 @@ const REPLICA_CODES: ReadonlySet<string> = new Set([
   'KV_VALUE_TOO_LARGE',
 ]);
 
-function mayBeOfPath(reply: DataReply): boolean {
+function mayBePathFailure(reply: DataReply): boolean {
   return reply.kind === 'failed' && !REPLICA_CODES.has(reply.code);
 }
 
@@ -180,7 +180,7 @@ class ForwardedWrite implements Timed {
     if (place >= 0) {
       this.#awaited.splice(place, 1);
       if (this.#awaited.length === 0) parts.timers.cancel(this.#timer);
-      if (!mayBeOfPath(reply)) parts.counters.savedBytes.inc(this.#bytes);
+      if (!mayBePathFailure(reply)) parts.counters.savedBytes.inc(this.#bytes);
       else if (!recipient.isSettled && parts.clock.monotonicMs() < deadlineMs)
         this.#resendSoon(recipient);
     }
@@ -220,7 +220,11 @@ class ForwardedWrite implements Timed {
     if (atMs < this.#write.deadlineMs) this.#write.parts.timers.set(this.#timer, atMs);
   }
 
-  /** A copy over the link costs more than a hedge, so it always waits for two round trips. */
+  /**
+   * Returns how long the forwarder may take before it counts as slow, and before the write is sent
+   * again. Another copy over the link costs more than a hedge, so both are at least two round
+   * trips.
+   */
   #limitsFor(recipients: readonly Recipient[]): { slowMs: number; silentMs: number } {
     const { parts, request, deadlineMs } = this.#write;
     let roundTripMs = Infinity;

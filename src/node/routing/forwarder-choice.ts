@@ -41,7 +41,7 @@ export class ForwarderHistory {
   }
 }
 
-/** They are cumulative. */
+/** What counts against a node as a forwarder. The penalties add up, and the lowest sum wins. */
 const PENALTY = { incomplete: 1, slow: 2, late: 2, suspect: 8 };
 
 /** Chooses the replica that forwards a write in its data centre. */

@@ -29,7 +29,7 @@ export interface Waiter {
 export interface Lateness {
   /** The replicas to stop relying on. */
   readonly late: readonly number[];
-  /** Whether the budget paid for that. */
+  /** Whether giving up on the late replicas cost a token of the hedge budget. */
   readonly isHedge: boolean;
   /** When to evaluate the other replicas, in monotonic time. */
   readonly nextMs: number;
@@ -62,7 +62,8 @@ export class Hedging {
 
   /**
    * Marks the replicas that are late, and decides whether to stop relying on them. That costs a
-   * token, unless one of them is silent while its peers are quick, which is no overload.
+   * token, so that hedges cannot multiply an overload. It is free if a late replica is silent while
+   * its peers are quick, which is no overload.
    */
   evaluate(
     { plan, sentAtMs }: SendTimes,
@@ -114,7 +115,7 @@ export class Hedging {
   }
 
   /** Counts a hedge that let its operation continue before the late replica replied. */
-  won(): void {
+  countWin(): void {
     this.#counters.won.inc();
   }
 

@@ -44,7 +44,7 @@ export interface OperationContext {
 }
 
 /** A reply and its monotonic arrival time. */
-export interface Replied {
+export interface TimedReply {
   readonly reply: DataReply;
   readonly atMs: number;
   /** The write was sent twice, and the copy without a reply may have applied. */
@@ -56,7 +56,7 @@ export interface AttemptProgress {
   readonly plan: ReplicaPlan;
   readonly alive: readonly boolean[];
   readonly sentAtMs: readonly (number | undefined)[];
-  readonly replies: readonly (Replied | undefined)[];
+  readonly replies: readonly (TimedReply | undefined)[];
 }
 
 /** Returns each replica's outcome in an attempt, for error messages. */

@@ -100,7 +100,7 @@ export class OperationTimers {
     const nowMs = this.#clock.monotonicMs();
     const now = this.#tickOf(nowMs);
     const lostMs = nowMs - tick * this.#stepMs;
-    // Only once in a row, or a busy node would never fire a timer.
+    // Give the grace only once in a row, or a busy node would never fire a timer.
     this.#wasStalled = lostMs > STALLED_MS && !this.#wasStalled && this.#size > 0;
     if (this.#wasStalled) this.#arm(Math.ceil((nowMs + Math.min(lostMs, GRACE_MS)) / this.#stepMs));
     else if (this.#size === 0 || this.#clock.afterReads === undefined) this.#run(now);

@@ -19,7 +19,7 @@ interface SentRequest {
 }
 
 /** What this node has seen of one member. */
-interface Observed extends Readonly<Record<RequestKind, ReplicaReplyTimes>> {
+interface ObservedMember extends Readonly<Record<RequestKind, ReplicaReplyTimes>> {
   readonly dc: string;
   /** Since when it has been silent with requests pending, in monotonic time, or Infinity. */
   silentSinceMs: number;
@@ -42,7 +42,7 @@ export class ReplicaMonitor {
   readonly #clock: Clock;
   readonly #metadata: Pick<MetadataService, 'current'>;
   #members: readonly Member[] | undefined;
-  #observed = new Map<NodeId, Observed>();
+  #observed = new Map<NodeId, ObservedMember>();
   #delays = new Map<string, Delays>();
   /** The moving average of the sizes of the records read. */
   #recordBytes = 0;
@@ -113,7 +113,7 @@ export class ReplicaMonitor {
 
   markLate(nodeId: NodeId, kind: RequestKind): void {
     const observed = this.#of(nodeId);
-    // The forwarder may be the late one.
+    // If all its pending writes went through a forwarder, the forwarder may be the late one.
     if (kind === 'write' && observed?.write.pending === 0 && observed.forwarded > 0) return;
     observed?.[kind].markLate(this.#clock.monotonicMs());
   }
@@ -158,11 +158,11 @@ export class ReplicaMonitor {
     return transferMs(bytes);
   }
 
-  #of(nodeId: NodeId): Observed | undefined {
+  #of(nodeId: NodeId): ObservedMember | undefined {
     return this.#current().get(nodeId);
   }
 
-  #current(): ReadonlyMap<NodeId, Observed> {
+  #current(): ReadonlyMap<NodeId, ObservedMember> {
     const members = this.#metadata.current()?.metadata.members;
     if (members !== this.#members) this.#regroup(members);
     return this.#observed;
@@ -178,7 +178,7 @@ export class ReplicaMonitor {
     for (const { nodeId, dc } of members ?? []) {
       const delays = this.#delays.get(dc) ?? knownDelays.get(dc) ?? newDelays();
       const before = known.get(nodeId);
-      const observed = before?.dc === dc ? before : newObserved(dc, delays);
+      const observed = before?.dc === dc ? before : newObservedMember(dc, delays);
       for (const kind of KINDS) delays[kind].replicas.push(observed[kind]);
       this.#delays.set(dc, delays);
       this.#observed.set(nodeId, observed);
@@ -186,7 +186,7 @@ export class ReplicaMonitor {
   }
 }
 
-function silentAtMs({ silentSinceMs, read, write }: Observed): number {
+function silentAtMs({ silentSinceMs, read, write }: ObservedMember): number {
   return (
     silentSinceMs + Math.max(LIMITS.silentReplicaMs, (write.pending > 0 ? write : read).delay.ms)
   );
@@ -212,7 +212,7 @@ function newDelays(): Delays {
   };
 }
 
-function newObserved(dc: string, { read, write, page }: Delays): Observed {
+function newObservedMember(dc: string, { read, write, page }: Delays): ObservedMember {
   return {
     dc,
     silentSinceMs: Infinity,

@@ -37,7 +37,8 @@ export interface PlanQuery {
   readonly level: string;
 }
 
-interface Page {
+/** The plan for one set of owners, and the requests that have been planned with it. */
+interface PlanEntry {
   readonly plan: ReplicaPlan;
   /** Keyed by level. Reads and writes share one map unless the key is moving. */
   readonly reads: Map<string, PlannedRequest>;
@@ -56,7 +57,7 @@ export class ReplicaPlanCache {
   readonly #namespaces: ReadonlyMap<string, Namespace>;
   readonly #forgotten: ReadonlySet<NodeId>;
   // Keyed by identity: a view returns the same object for the same owners.
-  readonly #pages = new Map<number, WeakMap<Owners, Page>>();
+  readonly #entries = new Map<number, WeakMap<Owners, PlanEntry>>();
 
   constructor(view: ClusterView, ownId: NodeId) {
     this.view = view;
@@ -76,14 +77,14 @@ export class ReplicaPlanCache {
 
   /** Returns the replica plan for a token. */
   planFor(namespace: Namespace, token: number): ReplicaPlan {
-    return this.#pageOf(namespace, token).plan;
+    return this.#entryOf(namespace, token).plan;
   }
 
   /** Returns the replica plan for a token and the number of replies required. */
   request(namespace: Namespace, { operation, token, level }: PlanQuery): PlannedRequest | KvError {
-    const page = this.#pageOf(namespace, token);
-    const known = (operation === 'read' ? page.reads : page.writes).get(level);
-    return known ?? this.#makeRequest(namespace, page, { operation, level });
+    const entry = this.#entryOf(namespace, token);
+    const known = (operation === 'read' ? entry.reads : entry.writes).get(level);
+    return known ?? this.#makeRequest(namespace, entry, { operation, level });
   }
 
   /**
@@ -102,23 +103,23 @@ export class ReplicaPlanCache {
     return `${where} has only ${countOf(short.kept, 'node')}, so each key has ${short.kept} of ${short.wanted} replicas${there}: add nodes, or lower the namespace's replication`;
   });
 
-  #pageOf(namespace: Namespace, token: number): Page {
+  #entryOf(namespace: Namespace, token: number): PlanEntry {
     const owners = this.view.ownersOf(namespace, token);
-    let pages = this.#pages.get(namespace.id);
-    if (pages === undefined) {
-      pages = new WeakMap();
-      this.#pages.set(namespace.id, pages);
+    let entries = this.#entries.get(namespace.id);
+    if (entries === undefined) {
+      entries = new WeakMap();
+      this.#entries.set(namespace.id, entries);
     }
-    const known = pages.get(owners);
+    const known = entries.get(owners);
     if (known !== undefined) return known;
     const reads = new Map<string, PlannedRequest>();
-    const page: Page = {
+    const entry: PlanEntry = {
       plan: this.#makePlan(namespace, owners),
       reads,
       writes: isMovingToken(owners) ? new Map<string, PlannedRequest>() : reads,
     };
-    pages.set(owners, page);
-    return page;
+    entries.set(owners, entry);
+    return entry;
   }
 
   #makePlan(namespace: Namespace, owners: Owners): ReplicaPlan {
@@ -136,7 +137,7 @@ export class ReplicaPlanCache {
 
   #makeRequest(
     namespace: Namespace,
-    { plan, reads, writes }: Page,
+    { plan, reads, writes }: PlanEntry,
     { operation, level }: Pick<PlanQuery, 'operation' | 'level'>,
   ): PlannedRequest | KvError {
     const counted = parseLevel(level === '' ? namespace.defaultLevel : level);

@@ -92,7 +92,8 @@ export class ReplicaRouter {
     const costs: number[] = [];
     const localDc = this.monitor.dcOf(this.ownId);
     const nowMs = this.#parts.clock.monotonicMs();
-    // All its reads could overload the one peer that stands in for a late local replica.
+    // While the local replica is late, spread its reads by the peers' queues. Otherwise the nearest
+    // peer would get them all.
     const balancesLoad = this.monitor.lateForMs(this.ownId, kind, nowMs) !== undefined;
     for (let replica = 0; replica < alive.length; replica++) {
       const { nodeId, dc } = plan.replicas[replica]!;
@@ -189,7 +190,10 @@ export class ReplicaRouter {
     }
   }
 
-  /** Like the monitor's, but allows for a distant node whose replies it has not timed yet. */
+  /**
+   * Returns when a node counts as silent, like `ReplicaMonitor.silentAtMs`. A distant node gets at
+   * least two round trips, because its replies may not have been timed yet.
+   */
   silentAtMs(nodeId: NodeId): number {
     const roundTripMs = this.#parts.peers.linkTo(nodeId)?.roundTripMs() ?? 0;
     return this.monitor.silentAtMs(nodeId) + Math.max(0, 2 * roundTripMs - LIMITS.silentReplicaMs);
@@ -205,7 +209,10 @@ export class ReplicaRouter {
     return state !== undefined && state !== 'broken';
   }
 
-  /** Replicas that are all late keep their usual order, so an overload does not herd the reads. */
+  /**
+   * Returns one of a few fixed penalties. Replicas that are all late thus keep their usual order,
+   * and an overload does not herd the reads onto one of them.
+   */
   #latePenaltyOf(nodeId: NodeId, kind: RequestKind, nowMs: number): number {
     const lateForMs = this.monitor.lateForMs(nodeId, kind, nowMs);
     if (lateForMs === undefined) return 0;

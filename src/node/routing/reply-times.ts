@@ -4,11 +4,13 @@ import { LIMITS } from '../../core/limits.js';
 export const REPLY_WEIGHT = 1 / 8;
 /** The fewest replies before each computation of the median. */
 const MEDIAN_REPLIES = 8;
-/** An average ages when this long, and this many computations, have passed without a reply. */
+/**
+ * An unused replica's average is halved after this long, and this many medians, without a reply.
+ */
 const AGEING = { ms: 500, medians: 8 };
 /**
- * The delay takes about this long to halve. The replies of one message are delayed together, so an
- * average reflects little more than the last message.
+ * The hedge delay falls slowly, and takes about this long to halve. The replies of one message are
+ * delayed together, so an average reflects little more than the last message.
  */
 const FALL_MS = 250;
 /** With fewer nodes, no majority shows which of them is slow. */
@@ -38,7 +40,10 @@ export class HedgeDelay {
     return this.#ms;
   }
 
-  /** Counts a change of one average. The sorting costs O(log n) per reply, amortised. */
+  /**
+   * Notes that one replica's average has changed. The delay is computed again only after as many
+   * replies as there are averages, so the sorting costs O(log n) per reply.
+   */
   update(isFirst: boolean, nowMs: number): void {
     this.#replies += 1;
     const isUrgent = isFirst && this.#measured > 0 && this.#measured < MAJORITY_NODES;

@@ -10,9 +10,10 @@ import type { OperationContext } from '../routing/operation-context.js';
 const KEYS_PER_MEMBER = 16;
 
 /**
- * Returns a millisecond that divides a namespace's writes, even if clocks differ. It takes the
- * highest hybrid clock of the owners, which covers every acknowledged write, and moves them all past
- * it. An owner that does not reply in time is left out, since a quorum write is on another too.
+ * Returns a millisecond that divides a namespace's earlier writes from its later ones, even if
+ * clocks differ. It takes the highest hybrid clock of the owners, which covers every acknowledged
+ * write, and moves all their clocks past it. An owner that does not reply in time is left out,
+ * since a quorum write is on another too.
  */
 export async function cutClocks(
   context: OperationContext,
@@ -42,7 +43,10 @@ export async function cutClocks(
   return cutMs;
 }
 
-/** A replica answers only for keys that it owns. They need not exist. */
+/**
+ * Finds a key for each owner, because a replica answers only for keys that it owns. The keys need
+ * not exist.
+ */
 function keyOfEachOwner(view: ClusterView, namespace: Namespace): Map<NodeId, Uint8Array> {
   const members = view.metadata.members.length;
   const keys = new Map<NodeId, Uint8Array>();

@@ -34,7 +34,7 @@ interface GatherTask {
   readonly body: Omit<PageRequestBody, 'runs'>;
   /** Where the page ends at the latest, if it turns out to be sparse. */
   readonly wideLt: Uint8Array;
-  /** Shared by the pages of this node. */
+  /** Counts the wide reads of all scans on this node, which are limited together. */
   readonly wideReads: { running: number };
   readonly deadlineMs: number;
 }
@@ -64,9 +64,9 @@ export class PageGather {
       const round = this.#plan(this.#failed);
       if (this.#remainingMs() <= 0)
         throw new KvError('KV_READ_TIMEOUT', 'the replicas did not deliver a page in time');
-      let gathered = await this.#hedged(round);
+      let gathered = await this.#gatherWithHedge(round);
       if (gathered !== undefined && this.#mayWiden(round, gathered))
-        gathered = await this.#widened(round, gathered);
+        gathered = await this.#widen(round, gathered);
       if (this.#placement().plans.view.metadata.placementEpoch > round.epoch) {
         replans += 1;
         this.#failed.clear();
@@ -90,7 +90,7 @@ export class PageGather {
   }
 
   /** Gathers the page a second time if a node is late, and returns the first that is complete. */
-  async #hedged(round: Round): Promise<Page | undefined> {
+  async #gatherWithHedge(round: Round): Promise<Page | undefined> {
     const { clock, hedging } = this.#parts.context;
     const first = this.#gather(round);
     const ending = first.then((page) => ({ page }));
@@ -105,7 +105,7 @@ export class PageGather {
     const second = this.#gather(spare);
     const page = await Promise.race([orElse(first, second), orElse(second, first)]);
     if (page !== undefined && [...this.#pending].some(({ nodeId }) => late.has(nodeId)))
-      hedging.won();
+      hedging.countWin();
     return page;
   }
 
@@ -160,7 +160,7 @@ export class PageGather {
   }
 
   /** Continues a page with all prompt nodes of its data centres. If that fails, it stays as it is. */
-  async #widened({ epoch, runs }: Round, page: Page): Promise<Page> {
+  async #widen({ epoch, runs }: Round, page: Page): Promise<Page> {
     const { clock, router } = this.#parts.context;
     const { level, body, wideLt, wideReads } = this.#task;
     const { plans, namespace } = this.#placement();
@@ -232,7 +232,10 @@ export class PageGather {
     return replies.every((reply) => reply !== undefined) ? replies : undefined;
   }
 
-  /** The default timeout leaves time to ask another replica. */
+  /**
+   * Requests a page from one node. Returns undefined if the node failed, and rules it out for this
+   * page. The default timeout leaves time to ask another replica.
+   */
   async #call(
     nodeId: NodeId,
     request: PageRequest,

@@ -39,7 +39,7 @@ export interface ScanCoordinatorParts extends PageGatherParts, RequestValidatorP
 }
 
 /** A validated request. */
-interface Admitted extends Pick<ScanRequest, 'level' | 'keysOnly'> {
+interface AdmittedScan extends Pick<ScanRequest, 'level' | 'keysOnly'> {
   readonly clusterId: string;
   readonly namespace: Namespace;
   readonly filter: ScanFilter;
@@ -50,7 +50,7 @@ interface Admitted extends Pick<ScanRequest, 'level' | 'keysOnly'> {
   readonly isFirst: boolean;
 }
 
-interface Filled {
+interface FilledPage {
   readonly entries: readonly ScannedKey[];
   readonly until: Uint8Array;
 }
@@ -64,7 +64,10 @@ export class ScanCoordinator {
   readonly #turns = new Semaphore(SCAN_LIMITS.coordinated);
   readonly #wideReads = { running: 0 };
   readonly #counters: Readonly<Record<'pages' | 'keys' | 'failures', Counter>>;
-  /** Shared by all scans, so that several together get no more than one. */
+  /**
+   * The monotonic time until which later pages wait. All scans share it, so that several together
+   * put no more load on the replicas than one.
+   */
   #restUntilMs = 0;
 
   constructor(parts: ScanCoordinatorParts) {
@@ -89,7 +92,8 @@ export class ScanCoordinator {
       let scan = this.#admit(request);
       const limited = context.limiter.admit(scan.namespace, undefined, startMs);
       if (limited !== undefined) throw limited;
-      // At the age 0, the smallest difference between clocks would decide.
+      // With `olderThanMs` 0, the smallest difference between clocks would decide whether a recent
+      // key matches, so take the start from the owners' clocks.
       if (request.olderThanMs === 0 && request.cursor === '') {
         const startedMs = await cutClocks(context, scan.namespace, remainingMs / 4);
         scan = { ...scan, cursor: { ...scan.cursor, startedMs } };
@@ -109,7 +113,7 @@ export class ScanCoordinator {
     }
   }
 
-  #admit(request: ScanRequest): Admitted {
+  #admit(request: ScanRequest): AdmittedScan {
     const { context, readiness } = this.#parts;
     const { level, keysOnly, pageSize } = request;
     const plans = context.plans();
@@ -133,7 +137,8 @@ export class ScanCoordinator {
       request.cursor === ''
         ? this.#validator.upgradeRefusal(fromToken === undefined ? 'scan' : 'redis')
         : undefined;
-    // Otherwise the scan could stop halfway, at the first range that needs an older node.
+    // Refuse at the first page if any live member is too old. Otherwise the scan could stop
+    // halfway, at the first range that needs that member.
     if (older !== undefined) throw older;
     const filter = checkedFilter(request);
     const first = {
@@ -143,7 +148,7 @@ export class ScanCoordinator {
       ...START,
       token: fromToken ?? 0,
     };
-    const cursor = request.cursor === '' ? first : resumed(request.cursor, first);
+    const cursor = request.cursor === '' ? first : resumeCursor(request.cursor, first);
     const { gte, lt } = rangeOf(namespace.id, filter);
     const range = { gte: higher(gte, encodeDataKey({ namespace: namespace.id, ...cursor })), lt };
     const limit = Math.min(pageSize || Infinity, SCAN_LIMITS.pageEntries);
@@ -160,7 +165,7 @@ export class ScanCoordinator {
     };
   }
 
-  async #read(scan: Admitted, deadlineMs: number): Promise<Filled> {
+  async #read(scan: AdmittedScan, deadlineMs: number): Promise<FilledPage> {
     const { namespace, level, range } = scan;
     if (!isBelow(range.gte, range.lt)) return { entries: [], until: range.lt };
     const overloaded = (): KvError =>
@@ -172,7 +177,7 @@ export class ScanCoordinator {
         namespace,
         level,
         body,
-        // A shorter span means that earlier pages were full.
+        // Widen only a page with the full span. A shorter span means that earlier pages were full.
         wideLt: scan.cursor.spanSlots >= SCAN_LIMITS.spanSlots ? range.lt : body.lt,
         wideReads: this.#wideReads,
         deadlineMs,
@@ -210,7 +215,7 @@ export class ScanCoordinator {
 }
 
 /** Decodes a cursor. In another scan it would silently skip keys, so that is refused. */
-function resumed(text: string, first: ScanCursor): ScanCursor {
+function resumeCursor(text: string, first: ScanCursor): ScanCursor {
   const cursor = decodeCursor(text);
   if (cursor.scope !== first.scope)
     throw new KvError(
@@ -233,10 +238,11 @@ function pageBodyOf({
   keysOnly,
   limit,
   isFirst,
-}: Admitted): Omit<PageRequestBody, 'runs'> {
+}: AdmittedScan): Omit<PageRequestBody, 'runs'> {
   const spanSlots = Math.min(Math.max(1, cursor.spanSlots), SCAN_LIMITS.spanSlots);
   const endSlot = Math.min(SLOT_COUNT, slotOf(tokenOfData(range.gte)) + spanSlots);
-  // Otherwise a small limit would cross expired or stale records at one per page.
+  // After the first page, ask for at least `minRecords`. Otherwise a scan with a small limit would
+  // cross expired or stale records at one per page.
   const wanted = isFirst ? limit : Math.max(limit, SCAN_LIMITS.minRecords);
   const hasAges = (filter.newerThanMs ?? filter.olderThanMs) !== undefined;
   return {
@@ -253,10 +259,10 @@ function pageBodyOf({
 
 /** Takes the live keys that pass the age filter, until the page is full. */
 function fill(
-  { namespace, filter, cursor, keysOnly, limit }: Admitted,
+  { namespace, filter, cursor, keysOnly, limit }: AdmittedScan,
   { copies, until }: Page,
   { nowMs, formerMs, leadMs }: Readonly<Record<'nowMs' | 'formerMs' | 'leadMs', number>>,
-): Filled {
+): FilledPage {
   const entries: ScannedKey[] = [];
   const viewing = { keysOnly, nowMs, formerMs };
   let bytes = 0;
@@ -264,7 +270,8 @@ function fill(
     const entry = entryOf(copy, viewing);
     if (entry === undefined) continue;
     const ageMs = cursor.startedMs - entry.version.ms;
-    // Only a version from the future is sure to include the lead. No key may seem older than it is.
+    // Versions lead the clocks after those were set back. Add that lead only for a version from the
+    // future, which is sure to include it, so that no key seems older than it is.
     if (
       !matchesAge(filter, entry.version.ms > nowMs + LIMITS.hlcReserveMs ? ageMs + leadMs : ageMs)
     )
@@ -285,7 +292,7 @@ function fill(
 }
 
 /** Leaves the keys that share the token of `next` to the next page, unless they are all there is. */
-function beforeToken(entries: readonly ScannedKey[], next: Uint8Array): Filled {
+function beforeToken(entries: readonly ScannedKey[], next: Uint8Array): FilledPage {
   const { namespace, token } = decodeDataKey(next);
   const count = entries.findLastIndex(({ key }) => tokenOf(key) !== token) + 1;
   if (count === 0) return { entries, until: next };
@@ -293,8 +300,8 @@ function beforeToken(entries: readonly ScannedKey[], next: Uint8Array): Filled {
 }
 
 function resultOf(
-  { clusterId, cursor, range, filter }: Admitted,
-  { entries, until }: Filled,
+  { clusterId, cursor, range, filter }: AdmittedScan,
+  { entries, until }: FilledPage,
 ): ScanResult {
   const page = { entries, clusterId, startCursor: encodeCursor(cursor) };
   if (!isBelow(until, range.lt)) return { cursor: '', progress: 1, ...page };

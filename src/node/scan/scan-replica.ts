@@ -60,7 +60,7 @@ export class ScanReplica {
 
   async #read(request: PageRequest, budget: PageBudget, deadlineMs: number): Promise<LocalPage> {
     const { namespace } = request;
-    const body = this.#beforeLoss(request);
+    const body = this.#cutAtLoss(request);
     if (body.content === 'open')
       return listOpenKeys(await this.#parts.serial.unsettled(), namespace, body);
     return await new PageRead(this.#parts, {
@@ -72,7 +72,7 @@ export class ScanReplica {
   }
 
   /** Ends the request at the first run that other owners have yet to restore. */
-  #beforeLoss({ namespace, body }: PageRequest): PageRequestBody {
+  #cutAtLoss({ namespace, body }: PageRequest): PageRequestBody {
     const lost = body.runs.find((run) => this.#awaitsRecovery(namespace, run));
     if (lost === undefined) return body;
     const lt = lower(body.lt, dataOfSlots(namespace, lost).gte);

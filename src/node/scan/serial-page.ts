@@ -45,18 +45,18 @@ export class SerialPage {
 
   /** Returns undefined if a replica failed. @throws KvError */
   async read(): Promise<Page | undefined> {
-    const first = await this.#records(this.#query, (page) => this.#isLongEnough(page));
+    const first = await this.#readRecords(this.#query, (page) => this.#isLongEnough(page));
     if (first === undefined) return undefined;
-    const open = await this.#openKeys(this.#cut(first, first.until).until);
+    const open = await this.#listOpenKeys(this.#cut(first, first.until).until);
     if (open === undefined) return undefined;
-    const again = await this.#records(
+    const again = await this.#readRecords(
       { ...this.#query, lt: open.until, content: 'heads', limit: SCAN_LIMITS.pageEntries },
       () => false,
     );
     if (again === undefined) return undefined;
     const unsettled = [...open.keys, ...changedKeys(first.copies, again.copies)];
     const { partitions, until } = firstPartitions(unsettled, again.until);
-    const snapshots = await Promise.all(partitions.map((keys) => this.#snapshot(keys, until)));
+    const snapshots = await Promise.all(partitions.map((keys) => this.#readSnapshot(keys, until)));
     const copies = snapshots.map((one) => one.copies).reduce(mergeCopies, []);
     return this.#cut(
       { ...first, copies: mergeCopies(first.copies, copies), restMs: first.restMs + again.restMs },
@@ -65,7 +65,10 @@ export class SerialPage {
   }
 
   /** Asks again where the replicas stopped, until the range ends or the page is enough. */
-  async #records(query: PageQuery, isEnough: (page: Page) => boolean): Promise<Page | undefined> {
+  async #readRecords(
+    query: PageQuery,
+    isEnough: (page: Page) => boolean,
+  ): Promise<Page | undefined> {
     let page: Page = { copies: [], until: query.gte, restMs: 0, clockMs: 0 };
     while (isBelow(page.until, query.lt)) {
       const replies = await this.#parts.query({ ...query, gte: page.until });
@@ -82,7 +85,10 @@ export class SerialPage {
     return page;
   }
 
-  /** A busy replica sends short pages, which must not split a partition that fits a whole one. */
+  /**
+   * Whether the page may end here: it has passed its first token, or is full. A busy replica sends
+   * short pages, which must not split a partition that would fit a full one.
+   */
   #isLongEnough(page: Page): boolean {
     const { copies, until } = page;
     if (copies.length === 0 || tokenOfData(copies[0]!.dataKey) !== tokenOfData(until)) return true;
@@ -100,7 +106,7 @@ export class SerialPage {
   }
 
   /** Lists the keys of open proposals below `lt`, or those of more partitions than a page takes. */
-  async #openKeys(lt: Uint8Array): Promise<Keys | undefined> {
+  async #listOpenKeys(lt: Uint8Array): Promise<Keys | undefined> {
     const keys: Uint8Array[] = [];
     let until = this.#query.gte;
     while (isBelow(until, lt)) {
@@ -117,7 +123,7 @@ export class SerialPage {
   }
 
   /** Reads the partition of these keys through Paxos. */
-  async #snapshot(
+  async #readSnapshot(
     keys: readonly Uint8Array[],
     lt: Uint8Array,
   ): Promise<Pick<Page, 'copies' | 'until'>> {
@@ -133,11 +139,11 @@ export class SerialPage {
         until: isBelow(snapshot.until, range.lt) ? snapshot.until : lt,
       };
     // A voter of release 0.2.0 cannot read a range, so each key is only up to date by itself.
-    const records = await Promise.all(keys.map((dataKey) => this.#record(dataKey)));
+    const records = await Promise.all(keys.map((dataKey) => this.#readRecord(dataKey)));
     return { copies: records.flat(), until: lt };
   }
 
-  #record(dataKey: Uint8Array): Promise<readonly Copy[]> {
+  #readRecord(dataKey: Uint8Array): Promise<readonly Copy[]> {
     const { coordinator, deadlineMs } = this.#parts;
     return new Promise((resolve, reject) => {
       coordinator.readRecord({ deadlineMs, ...decodeDataKey(dataKey) }, (result) => {

@@ -58,7 +58,7 @@ export class WideRead {
     const { held, ...reply } = await this.#collect(query, stopMs);
     if (this.#covered === undefined || this.#starts.size < asked) {
       const wanted = this.#covered ?? slotsOf({ ...query, lt: reply.until });
-      this.#covered = { ...wanted, to: await inBatches(clock, this.#coveredEnd(wanted)) };
+      this.#covered = { ...wanted, to: await inBatches(clock, this.#findCoveredEnd(wanted)) };
     }
     const until = lower(reply.until, dataBound(namespace.id, this.#covered.to * SLOT_SIZE));
     if (!isBelow(query.gte, until)) return undefined;
@@ -72,7 +72,10 @@ export class WideRead {
     return lists.map((copies) => ({ ...reply, kind: 'paged', copies, until }));
   }
 
-  /** Holds about a page for each replica. More lowers the end, which spares the later nodes. */
+  /**
+   * Asks the nodes, and holds about one page of records for each replica. When more arrive it
+   * lowers the end of the result, so the later nodes read less.
+   */
   async #collect(
     query: PageQuery,
     stopMs: number,
@@ -122,8 +125,11 @@ export class WideRead {
     });
   }
 
-  /** Ranges whose owners are alike in data centre and state share a verdict, so few need a plan. */
-  *#coveredEnd(wanted: SlotRun): Steps<number> {
+  /**
+   * Returns the first slot at which the nodes that replied do not meet the level. Ranges whose
+   * owners are alike in data centre and state share a verdict, so few need a plan.
+   */
+  *#findCoveredEnd(wanted: SlotRun): Steps<number> {
     const { metadata } = this.#parts.plans.view;
     const forgotten = forgottenMembers(metadata);
     const states = metadata.members.map(

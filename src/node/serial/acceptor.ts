@@ -55,7 +55,7 @@ import type { Lane, Lanes } from './lanes.js';
 import type { ReceiptFilter } from './receipt-filter.js';
 import { isDamaged } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
-import { verified, type StateStore } from './state-store.js';
+import { verifyRecords, type StateStore } from './state-store.js';
 
 export interface AcceptorParts extends ContextParts<'clock' | 'events'> {
   readonly hlc: HlcService;
@@ -73,14 +73,14 @@ type RequestOf<K extends PartitionRequest['kind']> = Extract<PartitionRequest, {
 
 const DONE: SerialReplyBody = { kind: 'done' };
 const LACKS: SerialReplyBody = { kind: 'lacks' };
-const NOTHING_READ: Read = { copies: [], receipts: [] };
+const NOTHING_READ: StepReads = { copies: [], receipts: [] };
 const NO_IDS: readonly Uint8Array[] = [];
 
 /** Receives the reply to a step, exactly once and possibly at once. */
 export type OnReply = (reply: SerialReplyBody | KvError) => void;
 
 /** What a reply to `inspect` or `prepare` needs from the store. */
-type Read = Pick<PartitionState, 'copies' | 'receipts' | 'page'>;
+type StepReads = Pick<PartitionState, 'copies' | 'receipts' | 'page'>;
 
 /** A decided change. Submit its write before any await, and call `applied` when it is durable. */
 interface Change {
@@ -153,7 +153,7 @@ export class Acceptor {
       proposal: undefined,
       isNeeded: false,
     } as const;
-    if ((await this.#stored(this.#commit(lane, commit))).kind === 'done') return;
+    if ((await this.#storeChange(this.#commit(lane, commit))).kind === 'done') return;
     const copies = await Promise.all(
       head.written.map(({ key }) => this.#parts.state.copyOf(lane.address, key, false)),
     );
@@ -161,7 +161,7 @@ export class Acceptor {
       (copy, at) => !(copy instanceof Uint8Array) && !isAbove(head.written[at]!.version, copy),
     );
     if (isHeld && isAbove(version, lane.damagedBelow))
-      await this.#stored(this.#learn(lane, head, []));
+      await this.#storeChange(this.#learn(lane, head, []));
   }
 
   /** Removes a head at or below the purge watermark. */
@@ -183,7 +183,8 @@ export class Acceptor {
 
   async #loadOpen(): Promise<void> {
     const { store, lanes, clock, isOwned, filter } = this.#parts;
-    // Otherwise the first sweep completes the filter.
+    // A store without Paxos state has no receipts. In any other, the first receipt sweep completes
+    // the filter.
     if ((await takeEntries(store, { ...STATE_KEYS, limit: 1 })).length === 0) filter.complete();
     for await (const { key, value } of store.scan(OPEN_KEYS)) {
       const address = decodeStateKey(key);
@@ -198,12 +199,12 @@ export class Acceptor {
   #decide(
     lane: Lane,
     request: RequestOf<'inspect' | 'prepare' | 'accept' | 'commit'>,
-    read: Read,
+    read: StepReads,
   ): SerialReplyBody | Change | KvError {
     try {
       if (request.kind === 'accept') return this.#accept(lane, request);
       if (request.kind === 'commit') return this.#commit(lane, request);
-      return this.#report(lane, request, read);
+      return this.#reportState(lane, request, read);
     } catch (error) {
       return expected(error);
     }
@@ -217,7 +218,7 @@ export class Acceptor {
       });
   }
 
-  async #stored(decided: SerialReplyBody | Change): Promise<SerialReplyBody> {
+  async #storeChange(decided: SerialReplyBody | Change): Promise<SerialReplyBody> {
     if (decided.kind !== 'change') return decided;
     await this.#parts.state.write(decided.write);
     return decided.applied();
@@ -227,7 +228,7 @@ export class Acceptor {
   #read(
     lane: Lane,
     request: RequestOf<'inspect' | 'prepare' | 'accept' | 'commit'>,
-  ): Promise<Read> | undefined {
+  ): Promise<StepReads> | undefined {
     if (request.kind === 'accept' || request.kind === 'commit')
       return lane.isLoaded ? undefined : this.load(lane).then(() => NOTHING_READ);
     const { filter } = this.#parts;
@@ -251,7 +252,7 @@ export class Acceptor {
       range,
       wantsValues,
     }: Omit<RequestOf<'inspect'>, 'kind'> & Pick<RequestOf<'prepare'>, 'ids'>,
-  ): Promise<Read> {
+  ): Promise<StepReads> {
     const { address } = lane;
     const reads: Promise<unknown>[] = lane.isLoaded ? [] : [this.load(lane)];
     const copies: PartitionState['copies'][number][] = [];
@@ -268,15 +269,16 @@ export class Acceptor {
     return { copies, receipts, page };
   }
 
-  #report(
+  #reportState(
     lane: Lane,
     request: RequestOf<'inspect' | 'prepare'>,
-    { copies, receipts, page }: Read,
+    { copies, receipts, page }: StepReads,
   ): SerialReplyBody {
     const { state, gate } = this.#parts;
     const { address } = lane;
     const isPrepare = request.kind === 'prepare';
-    // Otherwise one replica with room could accept a write, and the others would have to finish it.
+    // A full disk refuses a write at its prepare. Otherwise one replica with room could accept the
+    // write, and the full ones would have to finish it.
     if (isPrepare && request.ids.length > 0)
       this.#requireSpace(request.onlyDeletes === true ? 'delete' : 'write', 0);
     this.#refuseDamaged(lane, request);
@@ -330,7 +332,10 @@ export class Acceptor {
     found.push(receipt);
   }
 
-  /** Ballots are unique, so an equal one comes from the same proposer. */
+  /**
+   * Rejects a ballot below the lane's promise, its vote or the gate's fence. An equal ballot
+   * passes: ballots are unique, so it comes from the same proposer.
+   */
   #rejectionOf(lane: Lane, ballot: Version): SerialReplyBody | undefined {
     const lowest = this.#parts.gate.lowest(lane.address.token);
     const highest = highestBallot(lane, higherOf(lane.promised, lowest));
@@ -350,7 +355,7 @@ export class Acceptor {
     this.#refuseWhenFull(open);
     const before = predecessorOf(lane, proposal);
     if (before === 'lacks') return LACKS;
-    const openRecords = verified(address, proposal.records);
+    const openRecords = verifyRecords(address, proposal.records);
     let { head } = lane;
     let operations: BatchOperation[] = [];
     if (before !== undefined) {
@@ -370,7 +375,10 @@ export class Acceptor {
     };
   }
 
-  /** Only new writes are refused. Reads depend on finishing proposals and on empty ones. */
+  /**
+   * Refuses a new write if the disk or the memory for open proposals is full. An empty proposal,
+   * and one that is being finished, always pass, because reads depend on them.
+   */
   #refuseWhenFull({ ballot, proposal }: OpenProposal): void {
     if (proposal.receipts.length === 0 || !isSame(ballot, proposal.version)) return;
     // The log holds the proposal and then its records.
@@ -391,7 +399,8 @@ export class Acceptor {
         ? lane.open?.proposal
         : commit.proposal;
       if (proposal === undefined) return LACKS;
-      // An older head would hide the damage from the next start.
+      // A decision from before the damage would replace the unreadable head, and the next start
+      // would not know that votes are missing.
       if (!isAbove(version, lane.damagedBelow) && commit.isUnanimous !== true) return LACKS;
       if (proposal !== lane.open?.proposal && !commit.isNeeded && proposal.records.length > 0)
         this.#requireSpace(useOf(proposal), proposalBytes(proposal));
@@ -479,7 +488,7 @@ function headOf({ ballot, version }: Vote, { receipts, records }: Proposal): Hea
 
 function recordsOf(lane: Lane, proposal: Proposal): readonly DecidedRecord[] {
   const known = proposal === lane.open?.proposal ? lane.openRecords : undefined;
-  return known ?? verified(lane.address, proposal.records);
+  return known ?? verifyRecords(lane.address, proposal.records);
 }
 
 function commitOperations(

@@ -32,14 +32,21 @@ export class BallotGate {
     this.#fencesMs.fill(parts.store.ceilingMs());
   }
 
-  /** Ballots below this one may conflict with a forgotten promise, or fall below a watermark. */
+  /**
+   * Returns the lowest ballot that this replica takes for a token. A lower one may conflict with a
+   * forgotten promise, or fall below a purge watermark.
+   */
   lowest(token: Token): Version {
     const { hlc, settings } = this.#parts;
     const purgeableMs = Math.floor(hlc.versionMs() - forgottenAgeMs(settings())) + 1;
     return ballotAt(Math.max(this.#fencesMs[fenceOf(slotOf(token))]!, purgeableMs));
   }
 
-  /** Merges a ballot into the clock. @throws KvError unless a restart would reject lower ballots */
+  /**
+   * Merges a ballot into the clock, and checks that the clock's durable ceiling covers it.
+   * Otherwise a restart could forget the promise and take a lower ballot.
+   * @throws KvError KV_CLOCK_SKEW if the ballot is too far ahead, KV_NOT_READY
+   */
   admit(ballot: Version): void {
     const { hlc } = this.#parts;
     if (ballot.ms >= this.#boundMs())

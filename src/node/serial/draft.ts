@@ -106,7 +106,7 @@ export class Draft {
   readonly #records = new Map<string, StoredRecord>();
   readonly #written = new Map<string, KeyValue>();
   readonly #receipts = new Map<string, Receipt>();
-  /** The expiry times of keys that still need a decided tombstone. */
+  /** The keys whose values have expired, and still need a decided tombstone. */
   readonly #expired: { readonly key: Uint8Array; readonly expiresAtMs: number }[] = [];
   readonly #snapshot: Snapshot | undefined;
   #newest: Version;
@@ -124,7 +124,7 @@ export class Draft {
     for (const state of states) if (state !== undefined) this.#learn(state.receipts);
     if (quorumState.proposal !== undefined) this.#learn(quorumState.proposal.receipts);
     this.#snapshot = basis.range && snapshotOf(basis, basis.range);
-    for (const { record } of this.#snapshot?.copies ?? []) this.#dependOn(record.version);
+    for (const { record } of this.#snapshot?.copies ?? []) this.#requireDecisionOf(record.version);
     if (keys.length === 0) return;
     const open = new Map(
       quorumState.proposal?.records.map(({ key, value }) => [byteText(key), value]),
@@ -132,11 +132,14 @@ export class Draft {
     for (const [at, key] of keys.entries()) {
       const copies = states.map((state) => state?.copies[at]);
       copies.push(open.get(byteText(key)));
-      this.#resolve(key, copies);
+      this.#chooseRecord(key, copies);
     }
   }
 
-  /** New versions must be above this one. It covers every record that was seen. */
+  /**
+   * The version that the ballot's versions must exceed, so that its writes win over every record
+   * that the draft has seen.
+   */
   get newest(): Version {
     return this.#newest;
   }
@@ -197,7 +200,11 @@ export class Draft {
     }
   }
 
-  #resolve(key: Uint8Array, copies: PartitionState['copies']): void {
+  /**
+   * Keeps the newest copy of a key. If a replica sent only the version of a newer one, the draft
+   * lacks that value and cannot answer without a ballot.
+   */
+  #chooseRecord(key: Uint8Array, copies: PartitionState['copies']): void {
     const dataKey = this.#dataKey(key);
     let winner: StoredRecord | undefined;
     let digest: Version | undefined;
@@ -212,15 +219,19 @@ export class Draft {
     if (digest !== undefined && isAbove(digest, winner?.version)) this.#needsDecision = true;
     if (winner === undefined) return;
     this.#records.set(byteText(key), winner);
-    // Repair can deliver a record ahead of the rest of its decision.
-    this.#dependOn(winner.version);
+    // Repair can deliver a record ahead of the rest of its decision, and a read must not show half
+    // of a transaction.
+    this.#requireDecisionOf(winner.version);
     this.#noteExpiry(key, winner);
   }
 
-  /** Expiry is a write, so a proposal in flight or a slower clock cannot see the value again. */
+  /**
+   * Notes an expired value, which needs a decided tombstone before it is reported as missing.
+   * Otherwise a proposal in flight or a slower clock could see the value again.
+   */
   #noteExpiry(key: Uint8Array, record: StoredRecord): void {
     const { expiresAtMs, version } = record;
-    if (expiresAtMs === undefined || expiresAtMs <= this.#longPastMs()) return;
+    if (expiresAtMs === undefined || expiresAtMs <= this.#passedEverywhereMs()) return;
     if (isDecidedExpiry(record) || effectiveView(record, this.#nowMs()) === 'found') return;
     this.#expired.push({ key, expiresAtMs });
     this.#needsDecision = true;
@@ -230,7 +241,7 @@ export class Draft {
   }
 
   /** Requires a decision at or above `version`, unless the partition already has one. */
-  #dependOn(version: Version): void {
+  #requireDecisionOf(version: Version): void {
     const { quorumState } = this.#basis;
     if (version.ms <= quorumState.watermarkMs || !isAbove(version, quorumState.version)) return;
     this.#needsDecision = true;
@@ -239,12 +250,12 @@ export class Draft {
 
   #liveOf(key: Uint8Array): StoredRecord | undefined {
     const record = this.recordOf(key);
-    const atMs = record?.expiresAtMs === undefined ? 0 : this.#longPastMs();
+    const atMs = record?.expiresAtMs === undefined ? 0 : this.#passedEverywhereMs();
     return record && effectiveView(record, atMs) === 'found' ? record : undefined;
   }
 
   /** A time that every clock has passed: the purge watermark, less the lead of the hybrid clock. */
-  #longPastMs(): number {
+  #passedEverywhereMs(): number {
     const { quorumState, nowMs } = this.#basis;
     return quorumState.watermarkMs - Math.max(0, nowMs - this.#nowMs());
   }
@@ -289,6 +300,8 @@ export class Draft {
       ? expiry.latestMs() + SERIAL_LIMITS.userIdMs
       : call.ms + SERIAL_LIMITS.retryMs;
     const isRefused = result instanceof KvError;
+    // A user's id always gets a receipt. A generated id needs one if the write applied, or if
+    // another attempt may still run and must get the same refusal.
     if (isUserId(id) || (write.writes.length > 0 && (write.isRetry || !isRefused))) {
       const encoded = encodeResult(result, isUserId(id) ? call : undefined);
       const receipt = { id, version, hash, untilMs, result: encoded };

@@ -29,11 +29,11 @@ const REFUSALS: ReadonlySet<ErrorCode> = new Set([
 const ASK_MS = LIMITS.silentReplicaMs / 2;
 
 /** A request that another owner should coordinate. */
-export interface Forwarding {
+export interface ForwardRoute {
   readonly nodeId: NodeId;
   /** Safe to run more than once, because the network may deliver a message twice. */
   readonly request: ClientRequest;
-  /** It only avoids contention, so this node may still coordinate. */
+  /** The owner is only preferred, so this node may still coordinate if that owner fails. */
   readonly isOptional: boolean;
   /** No quorum is alive without that owner, so going around it would only start a rivalry. */
   readonly isNeeded: boolean;
@@ -47,14 +47,18 @@ interface ForwardingQuery {
 }
 
 /**
- * Routes a request to the first live owner in the home data centre, or to the first of all after a
- * lost ballot, so that rivals share a queue. Returns undefined if this node coordinates. @throws KvError
+ * Chooses the owner that should coordinate a request, or returns undefined if this node does.
+ *
+ * A request goes to the first live owner in the home data centre. Without a home, it goes to the
+ * first of all owners, but only after a lost ballot or while this node's disk hangs. Rival
+ * coordinators then share one queue, and stop cancelling each other's ballots.
+ * @throws KvError
  */
 export function forwardingOf(
   { context, contended, peers }: ProposerParts,
   { home }: Namespace,
   { address, request, avoidsSelf }: ForwardingQuery,
-): Forwarding | undefined {
+): ForwardRoute | undefined {
   const isContended = avoidsSelf || contended.has(address);
   if (home === undefined && !isContended) return undefined;
   const { router, plans, metadata, hlc, clock } = context;
@@ -128,7 +132,8 @@ export function hedgeForward(
     if (pending === 0 || atMs === Infinity) return;
     timers.set(timer, Math.min(atMs, clock.monotonicMs() + ASK_MS));
   };
-  // A forwarded request takes several round trips. A read shows that its owner is only busy.
+  // A forwarded request takes several round trips without a reply. A reply to a cheap read shows
+  // that the owner is busy, not silent.
   const ask = (): void => {
     const { namespace, partition: key } = address;
     const epoch = metadata.current()?.metadata.epoch ?? 0;
@@ -150,7 +155,7 @@ export function hedgeForward(
       else if (hedging.take()) {
         pending += 1;
         again((result) => {
-          if (pending === 2 && !isFailure(result)) hedging.won();
+          if (pending === 2 && !isFailure(result)) hedging.countWin();
           end(result);
         });
       }
@@ -168,7 +173,7 @@ export function forward(
     request,
     address,
     deadlineMs,
-  }: Forwarding & { readonly address: PartitionAddress; readonly deadlineMs: number },
+  }: ForwardRoute & { readonly address: PartitionAddress; readonly deadlineMs: number },
   done: Done,
 ): void {
   const message = {

@@ -22,15 +22,16 @@ export interface HandoverParts {
   readonly coordinator: Pick<SerialCoordinator, 'settle' | 'carry'>;
 }
 
-type Listing = 'list-heads' | 'list-receipts';
+type ListingKind = 'list-heads' | 'list-receipts';
 
 /** The best copy of a state key, and the partners that already have it. */
-interface Best {
+interface HighestCopy {
   readonly entry: KeyValue;
   readonly rank: Version;
   readonly holders: Set<NodeId>;
 }
 
+/** Lists nothing. Its reply carries the partner's clock and the bound on its lost ballots. */
 const PROBE = { kind: 'list-open', runs: [], fenceMs: 0, after: undefined } as const;
 const NO_KEY = new Uint8Array(0);
 
@@ -38,6 +39,7 @@ const NO_KEY = new Uint8Array(0);
 export class Handover implements StateHandover {
   readonly #parts: HandoverParts;
   readonly #scope: HandoverScope;
+  /** Whether `copyState` has work: the range is moving, or is being restored after a loss. */
   #isCopied = false;
 
   constructor(parts: HandoverParts, scope: HandoverScope) {
@@ -52,19 +54,19 @@ export class Handover implements StateHandover {
     this.#isCopied = isTransfer || isRecovery;
     if (!this.#isCopied && !isPurge) return;
     const lostMs = isRecovery ? await this.#waitOutLostBallots(lost) : 0;
-    const fenceMs = Math.max(lostMs, isTransfer ? await this.#abovePromisesMs() : 0);
+    const fenceMs = Math.max(lostMs, isTransfer ? await this.#fetchFenceMs() : 0);
     // Every owner lists a hot partition. It is settled once, after all of them have their fence.
     const open = new Map<string, Uint8Array>();
     for (const nodeId of partners)
-      for await (const partitions of this.#openOn(nodeId, fenceMs))
+      for await (const partitions of this.#listOpenOn(nodeId, fenceMs))
         for (const partition of partitions)
           open.set(byteText(partition), new Uint8Array(partition));
     await eachAtOnce([...open.values()], SERIAL_LIMITS.settlesAtOnce, (partition) =>
-      this.#finish(partition),
+      this.#settleOrCarry(partition),
     );
   }
 
-  async #finish(partition: Uint8Array): Promise<void> {
+  async #settleOrCarry(partition: Uint8Array): Promise<void> {
     const { coordinator } = this.#parts;
     const { namespace, isTransfer, isWhole } = this.#scope;
     const error = await coordinator.settle(namespace, partition).catch(expected);
@@ -76,13 +78,14 @@ export class Handover implements StateHandover {
 
   async copyState(): Promise<void> {
     if (!this.#isCopied) return;
-    // Receipts go last, because a head carries receipts that may since have been replaced.
+    // Copy receipts last: adopting a head writes the receipts in it, which may since have been
+    // replaced.
     await this.copy('list-heads');
     await this.copy('list-receipts');
   }
 
   /** Gives every partner the highest copy of each head or receipt. @throws KvError */
-  async copy(kind: Listing): Promise<void> {
+  async copy(kind: ListingKind): Promise<void> {
     for (const run of this.#scope.runs) {
       let after: Uint8Array | undefined;
       do after = await this.#copyPage(kind, run, after);
@@ -105,13 +108,17 @@ export class Handover implements StateHandover {
     return fenceMs;
   }
 
-  /** An absent owner may hold a vote under any ballot that a partner has promised. */
-  async #abovePromisesMs(): Promise<number> {
+  /**
+   * Returns a time above every ballot that the partners have promised, taken from their clocks. An
+   * absent owner may hold a vote under any of those ballots, and without a fence above them that
+   * vote could override a later decision.
+   */
+  async #fetchFenceMs(): Promise<number> {
     await Promise.all(this.#scope.partners.map((nodeId) => this.#send(nodeId, PROBE, 'open')));
     return this.#parts.context.hlc.read().ms + 1;
   }
 
-  async *#openOn(nodeId: NodeId, fenceMs: number): AsyncGenerator<readonly Uint8Array[]> {
+  async *#listOpenOn(nodeId: NodeId, fenceMs: number): AsyncGenerator<readonly Uint8Array[]> {
     let after: Uint8Array | undefined;
     do {
       const request = { kind: 'list-open', runs: this.#scope.runs, fenceMs, after } as const;
@@ -123,7 +130,7 @@ export class Handover implements StateHandover {
 
   /** Copies up to the lowest key at which any partner's page ends, and returns that key. */
   async #copyPage(
-    kind: Listing,
+    kind: ListingKind,
     run: SlotRun,
     after: Uint8Array | undefined,
   ): Promise<Uint8Array | undefined> {
@@ -134,7 +141,7 @@ export class Handover implements StateHandover {
     const [until] = pages
       .flatMap((page) => (page.until === undefined ? [] : [page.until]))
       .sort(compareBytes);
-    const best = new Map<string, Best>();
+    const best = new Map<string, HighestCopy>();
     let bytes = 0;
     for (const [place, { entries }] of pages.entries())
       for (const entry of entries) {
@@ -188,8 +195,11 @@ export class Handover implements StateHandover {
   }
 }
 
-/** A corrupt copy ranks lowest. If there is no other, the receivers reject it. */
-function rankOf(kind: Listing, { key, value }: KeyValue): Version {
+/**
+ * Orders the copies of a head by ballot, and those of a receipt by version. A corrupt copy ranks
+ * lowest. If there is no other, the receivers reject it.
+ */
+function rankOf(kind: ListingKind, { key, value }: KeyValue): Version {
   return (
     (kind === 'list-heads' ? decodeHead(key, value)?.ballot : decodeReceipt(key, value)?.version) ??
     ballotAt(0)

@@ -21,7 +21,7 @@ export function nameOf({ namespace, partition }: Omit<PartitionAddress, 'token'>
 export class Lane implements AcceptorState {
   readonly address: PartitionAddress;
   promised: Version;
-  /** Valid once `isLoaded` is set. Like `open`, it shows only durable state. */
+  /** The newest commit, valid once `isLoaded` is set. Like `open`, it shows only durable state. */
   head: Vote | undefined = undefined;
   open: OpenProposal | undefined = undefined;
   isLoaded = false;
@@ -90,7 +90,10 @@ export class Lane implements AcceptorState {
 export class Lanes {
   readonly #lanes = new Map<string, Lane>();
   readonly #unsettled = new Map<Lane, number>();
-  /** The highest promise of any evicted lane. New lanes inherit it. */
+  /**
+   * The highest promise that an evicted lane held only in memory. Every new lane starts with it, so
+   * eviction breaks no promise.
+   */
   #evicted = ballotAt(0);
   #evictAt: number = SERIAL_LIMITS.lanes;
   #openBytes = 0;
@@ -134,7 +137,10 @@ export class Lanes {
     else this.#unsettled.set(lane, nowMs);
   }
 
-  /** Drops the other lanes, whose stored state is about to be cleared. */
+  /**
+   * Drops the lanes of the partitions that this node does not own. Their stored state is about to
+   * be cleared.
+   */
   keepOnly(isOwned: (address: PartitionAddress) => boolean): void {
     for (const [name, lane] of this.#lanes) {
       if (isOwned(lane.address)) continue;

@@ -1,7 +1,11 @@
 import type { SerialReplyBody } from '../../core/serial/serial-messages.js';
 import type { OnWriteReply } from '../routing/forwarded-write.js';
 import type { Waiter } from '../routing/hedging.js';
-import type { AttemptProgress, OperationContext, Replied } from '../routing/operation-context.js';
+import type {
+  AttemptProgress,
+  OperationContext,
+  TimedReply,
+} from '../routing/operation-context.js';
 import { OperationTimer, type Timed } from '../routing/operation-timers.js';
 import type { RequestKind } from '../routing/replica-monitor.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';
@@ -35,12 +39,13 @@ export class Poll implements Timed, AttemptProgress, Waiter {
   readonly alive: readonly boolean[];
   readonly sentAtMs: (number | undefined)[];
   /** Replies are still recorded after the poll has ended. */
-  readonly replies: (Replied | undefined)[];
+  readonly replies: (TimedReply | undefined)[];
   readonly #ballotVoters: BallotVoters;
   readonly #task: PollTask;
   readonly #timer = new OperationTimer(this);
   #sent = 0;
   #replied = 0;
+  /** A voter is late, and the poll has stopped relying on it. */
   #isOverdue = false;
   /** The late voters that a hedge replaced. */
   #replaced: readonly number[] | undefined;
@@ -68,7 +73,7 @@ export class Poll implements Timed, AttemptProgress, Waiter {
         (this.#task.wanted === 'accepted' || !voters.isQuorum(wasSent))
       )
         this.#sendNext();
-      this.#awaitLate();
+      this.#setLateTimer();
     });
   }
 
@@ -106,8 +111,11 @@ export class Poll implements Timed, AttemptProgress, Waiter {
     if (this.#isOverdue) this.#evaluate(true);
   }
 
-  /** All voters are asked to accept, so a late one matters only after a rejection. */
-  #awaitLate(): void {
+  /**
+   * Sets the timer for the first late voter, or else for the deadline. An accept goes to all voters
+   * at once, so there a late one matters only after a rejection.
+   */
+  #setLateTimer(): void {
     if (this.#end === undefined) return;
     const { context, deadlineMs } = this.#ballotVoters;
     const matters = !this.#isOverdue && (this.#task.wanted === 'state' || this.#isRejected);
@@ -130,7 +138,7 @@ export class Poll implements Timed, AttemptProgress, Waiter {
       this.#isRejected ||= isRejection;
       if (reply.kind === 'fenced') this.#finish();
       else if (this.#end !== undefined) this.#evaluate(!this.hasVoted(replica));
-      if (isRejection) this.#awaitLate();
+      if (isRejection) this.#setLateTimer();
     });
   }
 
@@ -157,7 +165,7 @@ export class Poll implements Timed, AttemptProgress, Waiter {
     const { timers, hedging } = this.#ballotVoters.context;
     const hasQuorum = this.#hasQuorum();
     timers.cancel(this.#timer);
-    if (hasQuorum && this.#replaced?.some((replica) => this.isPending(replica))) hedging.won();
+    if (hasQuorum && this.#replaced?.some((replica) => this.isPending(replica))) hedging.countWin();
     this.#end(hasQuorum);
     this.#end = undefined;
   }

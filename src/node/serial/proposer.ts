@@ -24,7 +24,7 @@ import { Round, type ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
 /** A command's effect, and the round that completed it. */
-export interface Completed {
+export interface CompletedCommand {
   readonly effect: Effect;
   readonly round: Round;
 }
@@ -37,10 +37,10 @@ export interface Submission {
   /** Offers to take the command back. If it returns true, `done` is never called. */
   readonly reroute?: ((mayApply: boolean) => boolean) | undefined;
   /** Called exactly once, by the deadline. */
-  readonly done: (result: Completed | KvError) => void;
+  readonly done: (result: CompletedCommand | KvError) => void;
 }
 
-interface Waiting {
+interface QueuedCommand {
   readonly submission: Submission;
   readonly sinceMs: number;
   readonly timer: OperationTimer;
@@ -48,11 +48,20 @@ interface Waiting {
   mayApply: boolean;
   /** The versions that this write had in such proposals. */
   proposed: readonly Version[];
-  /** It ends its batch, for example after a failure that may concern only one of the commands. */
+  /**
+   * No later command joins this one's batch, for example after a failure that may concern only one
+   * of the commands.
+   */
   runsAlone: boolean;
-  /** The first ballot that a quorum promised to this settle. Any decision since then completes it. */
+  /**
+   * The first ballot that a quorum promised to this settle. Any decision at or above it completes
+   * the settle.
+   */
   promised: Version | undefined;
-  /** How often this settle still looks for a rival's decision, before it competes again. */
+  /**
+   * The inspections left in which this settle looks for a rival's decision, before it competes
+   * again.
+   */
   watches: number;
   inspections: number;
   failures: number;
@@ -60,7 +69,10 @@ interface Waiting {
 
 /** A read that meets a write in flight inspects once more before it competes with a ballot. */
 const INSPECTIONS = 2;
-/** A rival pauses, finishes an open proposal and decides its own in about this many round trips. */
+/**
+ * How often an outbid settle inspects the partition. A rival needs about this many round trips to
+ * pause, finish an open proposal and decide its own.
+ */
 const WATCHES = 6;
 const NO_VERSIONS: readonly Version[] = [];
 
@@ -72,7 +84,7 @@ export class Proposer {
   readonly #parts: ProposerParts;
   readonly #address: PartitionAddress;
   /** In arrival order. Bounded by the node's budget for client requests. */
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Set<QueuedCommand>();
   #round: Round | undefined;
   /** Consecutive ballots lost to rivals. */
   #losses = 0;
@@ -88,7 +100,7 @@ export class Proposer {
     const onTimer = (): void => {
       this.#fail(waiting, timeoutOf(operationOf(waiting), this.#round));
     };
-    const waiting: Waiting = {
+    const waiting: QueuedCommand = {
       submission,
       sinceMs: clock.monotonicMs(),
       timer: new OperationTimer({ onTimer }),
@@ -112,7 +124,7 @@ export class Proposer {
         await this.#attempt(batch);
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
-        await this.#recover(batch, error);
+        await this.#retryOrFail(batch, error);
       }
     }
     onIdle();
@@ -123,8 +135,8 @@ export class Proposer {
     for (const waiting of this.#waiting) this.#fail(waiting, error);
   }
 
-  #nextBatch(): readonly Waiting[] {
-    const batch: Waiting[] = [];
+  #nextBatch(): readonly QueuedCommand[] {
+    const batch: QueuedCommand[] = [];
     const nowMs = this.#parts.context.clock.monotonicMs();
     let keys = 0;
     let bytes = 0;
@@ -149,7 +161,7 @@ export class Proposer {
     return batch;
   }
 
-  async #attempt(batch: readonly Waiting[]): Promise<void> {
+  async #attempt(batch: readonly QueuedCommand[]): Promise<void> {
     const { metadata, clock } = this.#parts.context;
     const traces: TraceRecorder[] = [];
     const ids: Uint8Array[] = [];
@@ -180,7 +192,7 @@ export class Proposer {
   }
 
   /** Serves reads in one round trip if the partition is at rest. Returns whether a quorum replied. */
-  async #inspect(round: Round, batch: readonly Waiting[]): Promise<boolean> {
+  async #inspect(round: Round, batch: readonly QueuedCommand[]): Promise<boolean> {
     this.#round = round;
     const basis = await round.inspect(keysOf(batch), rangeOf(batch));
     if (basis === undefined) return false;
@@ -201,7 +213,7 @@ export class Proposer {
   /** Runs one ballot. Returns whether each of its phases had a quorum. */
   async #propose(
     round: Round,
-    batch: readonly Waiting[],
+    batch: readonly QueuedCommand[],
     ids: readonly Uint8Array[],
   ): Promise<boolean> {
     // Each command has its own version. They share a millisecond, so no watermark splits them.
@@ -230,8 +242,11 @@ export class Proposer {
     return isFinished;
   }
 
-  /** A decision whose first ballot is not below a settle's has the same effect as its own. */
-  #completeSettles(round: Round, basis: DraftBasis, batch: readonly Waiting[]): void {
+  /**
+   * Completes each settle for which the replies show a decision at or above its promised ballot.
+   * Every earlier proposal has a lower ballot, so that decision has the effect of the settle's own.
+   */
+  #completeSettles(round: Round, basis: DraftBasis, batch: readonly QueuedCommand[]): void {
     const { isDecided, version } = basis.quorumState;
     for (const waiting of batch) {
       const { promised } = waiting;
@@ -245,13 +260,17 @@ export class Proposer {
     }
   }
 
+  /**
+   * Runs the batch on the decided state, and proposes what it writes. Returns false if no quorum
+   * accepted. Commands that are still waiting afterwards run in the next ballot.
+   */
   async #decide(
     round: Round,
     basis: DraftBasis,
     {
       batch,
       versions,
-    }: { readonly batch: readonly Waiting[]; readonly versions: readonly Version[] },
+    }: { readonly batch: readonly QueuedCommand[]; readonly versions: readonly Version[] },
   ): Promise<boolean> {
     const draft = new Draft(basis);
     // A version with an origin has a low writer id, so it needs a later timestamp than any record.
@@ -262,11 +281,12 @@ export class Proposer {
     }
     round.repair(basis, draft);
     draft.expire(versions[0]!);
-    // After a pause, the replies to the prepare are read before the timers fire.
+    // After a pause of the process, the replies to the prepare are handled before the timers fire.
+    // Expire overdue commands here, so that none is proposed after its deadline.
     const nowMs = this.#parts.context.clock.monotonicMs();
     for (const { submission, timer } of batch)
       if (submission.deadlineMs <= nowMs) timer.owner.onTimer();
-    // A command that timed out during the prepare was reported as not applied.
+    // A command that timed out during the prepare was reported as not applied, so it must not run.
     const live = batch.filter((waiting) => this.#waiting.has(waiting));
     const effects = live.map(({ submission: { command }, mayApply }, at) =>
       draft.run(
@@ -298,7 +318,7 @@ export class Proposer {
   }
 
   /** Prepares for the next ballot after one without a quorum. @throws KvError if replicas failed */
-  async #handleLoss(round: Round, batch: readonly Waiting[], startMs: number): Promise<void> {
+  async #handleLoss(round: Round, batch: readonly QueuedCommand[], startMs: number): Promise<void> {
     const {
       context: { metadata, metrics, clock, hlc },
       counters,
@@ -343,7 +363,10 @@ export class Proposer {
     });
   }
 
-  /** Rivals that share a queue also share their ballots. */
+  /**
+   * Offers the waiting commands for forwarding. In one owner's queue, rivals share ballots instead
+   * of cancelling each other's.
+   */
   #yieldToRival(): void {
     for (const waiting of this.#waiting) {
       if (waiting.submission.reroute?.(waiting.mayApply) !== true) continue;
@@ -353,7 +376,7 @@ export class Proposer {
   }
 
   /** Fails the commands that a retry cannot help, and waits before the others run again. */
-  async #recover(batch: readonly Waiting[], error: KvError): Promise<void> {
+  async #retryOrFail(batch: readonly QueuedCommand[], error: KvError): Promise<void> {
     const { code } = error;
     if (
       batch.length > 1 &&
@@ -377,11 +400,12 @@ export class Proposer {
       );
   }
 
-  #complete(waiting: Waiting, effect: Effect, round: Round): void {
-    // An expired id says nothing about an earlier ballot of this command.
+  #complete(waiting: QueuedCommand, effect: Effect, round: Round): void {
+    // An id that is too old does not show whether an earlier ballot applied this command, so
+    // `#fail` adds the outcome.
     if (effect.kind === 'refused' && effect.error.code === 'KV_SUPERSEDED')
       this.#fail(waiting, effect.error);
-    // A rival may have finished this command's own proposal.
+    // A rival may have finished this command's own proposal. Its receipt is then no repeat.
     else if (
       effect.kind === 'written' &&
       waiting.proposed.some((own) => isSame(own, effect.version))
@@ -390,7 +414,7 @@ export class Proposer {
     else this.#end(waiting, { effect, round });
   }
 
-  #fail(waiting: Waiting, error: KvError): void {
+  #fail(waiting: QueuedCommand, error: KvError): void {
     if (!this.#waiting.has(waiting)) return;
     this.#end(
       waiting,
@@ -410,36 +434,36 @@ export class Proposer {
     });
   }
 
-  #end(waiting: Waiting, result: Completed | KvError): void {
+  #end(waiting: QueuedCommand, result: CompletedCommand | KvError): void {
     if (!this.#waiting.delete(waiting)) return;
     this.#parts.context.timers.cancel(waiting.timer);
     waiting.submission.done(result);
   }
 }
 
-function fallbackOf({ submission: { command } }: Waiting): Fallback | undefined {
+function fallbackOf({ submission: { command } }: QueuedCommand): Fallback | undefined {
   return command.kind === 'settle' ? command.fallback : undefined;
 }
 
-function keepsOrigin({ submission: { command } }: Waiting): boolean {
+function keepsOrigin({ submission: { command } }: QueuedCommand): boolean {
   return command.kind === 'write' && command.writes.some(({ originMs }) => originMs !== undefined);
 }
 
-function addsValue({ submission: { command } }: Waiting): boolean {
+function addsValue({ submission: { command } }: QueuedCommand): boolean {
   return command.kind === 'write' && command.writes.some(({ kind }) => kind !== 'delete');
 }
 
-function operationOf({ submission }: Waiting): OperationKind {
+function operationOf({ submission }: QueuedCommand): OperationKind {
   const { kind } = submission.command;
   return kind === 'write' || kind === 'settle' ? 'write' : 'read';
 }
 
-function rangeOf(batch: readonly Waiting[]): PartitionRange | undefined {
+function rangeOf(batch: readonly QueuedCommand[]): PartitionRange | undefined {
   const { command } = batch[batch.length - 1]!.submission;
   return command.kind === 'scan' ? command.range : undefined;
 }
 
-function keysOf(batch: readonly Waiting[]): readonly Uint8Array[] {
+function keysOf(batch: readonly QueuedCommand[]): readonly Uint8Array[] {
   const keys: Uint8Array[] = [];
   for (const { submission } of batch) keys.push(...keysReadBy(submission.command));
   return keys.length < 2 ? keys : [...new Map(keys.map((key) => [byteText(key), key])).values()];

@@ -128,7 +128,8 @@ export async function putReceipt(
     replaces,
   }: { readonly entry: KeyValue; readonly replaces: (held: Receipt | undefined) => boolean },
 ): Promise<void> {
-  // It is live, so that it cannot overtake a commit that has declared the same key as new.
+  // The write has live priority, so that it cannot overtake a commit that has declared the same key
+  // as new.
   const write = (): Promise<void> =>
     state.write({ operations: [{ type: 'put', key, value }], priority: 'live' });
   if (!isUserId(address.id)) {

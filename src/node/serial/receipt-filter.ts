@@ -38,6 +38,7 @@ export class ReceiptFilter {
     this.#isComplete = true;
   }
 
+  /** True only if the id certainly has no receipt here. False means that the disk must be read. */
   isAbsent(id: Uint8Array): boolean {
     return this.#isComplete && !isUserId(id) && timeOf(id) > (this.#latestMs?.[bucketOf(id)] ?? 0);
   }

@@ -27,7 +27,10 @@ export const RECEIPT_KEYS = {
   lt: STATE_KEYS.lt,
 } as const;
 
-/** Receipts visited for each one that is written meanwhile. A sweep meets most before they expire. */
+/**
+ * How many receipts a sweep visits for each one that is written meanwhile. It must be several,
+ * because most of those visited have not expired yet.
+ */
 const VISITS_PER_WRITE = 4;
 
 /** One pass over the receipts. It removes the expired ones, and marks the corrupt ones. */
@@ -40,7 +43,10 @@ export class ReceiptSweep {
     this.#written = parts.filter.written;
   }
 
-  /** Sizes the next step. A step waits as long as a write does, so it must grow with the writes. */
+  /**
+   * Returns the pages for the next step. A step takes as long as a write, so with a fixed size the
+   * sweep would fall behind under load.
+   */
   nextPages(): number {
     const { written } = this.#parts.filter;
     const pages = (VISITS_PER_WRITE * (written - this.#written)) / SERIAL_LIMITS.pageEntries;
@@ -77,7 +83,8 @@ export class ReceiptSweep {
       work.push(this.#remove(generated.splice(0, SERIAL_LIMITS.pageEntries)));
     for (const { address, keys } of byPartition.values())
       work.push(this.#removeInTurns(address, keys));
-    // Each may take a turn of the same partition, whose queue is bounded.
+    // Mark few receipts at once: each may need a turn of the same partition, whose queue is
+    // bounded.
     await Promise.all([
       ...work,
       eachAtOnce(damaged, SERIAL_LIMITS.settlesAtOnce, (one) =>
@@ -99,7 +106,10 @@ export class ReceiptSweep {
     return Math.min(hlc.read().ms, isUserId(id) ? hlc.ownMs() : Infinity);
   }
 
-  /** A commit may reuse a user's id, so each is checked again. A page of them shares one turn. */
+  /**
+   * Removes expired receipts of users' ids. A commit may have reused an id since the page was read,
+   * so each is checked again in the partition's turn. A page of them shares one turn.
+   */
   async #removeInTurns(address: StateKey, keys: Uint8Array[]): Promise<void> {
     const { lanes, state } = this.#parts;
     const isExpired = async (key: Uint8Array): Promise<boolean> => {

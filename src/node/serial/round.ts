@@ -164,7 +164,7 @@ export class Round implements BallotVoters {
         });
       },
     };
-    const deciding = this.#together(() => this.#run(task));
+    const deciding = this.#sendTogether(() => this.#run(task));
     this.#parts.commits.flush();
     const isAccepted = await deciding;
     if (isAccepted && this.#task.fallback !== 'carry') this.#commit(accept);
@@ -172,15 +172,18 @@ export class Round implements BallotVoters {
   }
 
   /**
-   * Has all voters accept the highest vote again. They cannot tell whether an open one is decided,
-   * and the holder of a committed one may miss the rest of the move. @throws KvError
+   * Has all voters accept the highest vote again, so that the next owners hold it. The survivors
+   * cannot tell whether an open vote is decided, and the holder of a committed one may miss the
+   * rest of the move.
+   * @throws KvError
    */
   async carry(ballot: Version, { version, watermarkMs }: QuorumState): Promise<boolean> {
     if (version === undefined) return true;
     const proposal = await this.#fetch(version);
     if (proposal === undefined)
       throw new KvError('KV_UNAVAILABLE', 'no owner could supply the last decision of a partition');
-    // A quorum committed the predecessor of a decision, and no survivor may be able to supply it.
+    // A committed decision drops `after`: a quorum has already committed its predecessor, and
+    // perhaps no survivor could supply that to a voter that lacks it.
     const isCommitted = this.#states.some((state) => isSame(state?.head?.version, version));
     return await this.decide(
       ballot,
@@ -281,8 +284,10 @@ export class Round implements BallotVoters {
   #commit({ ballot, proposal }: OpenProposal): void {
     const { commits } = this.#parts;
     const bytes = proposalBytes(proposal);
-    const onEnd = this.#hinting(proposal);
+    const onEnd = this.#hintMissedCommits(proposal);
     const { version } = proposal;
+    // A voter that has the proposal gets the bare commit. The others, and one that replies `lacks`,
+    // get the proposal with it.
     const whole = { kind: 'commit', ballot, version, proposal, isNeeded: false } as const;
     const bare = { kind: 'commit', ballot, version, proposal: undefined, isNeeded: false } as const;
     const send = (replica: number, commit: PartitionRequest): void => {
@@ -302,7 +307,7 @@ export class Round implements BallotVoters {
       else onEnd(replica, false);
     if (admitted.length === 0) return;
     commits.add(() => {
-      this.#together(() => {
+      this.#sendTogether(() => {
         for (const replica of admitted)
           send(replica, this.poll.hasVoted(replica) || this.poll.isPending(replica) ? bare : whole);
       });
@@ -313,7 +318,7 @@ export class Round implements BallotVoters {
    * Returns the callback for the end of each replica's commit. The hints for other data centres are
    * stored together, so that they cross the link together.
    */
-  #hinting({ records }: Proposal): (replica: number, isCommitted: boolean) => void {
+  #hintMissedCommits({ records }: Proposal): (replica: number, isCommitted: boolean) => void {
     const { namespace, token } = this.#task.address;
     const { replicas } = this.voters.plan;
     const { monitor, ownId } = this.context.router;
@@ -337,8 +342,11 @@ export class Round implements BallotVoters {
     };
   }
 
-  /** Runs `send`, whose accepts and commits cross the link to each other data centre once. */
-  #together<T>(send: () => T): T {
+  /**
+   * Runs `send` with one fanout, so that each accept or commit in it crosses the link to another
+   * data centre once.
+   */
+  #sendTogether<T>(send: () => T): T {
     const outer = this.#fanout;
     const fanout = this.context.fanouts.begin(this.traces);
     this.#fanout = fanout;
@@ -362,7 +370,7 @@ export class Round implements BallotVoters {
     const { nodeId } = replicas[replica]!;
     const leftMs = this.deadlineMs - clock.monotonicMs();
     const remainingMs = Math.max(leftMs, body.kind === 'commit' ? LIMITS.requestMs : 1);
-    const done = traces.length === 0 ? then : this.#traced(nodeId, body, then);
+    const done = traces.length === 0 ? then : this.#beginTraceSteps(nodeId, body, then);
     const request = { kind: 'serial', epoch, namespace, key: address.partition, body } as const;
     this.#fanout.send(nodeId, { request, remainingMs }, (reply, path) => {
       if (reply.kind === 'serial') {
@@ -374,7 +382,7 @@ export class Round implements BallotVoters {
   }
 
   /** Begins a step in each trace, and returns a callback that ends them. */
-  #traced(nodeId: NodeId, { kind }: PartitionRequest, done: OnWriteReply): OnWriteReply {
+  #beginTraceSteps(nodeId: NodeId, { kind }: PartitionRequest, done: OnWriteReply): OnWriteReply {
     const { traces } = this.#task;
     const steps = traces.map((trace) => trace.begin(this.context.router.nameOf(nodeId), kind));
     return (reply, path) => {

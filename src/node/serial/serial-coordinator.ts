@@ -22,9 +22,9 @@ import type { ReplicaPlan } from '../routing/replica-plan.js';
 import { neededIn } from '../routing/requirement.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import type { Command, Fallback } from './draft.js';
-import { forward, forwardingOf, hedgeForward, isFailure, type Forwarding } from './forwarding.js';
+import { forward, forwardingOf, hedgeForward, isFailure, type ForwardRoute } from './forwarding.js';
 import { nameOf } from './lanes.js';
-import { Proposer, type Completed, type Submission } from './proposer.js';
+import { Proposer, type CompletedCommand, type Submission } from './proposer.js';
 import { encodeId, hashOf } from './receipts.js';
 import { withOutcome } from './round-failure.js';
 import type { ProposerParts, Round } from './round.js';
@@ -90,7 +90,7 @@ export class SerialCoordinator {
     const first = (end: Done): void => {
       this.#forward({ address, ...route }, repeatable, end);
     };
-    // The route avoids a silent owner.
+    // A second attempt finds a new route, which avoids the owner that has fallen silent.
     const again = (end: Done): void => {
       this.execute(namespace, repeatable, end);
     };
@@ -98,7 +98,10 @@ export class SerialCoordinator {
     else hedgeForward(this.#parts, { nodeId: route.nodeId, address, first, again }, done);
   }
 
-  /** Passes a waiting operation to a rival. One that was proposed follows the rules of a retry. */
+  /**
+   * Forwards a waiting operation after a lost ballot, and returns whether it did. An operation that
+   * was already proposed keeps its id, so the other owner treats it as a retry.
+   */
   #reroute(
     namespace: Namespace,
     operation: SerialOperation,
@@ -108,7 +111,8 @@ export class SerialCoordinator {
       done,
     }: { readonly address: PartitionAddress; readonly mayApply: boolean; readonly done: Done },
   ): boolean {
-    // Without a version, it would get another id there.
+    // A proposed write without a version would get a new id on the other owner, and could apply
+    // twice.
     if (mayApply && isWrite(operation.request) && operation.request.version === undefined)
       return false;
     const route = this.#routeOf(namespace, address, operation);
@@ -126,7 +130,7 @@ export class SerialCoordinator {
     namespace: Namespace,
     address: PartitionAddress,
     { request, isForwarded = false }: SerialOperation,
-  ): Forwarding | KvError | undefined {
+  ): ForwardRoute | KvError | undefined {
     try {
       // Passing on a forwarded request could make it circle.
       const avoidsSelf = !isForwarded && this.#parts.hlc.isCeilingLate();
@@ -137,7 +141,7 @@ export class SerialCoordinator {
   }
 
   #forward(
-    route: Forwarding & { readonly address: PartitionAddress },
+    route: ForwardRoute & { readonly address: PartitionAddress },
     operation: SerialOperation,
     done: Done,
   ): void {
@@ -193,7 +197,10 @@ export class SerialCoordinator {
     if (result instanceof KvError) throw result;
   }
 
-  #settle(address: PartitionAddress, fallback: Fallback | undefined): Promise<Completed | KvError> {
+  #settle(
+    address: PartitionAddress,
+    fallback: Fallback | undefined,
+  ): Promise<CompletedCommand | KvError> {
     const deadlineMs = this.#parts.context.clock.monotonicMs() + LIMITS.requestMs;
     return new Promise((done) => {
       this.#submit(address, {
@@ -238,7 +245,7 @@ export class SerialCoordinator {
     range,
     deadlineMs,
   }: SnapshotQuery): Promise<Snapshot | undefined> {
-    const result = await new Promise<Completed | KvError>((done) => {
+    const result = await new Promise<CompletedCommand | KvError>((done) => {
       const command = { kind: 'scan', range } as const;
       this.#submit(addressOf(namespace, key), { command, deadlineMs, trace: undefined, done });
     });
@@ -291,7 +298,10 @@ export class SerialCoordinator {
     };
   }
 
-  #resultOf(operation: SerialOperation, { effect, round }: Completed): ClientResult | KvError {
+  #resultOf(
+    operation: SerialOperation,
+    { effect, round }: CompletedCommand,
+  ): ClientResult | KvError {
     const { router, clock } = this.#parts.context;
     const { request, startMs } = operation;
     const coordinator = router.nameOf(router.ownId);

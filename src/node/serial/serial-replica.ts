@@ -49,7 +49,8 @@ export class SerialReplica {
   handle(request: SerialRequest, deadlineMs: number, done: (reply: DataReply) => void): void {
     const { acceptor } = this.#parts;
     const reply = (body: SerialReplyBody | KvError): void => {
-      // A handover may already have read this node, so a vote in flight must not count.
+      // Check the fence again before replying. A handover may have listed this node's state since
+      // the request arrived, so a vote that was in flight must not count.
       done(this.fenceOf(request) ?? this.#replyOf(body));
     };
     if (acceptor.isOpen) this.#handle(request, deadlineMs, reply);
@@ -64,7 +65,10 @@ export class SerialReplica {
       );
   }
 
-  /** Returns the reply for a request from before the last placement change. Decisions stay valid. */
+  /**
+   * Returns `fenced` for a request from before the last placement change. A commit passes, because
+   * a decision stays valid, and so does a forwarded request, which is planned afresh.
+   */
   fenceOf({ epoch, body: { kind } }: SerialRequest): DataReply | undefined {
     const now = this.#parts.metadata.current()?.metadata;
     if (now === undefined || epoch >= now.placementEpoch || kind === 'commit' || kind === 'forward')
@@ -111,18 +115,18 @@ export class SerialReplica {
   #enter(step: Step): void {
     const lane = this.#laneOf(step.request);
     if (lane === undefined) step.done(moved());
-    else if (lane.enter()) this.#take(lane, step, undefined);
+    else if (lane.enter()) this.#answerInTurn(lane, step, undefined);
     else {
       const refusal = lane.wait(() => {
         const isMoved = !this.#owns(lane) || this.fenceOf(step.request) !== undefined;
-        this.#take(lane, step, isMoved ? moved() : undefined);
+        this.#answerInTurn(lane, step, isMoved ? moved() : undefined);
       });
       if (refusal !== undefined) step.done(refusal);
     }
   }
 
   /** Answers a step that holds its lane's turn. */
-  #take(lane: Lane, step: Step, refused: KvError | undefined): void {
+  #answerInTurn(lane: Lane, step: Step, refused: KvError | undefined): void {
     const leave: OnReply = (body) => {
       lane.leave();
       step.done(body);
@@ -158,6 +162,8 @@ export class SerialReplica {
     if (failure !== undefined || kind === 'commit') return failure;
     if (clock.monotonicMs() > deadlineMs)
       return new KvError('KV_READ_TIMEOUT', 'the request timed out waiting for its partition');
+    // A replica that lost data may have forgotten its votes, so it takes part only in a ballot that
+    // needs every voter.
     if (isUnanimous === true && kind !== 'fetch') return undefined;
     if (!recovery.hasLostKey(namespace, token)) return undefined;
     return new KvError(

@@ -13,7 +13,7 @@ import { compareBytes } from '../../stdx/bytes.js';
 import { copiesOf, coveredBy, mergeCopies, type Page } from '../pages/merge-pages.js';
 import { PageRead, type PageReadParts } from '../pages/page-read.js';
 import { isBelow } from '../pages/scan-range.js';
-import { verified } from './state-store.js';
+import { verifyRecords } from './state-store.js';
 
 /** The records of a partition after one decision, complete below `until`. */
 export type Snapshot = Pick<Page, 'copies' | 'until'>;
@@ -66,7 +66,7 @@ export function snapshotOf(
   if (!pages.every((page) => page !== undefined)) return undefined;
   const until = coveredBy(pages, range.lt);
   const filter = { prefix: range.prefix, tag: address.partition };
-  const open = verified(address, quorumState.proposal?.records ?? [])
+  const open = verifyRecords(address, quorumState.proposal?.records ?? [])
     .filter(({ dataKey }) => !isBelow(dataKey, range.gte) && isBelow(dataKey, until))
     .filter(({ dataKey }) => matchesKey(filter, dataKey.subarray(DATA_KEY_HEADER)))
     .sort((a, b) => compareBytes(a.dataKey, b.dataKey));

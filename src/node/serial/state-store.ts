@@ -29,7 +29,7 @@ interface PendingRead {
 export class StateStore {
   readonly #store: Store;
   readonly #heal: (copy: DataKey) => void;
-  /** Bounded by the admitted requests. */
+  /** The reads that wait for the next storage call. Admission control bounds their number. */
   readonly #reads: PendingRead[] = [];
   #isReading = false;
 
@@ -48,7 +48,7 @@ export class StateStore {
       this.#reads.push({ key, resolve, reject });
       if (this.#isReading) return;
       this.#isReading = true;
-      queueMicrotask(() => void this.#read());
+      queueMicrotask(() => void this.#readQueued());
     });
   }
 
@@ -115,7 +115,7 @@ export class StateStore {
     return { entries, until: undefined, sizeBytes };
   }
 
-  async #read(): Promise<void> {
+  async #readQueued(): Promise<void> {
     while (this.#reads.length > 0) {
       const reads = this.#reads.splice(0, STORE_LIMITS.readBatchKeys);
       try {
@@ -130,7 +130,7 @@ export class StateStore {
 }
 
 /** Verifies a proposal's records against their keys. @throws KvError KV_CORRUPT */
-export function verified(
+export function verifyRecords(
   { namespace, token }: PartitionAddress,
   records: readonly KeyValue[],
 ): readonly DecidedRecord[] {

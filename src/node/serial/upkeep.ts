@@ -79,7 +79,7 @@ export class Upkeep {
     const isComplete = await this.#sweep(RECEIPT_KEYS, {
       pace: PACE.receipts,
       pages: () => sweep.nextPages(),
-      step: (entries) => sweep.step(entries, (address, key) => this.#disown(address, key)),
+      step: (entries) => sweep.step(entries, (address, key) => this.#removeUnowned(address, key)),
     });
     if (isComplete) this.#parts.filter.complete();
   }
@@ -93,7 +93,10 @@ export class Upkeep {
     });
   }
 
-  /** Returns whether it reached the end of the range. */
+  /**
+   * Passes a range to `step` page by page, and returns whether it reached the end. Nothing is swept
+   * until the clock has been compared with a peer's.
+   */
   async #sweep(range: KeyRange, { pace, pages, step }: Sweep): Promise<boolean> {
     const { state, clock, hlc, tasks } = this.#parts;
     if (!hlc.isCompared()) return false;
@@ -113,7 +116,7 @@ export class Upkeep {
     const { state, lanes, acceptor, isOwned } = this.#parts;
     const address = decodeStateKey(key);
     if (address === undefined) return;
-    if (!isOwned(address)) await this.#disown(address, key);
+    if (!isOwned(address)) await this.#removeUnowned(address, key);
     // A corrupt head passes this test too, so that loading it starts its replacement.
     else if (
       address.kind === STATE_KIND.head &&
@@ -125,7 +128,7 @@ export class Upkeep {
   }
 
   /** Removes an entry of a partition that this node does not own. */
-  #disown(address: StateKey, key: Uint8Array): Promise<void> {
+  #removeUnowned(address: StateKey, key: Uint8Array): Promise<void> {
     const { state, isOwned } = this.#parts;
     const refuses = (): KvError | undefined =>
       isOwned(address)

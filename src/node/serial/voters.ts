@@ -14,7 +14,7 @@ export interface Voters {
   readonly plan: ReplicaPlan;
   /** A majority in the home data centre, or of all replicas. A moving range needs old and new. */
   readonly requirement: Requirement;
-  /** By plan position. The other replicas only receive commits. */
+  /** Whether each replica votes, by plan position. The others only receive commits. */
   readonly isVoter: readonly boolean[];
   readonly preferred: readonly number[] | undefined;
   readonly isQuorum: IsQuorum;
@@ -68,8 +68,8 @@ export function unanimous(voters: Voters, isExempt: (replica: number) => boolean
 }
 
 /**
- * Lowers the quorum of a moving range's old owners to the fewest that meet every majority. Such a
- * ballot sees every decision, but cannot make one.
+ * Lowers the quorum of a moving range's old owners to the fewest that overlap every majority. Such
+ * a ballot sees every decision, but cannot make one.
  */
 export function surviving(voters: Voters): Voters {
   const groups = voters.requirement.groups.map((group) => {
