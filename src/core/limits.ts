@@ -48,8 +48,8 @@ export const LIMITS = {
   /** Receive limit for admin responses, some of which have a row per member or range. */
   adminReceiveBytes: (16 + 2) * 1024 * 1024,
   /**
-   * Receive limit between peers. It holds the metadata snapshot of a full ring. Repair never splits a record, and sends one that exceeds
-   * the batch size alone.
+   * Receive limit between peers. It must hold the metadata snapshot of a full ring, and the largest
+   * record, because repair never splits one.
    */
   peerReceiveBytes: (16 + 2) * 1024 * 1024,
   /** The range of the default `--max-clients`. */
@@ -139,7 +139,7 @@ export const LIMITS = {
   lateReplicaFactor: 4,
   lateReplicaMinMs: 2,
   lateReplicaBytesPerMs: 32 * 1024,
-  /** The hedges that a coordinator can save up. */
+  /** The size of a coordinator's hedge budget. Each hedged replica request costs a token. */
   replicaHedgeTokens: 100,
   /**
    * A replica that answers nothing for this long is silent, and is replaced without a hedge token.
@@ -163,8 +163,8 @@ export const LIMITS = {
   /** A replica stops being late if nothing confirms it for this long. A trial read times out sooner. */
   lateMemoryMs: 3_000,
   /**
-   * The least silence after which a client treats a node as stalled, and the silence that it takes
-   * for a kind of operation whose reply time it has not measured yet.
+   * A client treats a node as stalled after no less than `stallMinMs` of silence. It waits
+   * `stallUnmeasuredMs` for a kind of operation whose reply time it has not measured yet.
    */
   stallMinMs: 5,
   stallUnmeasuredMs: 250,
@@ -174,7 +174,10 @@ export const LIMITS = {
    */
   stallFailoverMs: 250,
   silentNodeProbeMs: 1_000,
-  /** After a stall, a client prefers other nodes for as long again, up to this limit. */
+  /**
+   * After a node's stall, a client prefers other nodes for as long as the stall lasted, up to this
+   * limit. The node first has to work through its queue.
+   */
   catchUpMaxMs: 1_000,
   /** A new process runs uncompiled code, so clients raise its share of operations over this time. */
   warmUpMs: 60_000,
@@ -196,11 +199,12 @@ export const LIMITS = {
   /** The time between the flights of a hot key, and the longest wait for a flight to finish. */
   flightGapMs: 2,
   flightOverdueMs: 20,
-  /** The flights that a write takes before it is sent alone. */
+  /** The most flights that one write of a hot key joins. After that, it is sent alone. */
   writeFlights: 8,
   /**
-   * A key's reads per second from which a coordinator tells clients to spread them. A coordinator
-   * that is no replica goes on telling them down to the second rate.
+   * From `spreadFromPerSecond` reads of a key, a coordinator tells clients to spread them. A
+   * coordinator that is not a replica of the key sees only a part of the spread reads, so it keeps
+   * telling clients down to `spreadUntilPerSecond`.
    */
   spreadFromPerSecond: 2_000,
   spreadUntilPerSecond: 200,

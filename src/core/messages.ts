@@ -55,7 +55,10 @@ export interface Hello {
   readonly history?: LogHistory | undefined;
   /** Absent before release 0.4.0. */
   readonly lineage?: Lineage | undefined;
-  /** For a receiver whose log does not list the sender yet. Absent before release 0.5.0. */
+  /**
+   * The sender's address, for a receiver whose log does not list the sender yet. Absent before
+   * release 0.5.0.
+   */
   readonly address?: { readonly host: string; readonly port: number } | undefined;
 }
 
@@ -149,7 +152,10 @@ export const FORWARDING_SINCE = 5;
 /** A replica that gets a write through a forwarder in its data centre. */
 export interface ForwardTarget {
   readonly nodeId: NodeId;
-  /** The boot that the coordinator is connected to. The reply of another does not count. */
+  /**
+   * The replica's boot that the coordinator is connected to. A reply from another boot does not
+   * count.
+   */
   readonly boot: number;
 }
 
@@ -186,7 +192,10 @@ export type DataReply =
   | {
       readonly kind: 'written';
       readonly stamp: Stamp;
-      /** On request: until this write, the replica had only older versions. */
+      /**
+       * Set only if the request had `reportsNew`: until this write, the replica had only older
+       * versions.
+       */
       readonly isNew?: true | undefined;
       /** The replica may have lost a newer version, so it does not vouch that this is the newest. */
       readonly isRecovering?: true | undefined;
@@ -242,7 +251,10 @@ export type ControlRequest =
   /** Asks the receiver to probe a third node. */
   | { readonly kind: 'probe-for'; readonly nodeId: NodeId; readonly timeoutMs: number };
 
-/** The times that a node has reached and that are ahead of its clock; 0 for the others. */
+/**
+ * A node's version time and expiry watermarks. Each is sent only while it is ahead of the node's
+ * clock, and is 0 otherwise.
+ */
 export interface TimesAhead {
   readonly versionMs: number;
   /** The highest expiry watermark that the node knows, and the highest former one. */

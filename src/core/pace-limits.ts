@@ -6,10 +6,16 @@ export interface Pace {
   readonly bytesPerSecond?: number;
   /** The pause after each step, as a multiple of its duration. A busy disk thus lengthens it. */
   readonly idleRatio?: number;
-  /** Unused rate is saved up for this long. A copy also makes up `catchUpMs` of lost time. */
+  /**
+   * Unused rate is saved up for `burstMs`. Work that has fallen behind may make up a further
+   * `catchUpMs`, which shrinks to 0 as client pressure rises.
+   */
   readonly burstMs?: number;
   readonly catchUpMs?: number;
-  /** While clients are active: how many times smaller a step is, and the least idle ratio. */
+  /**
+   * While clients are active, a step is `smaller` times smaller, and the pause after it is at least
+   * `busyIdleRatio` times its duration.
+   */
   readonly smaller?: number;
   readonly busyIdleRatio?: number;
   /** How many times slower the work runs under full pressure, by the state of the clients. */
@@ -19,16 +25,29 @@ export interface Pace {
 
 /** The rates of all background work. `min`, `max`, `first` and `step` are in bytes per second. */
 export const PACE = {
-  /** The pressure from which `busyIdleRatio` applies in full, and the burst beside clients. */
+  /**
+   * `busyIdleRatio` applies in full from the client pressure `busyPressure`. Under any pressure,
+   * work saves up unused rate for at most `burstMs`.
+   */
   clients: { busyPressure: 0.1, burstMs: 2 },
-  /** `--rate` gives the rate. A step that writes to the data disk counts as several. */
+  /**
+   * A backup takes its rate from `--rate`. While clients are active, the pause after a step that
+   * writes to the data disk is `dataDiskWeight` times as long.
+   */
   backup: { catchUpMs: 2000, smaller: 2, busyIdleRatio: 1, slower: { late: 8 }, dataDiskWeight: 6 },
-  /** The duty cycle is the garbage pressure, or at least `duty`. From `urgent`, steps are whole. */
+  /**
+   * The log's garbage collector works for a share of the time that equals the garbage pressure, and
+   * at least `duty.min`, or `duty.reclaim` during a reclaim. From the garbage pressure `urgent`, it
+   * no longer yields to clients.
+   */
   collector: { smaller: 4, urgent: 0.75, duty: { min: 0.05, reclaim: 0.5 } },
   /** Replay to one target. Senders converge on sharing its capacity without coordinating. */
   hints: { smaller: 4, busyIdleRatio: 2, batch: { perSecond: 8, min: 4 * KIB, max: 256 * KIB } },
   hintRate: { first: 256 * KIB, min: 16 * KIB, max: 32 * MIB, step: 128 * KIB },
-  /** What repairs send to a node. A busy one starts at `first`, and gains a part in `rise`. */
+  /**
+   * The rate at which repairs send to one node. When clients load the node, the rate drops towards
+   * `first`. Each raise doubles it on an idle node, and adds `1 / rise` of it under full pressure.
+   */
   repair: { min: 256 * KIB, first: 512 * KIB, max: 8 * MIB, rise: 8, busyPageBytes: 64 * KIB },
   /** What a node reads for all repairs together, and for splitting slots. */
   repairRead: {
@@ -36,12 +55,21 @@ export const PACE = {
     entriesPerSecond: 50_000,
     burstMs: 250,
     slower: { served: 2, late: 8 },
-    /** Beside clients: the least that a read counts for, and the most in one turn. */
+    /**
+     * While clients are active, a read is charged for at least `min` entries, and gives up the
+     * event loop after every `turn` entries.
+     */
     busyEntries: { min: 250, turn: 128 },
   },
-  /** A plan's stream from one peer, and the least of all together. A joiner serves no reads. */
+  /**
+   * `min` and `max` bound a plan's stream from one peer. Throttling leaves a receiver `receiverMin`
+   * for all its streams together, or `joinerMin` if it is joining and so serves no reads.
+   */
   stream: { min: 2 * MIB, max: 256 * MIB, receiverMin: 8 * MIB, joinerMin: 32 * MIB, burstMs: 20 },
-  /** The time until a node moves one more group of ranges at once, by the state of its clients. */
+  /**
+   * How long a node waits before it raises the number of range groups that it moves at once, by the
+   * state of its clients.
+   */
   groupGapMs: { none: 0, served: 1_000, late: 4_000 },
   /** What a source serves to all receivers together. */
   source: { bytesPerSecond: 256 * MIB, burstMs: 20, slower: { none: 16, served: 16, late: 16 } },
@@ -49,9 +77,12 @@ export const PACE = {
   pages: { perSecond: 32, receiverPerSecond: 128, minBytes: 16 * KIB },
   /** The least that a record counts for when throttled. Small records cost CPU by their number. */
   recordBytes: { repair: 256, stream: KIB },
-  /** A large store may read twice as fast as its cycle needs. */
+  /** The scrub. A large store may exceed this rate, up to twice the rate that its cycle needs. */
   scrub: { bytesPerSecond: 8 * MIB, idleRatio: 9, lateIdleRatio: 1 / 4, smaller: 4 },
-  /** Millions of values may expire in one second, and their space is not urgent. */
+  /**
+   * The sweep of expired values. It is slow, because millions may expire in one second and their
+   * space is not urgent.
+   */
   expiry: { bytesPerSecond: 16 * MIB, idleRatio: 12, lateIdleRatio: 1 },
   cleanup: { bytesPerSecond: 16 * MIB, idleRatio: 3, slower: { late: 8 } },
   indexing: { bytesPerSecond: 16 * MIB, idleRatio: 3 },

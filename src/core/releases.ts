@@ -8,7 +8,10 @@ export const EARLIER_RELEASES = [
   { release: '0.1.0', metadata: 4, data: 1 },
 ] as const;
 
-/** Whether a node has held back a change, so that the caller can first say what it ends. */
+/**
+ * Whether the error is a notice: the node has not made the change yet, so that the caller can first
+ * warn that it rules out a return to an earlier release.
+ */
 export function isNotice(error: unknown): error is KvError {
   return error instanceof KvError && error.code === 'KV_NO_WAY_BACK';
 }
@@ -29,7 +32,7 @@ export function wayBackNotice(
 }
 
 /**
- * Hears that a change would end the way back to a release. The call is sent again after the returned
- * milliseconds, unless the client closes first.
+ * Receives the notice that a change rules out a return to an earlier release. It returns the
+ * milliseconds after which the client sends the call again, unless the client closes first.
  */
 export type OnNotice = (notice: KvError, isMutation: boolean) => number;

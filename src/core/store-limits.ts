@@ -22,7 +22,10 @@ export const STORE_LIMITS = {
   sweepEveryMs: 1_000,
   sweepAgainMs: 60_000,
   sweepAfterFailureMs: 60_000,
-  /** The sweeper speeds up once it is this far behind, and reaches its full speed at the second. */
+  /**
+   * The sweeper speeds up once it is `sweepBehindMs` behind, and runs at full speed from
+   * `sweepUrgentMs`.
+   */
   sweepBehindMs: 15 * 60_000,
   sweepUrgentMs: 60 * 60_000,
   /**
@@ -47,7 +50,9 @@ export const STORE_LIMITS = {
   scrubCycleMinMs: 60_000,
   scrubCycleMaxMs: 365 * 24 * 3_600_000,
   scrubPageBytes: 256 * 1024,
-  /** The table check at startup ends at the first of these. Reads verify their blocks anyway. */
+  /**
+   * The table check at startup ends when it reaches either limit. Reads verify their blocks anyway.
+   */
   tableCheckAtStartBytes: 512 * 1024 * 1024,
   tableCheckAtStartMs: 10_000,
   /**
@@ -92,7 +97,10 @@ export const STORE_LIMITS = {
   treeAgainMs: 5_000,
   /** How long computing or verifying the hash tree works before it pauses for as long. */
   treeWorkMs: 20,
-  /** The most records of a slot without spans, and of a span. A full slot has 95,000. */
+  /**
+   * A slot with more than `slotRecords` records is divided into spans of at most `spanRecords`. A
+   * full slot has 95,000.
+   */
   slotRecords: 4_096,
   spanRecords: 1_024,
   /** Retry delay after an unreadable record has prevented a split. */

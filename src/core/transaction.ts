@@ -14,7 +14,10 @@ export type Comparison = (typeof COMPARISONS)[number];
 
 /** A test of one key. If the key is missing, deleted or expired, only `absent` can hold. */
 export type Condition = { readonly key: Uint8Array } &
-  /** With `tombstone`, the key must not have been written since a snapshot reported that. */
+  /**
+   * `absent` with `tombstone` also requires that nothing has written the key since a snapshot
+   * reported that tombstone, or none.
+   */
   (
     | { readonly kind: 'absent'; readonly tombstone?: Version | 'none' | undefined }
     | { readonly kind: 'present' }
@@ -187,7 +190,8 @@ function absentMismatchOf(
   const { key, tombstone: seen } = condition;
   if (seen === undefined) return undefined;
   const tombstone = tombstoneOf(key);
-  // A later write would have left a tombstone, so without one the old one was only purged.
+  // The key has no tombstone. A write since the snapshot would have left a value or a tombstone, so
+  // the one that the snapshot saw, if any, was only purged.
   if (tombstone === undefined) return undefined;
   return seen !== 'none' && compareVersions(tombstone, seen) === 0
     ? undefined
@@ -242,7 +246,8 @@ export function sumOf(
 
 function counterIn(key: Uint8Array, value: Uint8Array, isStrict = false): bigint | KvError {
   const number = value.length > COUNTER_LENGTH_MAX ? undefined : parseCounter(utf8Decode(value));
-  // Every other form of a number is longer.
+  // A strict counter must be in its shortest form. Comparing lengths is enough, because every other
+  // form of the number is longer.
   if (number !== undefined && (!isStrict || `${number}`.length === value.length)) return number;
   return new KvError(
     'KV_NOT_A_COUNTER',

@@ -60,12 +60,12 @@ export class LocalOperation {
     const state = this.#state;
     const nowMs = clock.monotonicMs();
     const step = state.next(error, { nowMs, wallMs: clock.wallMs(), tookMs: nowMs - sentMs });
-    if (step.kind === 'give-up') done(state.verdict(step.error));
+    if (step.kind === 'give-up') done(state.finalError(step.error));
     else if (step.kind === 'restamp') {
       observe(step.above);
       state.stamp(issue());
       this.#attempt(done);
-    } else if (isClosed()) done(state.verdict(error));
+    } else if (isClosed()) done(state.finalError(error));
     else if (step.kind === 'retry') clock.after(step.delayMs, () => this.#attempt(done));
     else clock.after(step.delayMs, () => this.#continueAfter(error, sentMs, done));
   }
@@ -87,7 +87,7 @@ export async function retryRead<T>(
       const error = expected(thrown);
       schedule.record(error);
       for (let mayRetry = false; !mayRetry;) {
-        const delay = isClosed() ? undefined : schedule.after(error, clock.monotonicMs());
+        const delay = isClosed() ? undefined : schedule.delayAfter(error, clock.monotonicMs());
         if (delay === undefined) throw error;
         await pause(clock, delay.delayMs);
         mayRetry = delay.kind === 'retry';

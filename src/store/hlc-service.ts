@@ -150,7 +150,7 @@ export class DurableHlc implements HlcService {
   issue(): Version {
     this.#refuseSkew();
     const heldMs = this.#heldMs(this.versionMs());
-    if (!this.#hlc.issuable(heldMs, this.#ceilingMs)) throw this.#late();
+    if (!this.#hlc.canIssue(heldMs, this.#ceilingMs)) throw this.#late();
     const { ms, logical } = this.#hlc.issue(heldMs);
     return { ms, logical, writerHi: this.#writer.hi, writerLo: this.#writer.lo };
   }

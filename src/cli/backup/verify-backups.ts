@@ -23,7 +23,7 @@ const SEGMENTS_AT_ONCE = 2;
 /** The damaged segments that are named for one part. The others are counted. */
 const PROBLEMS_SHOWN = 20;
 
-interface Verified {
+interface VerifiedBackup {
   readonly id: string;
   readonly nodes: readonly string[];
   readonly segments: number;
@@ -90,7 +90,7 @@ export function partsToVerify(
 export async function verifyBackups(
   backups: readonly StoredBackup[],
   { allowsPartial, progress }: VerifyOptions,
-): Promise<readonly Verified[]> {
+): Promise<readonly VerifiedBackup[]> {
   const totalBytes = [...(await addedBytesOf(backups)).values()].reduce((a, b) => a + b, 0);
   let doneBytes = 0;
   const advance = (bytes: number): Promise<void> => progress((doneBytes += bytes), totalBytes);
@@ -150,7 +150,7 @@ async function verifyPart(
 }
 
 export function verifiedLines(
-  { id, nodes, segments, bytes, problems }: Verified,
+  { id, nodes, segments, bytes, problems }: VerifiedBackup,
   { paint }: RenderOptions,
 ): readonly string[] {
   if (problems.length > 0)

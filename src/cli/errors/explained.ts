@@ -4,22 +4,22 @@ import { nearest } from '../../stdx/nearest.js';
 import { nextCommands } from './next-commands.js';
 
 /** An error or alert code with its documentation. */
-export type Explained =
-  | ({ readonly kind: 'error'; readonly code: ErrorCode } & Helped & ErrorRow)
-  | ({ readonly kind: 'alert'; readonly code: AlertCode } & Helped & AlertRow);
+export type ExplainedCode =
+  | ({ readonly kind: 'error'; readonly code: ErrorCode } & SuggestedCommands & ErrorRow)
+  | ({ readonly kind: 'alert'; readonly code: AlertCode } & SuggestedCommands & AlertRow);
 
-interface Helped {
+interface SuggestedCommands {
   /** Suggested commands. */
   readonly commands: readonly string[];
 }
 
 /** Every code that `kv` prints: errors, then alerts and warnings. */
-export function allCodes(): readonly Explained[] {
+export function allCodes(): readonly ExplainedCode[] {
   return [...Object.keys(ERRORS), ...Object.keys(ALERTS)].flatMap((code) => lookUp(code) ?? []);
 }
 
 /** Looks up a code, with or without `KV_`. @throws KvError KV_USAGE suggesting the closest code */
-export function explained(text: string): Explained {
+export function explained(text: string): ExplainedCode {
   const upper = text.toUpperCase().replaceAll('-', '_');
   const name = upper.startsWith('KV_') ? upper : `KV_${upper}`;
   const found = lookUp(name);
@@ -34,7 +34,7 @@ export function explained(text: string): Explained {
   });
 }
 
-function lookUp(code: string): Explained | undefined {
+function lookUp(code: string): ExplainedCode | undefined {
   if (isErrorCode(code))
     return { kind: 'error', code, ...ERRORS[code], commands: nextCommands(code) };
   if (!isAlertCode(code)) return undefined;

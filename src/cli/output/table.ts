@@ -28,7 +28,7 @@ export interface Column<Row> {
 }
 
 /** A visible column with its rendered cells. */
-interface Fitted {
+interface FittedColumn {
   readonly align: 'left' | 'right';
   readonly drop: number;
   /** The header comes first, if it is shown. */
@@ -58,7 +58,7 @@ export function renderTable<Row>(
  * cli-table3 misjudges the width of newer emoji and of scripts such as Thai, and takes quadratic time
  * for a long cell of them. It therefore aligns a stand-in of the right width for all but plain ASCII.
  */
-function draw(columns: readonly Fitted[], gap: number, paint: Paint): readonly string[] {
+function draw(columns: readonly FittedColumn[], gap: number, paint: Paint): readonly string[] {
   const table = new Table({
     chars: NO_BORDERS,
     colWidths: columns.map(({ width }) => width + gap),
@@ -66,7 +66,7 @@ function draw(columns: readonly Fitted[], gap: number, paint: Paint): readonly s
     style: { 'padding-left': 0, 'padding-right': gap, head: [], border: [], compact: true },
   });
   const originals: string[] = [];
-  const contentOf = ({ cells, width }: Fitted, at: number): string => {
+  const contentOf = ({ cells, width }: FittedColumn, at: number): string => {
     const { text, role } = cells[at]!;
     const clipped = clipText(text, width);
     const painted = role === undefined || clipped === '' ? clipped : paint(role, clipped);
@@ -82,7 +82,7 @@ function draw(columns: readonly Fitted[], gap: number, paint: Paint): readonly s
     .map((line) => line.trimEnd());
 }
 
-function measured<Row>(column: Column<Row>, rows: readonly Row[], header: boolean): Fitted {
+function measured<Row>(column: Column<Row>, rows: readonly Row[], header: boolean): FittedColumn {
   const cells = rows.map((row) => ({
     text: cleanText(column.cell(row)).replaceAll('\n', ' '),
     role: column.role?.(row),
@@ -98,9 +98,9 @@ function measured<Row>(column: Column<Row>, rows: readonly Row[], header: boolea
 
 /** Drops columns, then halves the gaps, then truncates the widest columns until the line fits. */
 function fit(
-  columns: readonly Fitted[],
+  columns: readonly FittedColumn[],
   width: number,
-): { readonly fitted: readonly Fitted[]; readonly gap: number } {
+): { readonly fitted: readonly FittedColumn[]; readonly gap: number } {
   let fitted = columns;
   while (totalWidth(fitted, 2) > width) {
     const greatest = Math.max(...fitted.map(({ drop }) => drop));
@@ -120,7 +120,7 @@ function fit(
   return { fitted, gap };
 }
 
-function totalWidth(columns: readonly Fitted[], gap: number): number {
+function totalWidth(columns: readonly FittedColumn[], gap: number): number {
   return columns.reduce((sum, { width }) => sum + width, gap * Math.max(0, columns.length - 1));
 }
 

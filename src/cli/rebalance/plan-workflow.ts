@@ -4,7 +4,7 @@ import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
-import { blockersOf, unasked } from '../../core/rebalance/plan-blockers.js';
+import { blockersOf, undecidedAsWarnings } from '../../core/rebalance/plan-blockers.js';
 import { commitCommand, needsDecision, strictestPassingChecks } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
@@ -371,7 +371,10 @@ const REFUSED_EXIT = 6;
 
 /** Shows a plan as a script would start it: a missing decision is only a warning. */
 export function withWarnings({ preview, ...view }: TopologyView): TopologyView {
-  return { ...view, preview: preview && { ...preview, checks: unasked(preview.checks) } };
+  return {
+    ...view,
+    preview: preview && { ...preview, checks: undecidedAsWarnings(preview.checks) },
+  };
 }
 
 /** Builds the JSON result for staged and running changes, adding the plan's job id. */

@@ -11,7 +11,7 @@ import { namespaceRing, type RingFrame } from './ring-frame.js';
 import type { RingSnapshot } from './ring-snapshot.js';
 
 /** A node's share of all keys (0..1), and its ratio to the mean of its group. */
-interface Owned {
+interface OwnedShare {
   readonly vnodes: number;
   readonly primary: number;
   readonly holds: number;
@@ -19,7 +19,7 @@ interface Owned {
   readonly overMean: number | undefined;
 }
 
-export interface BalanceNode extends Owned {
+export interface BalanceNode extends OwnedShare {
   readonly node: string;
   readonly state: ShownState;
   /** The node's pending transition, if any. */
@@ -29,7 +29,7 @@ export interface BalanceNode extends Owned {
   /** Bytes stored; undefined if not reported. */
   readonly loadBytes: number | undefined;
   /** Undefined if there is no next ring to compare with. */
-  readonly next: (Owned & { readonly gains: number; readonly loses: number }) | undefined;
+  readonly next: (OwnedShare & { readonly gains: number; readonly loses: number }) | undefined;
 }
 
 /** The balance of a group of nodes. Shares include replicas. */

@@ -56,13 +56,13 @@ function hasNext(rows: readonly { readonly next: unknown }[]): boolean {
   return rows.some(({ next }) => next !== undefined);
 }
 
-interface Shown {
+interface ShownColumns {
   readonly racks: boolean;
   readonly dcs: boolean;
   readonly isPlanned: boolean;
 }
 
-function nodeColumns({ racks, dcs, isPlanned }: Shown): readonly Column<BalanceNode>[] {
+function nodeColumns({ racks, dcs, isPlanned }: ShownColumns): readonly Column<BalanceNode>[] {
   return [
     {
       title: '  NODE',

@@ -39,7 +39,7 @@ export const GOSSIP_FLAGS = {
   seed: Flags.string({ summary: 'random seed', default: '1' }),
 };
 
-interface Given {
+interface GivenFlags {
   readonly nodes: string;
   readonly loss: string;
   readonly minutes: string | undefined;
@@ -50,7 +50,7 @@ interface Given {
 }
 
 /** Builds the measurement plan from the flags. @throws KvError KV_USAGE */
-export function gossipPlan(flags: Given): GossipPlan {
+export function gossipPlan(flags: GivenFlags): GossipPlan {
   const nodes = wholeWithin('--nodes', flags.nodes, NODES);
   const whole = flags.whole || (!flags.model && nodes <= WHOLE_BY_DEFAULT);
   if (flags.whole) within('--nodes with --whole', nodes, WHOLE_NODES);
@@ -71,7 +71,7 @@ function lossesOf(text: string): readonly number[] {
   return words.map((word) => within('--loss', word, LOSS_PERCENT) / 100);
 }
 
-function lengthOf({ minutes, hours }: Given): number | undefined {
+function lengthOf({ minutes, hours }: GivenFlags): number | undefined {
   if (hours !== undefined)
     return within('--hours', hours, [0.001, MINUTES[1] / 60]) * 60 * MINUTE_MS;
   if (minutes === undefined) return undefined;

@@ -67,14 +67,17 @@ export async function measureGossip(
   return { ...plan, cpuMsPerExchange, rows };
 }
 
-interface Measured {
+interface MeasuredRun {
   readonly loss: number;
   readonly rounds: readonly number[];
   readonly figures: LivenessFigures;
   readonly cpuMsPerExchange: number;
 }
 
-function rowOf(plan: GossipPlan, { loss, rounds, figures, cpuMsPerExchange }: Measured): GossipRow {
+function rowOf(
+  plan: GossipPlan,
+  { loss, rounds, figures, cpuMsPerExchange }: MeasuredRun,
+): GossipRow {
   const { nodes, lengthMs } = plan;
   const bytesPerNodeSecond = (figures.sentBytes * 1000) / (nodes * lengthMs);
   const median = medianOf(rounds);

@@ -16,7 +16,7 @@ export const RING_FLAGS = {
   seeds: Flags.string({ summary: 'range of seeds, A..B; reports medians' }),
 };
 
-interface Given {
+interface GivenFlags {
   readonly nodes: string;
   readonly vnodes: string;
   readonly rf: string | undefined;
@@ -26,7 +26,7 @@ interface Given {
 }
 
 /** Builds the measurement plan from the flags. @throws KvError KV_USAGE */
-export function ringPlan(flags: Given): RingPlan {
+export function ringPlan(flags: GivenFlags): RingPlan {
   const nodes = wholeWithin('--nodes', flags.nodes, NODES);
   const range = seedRange(flags.seed, flags.seeds) ?? { from: 1, to: 1 };
   const count = wholeWithin('--seeds', range.to - range.from + 1, [1, MAX_SEEDS]);

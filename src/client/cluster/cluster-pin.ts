@@ -14,7 +14,7 @@ export interface ClusterPinParts {
   readonly known: () => readonly ClientConnection[];
 }
 
-interface Choosing {
+interface ChooseOptions {
   readonly freshMs?: number;
   readonly signal?: AbortSignal | undefined;
 }
@@ -97,7 +97,10 @@ export class ClusterPin {
    * endpoint replies or the signal aborts, the call that follows reports it. Returns the time left.
    * @throws KvError KV_CLUSTER_MISMATCH; KV_UNREACHABLE if the timeout is too short to decide
    */
-  async choose(timeoutMs: number, { freshMs = FRESH_MS, signal }: Choosing = {}): Promise<number> {
+  async choose(
+    timeoutMs: number,
+    { freshMs = FRESH_MS, signal }: ChooseOptions = {},
+  ): Promise<number> {
     if (!this.#hasChoice || timeoutMs <= 0 || signal?.aborted === true) return timeoutMs;
     const { clock } = this.#parts.options;
     const beganMs = clock.monotonicMs();

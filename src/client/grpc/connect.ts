@@ -129,12 +129,12 @@ function isList(given: unknown): given is readonly (string | Endpoint)[] {
 }
 
 /** The endpoints to connect to, and the advice to show if none replies. */
-interface Chosen {
+interface ChosenEndpoints {
   readonly endpoints: readonly Endpoint[];
   readonly advice: string;
 }
 
-function chosen(given: Endpoints): Chosen {
+function chosen(given: Endpoints): ChosenEndpoints {
   const parts = typeof given === 'string' ? [given] : given;
   const endpoints = parts.flatMap((one) => (typeof one === 'string' ? parseEndpoints(one) : one));
   if (endpoints.length === 0)
@@ -143,7 +143,7 @@ function chosen(given: Endpoints): Chosen {
 }
 
 /** An empty variable counts as unset. */
-async function fromEnvironment(): Promise<Chosen> {
+async function fromEnvironment(): Promise<ChosenEndpoints> {
   const text = process.env['KV_ENDPOINTS']?.trim() ?? '';
   if (text !== '')
     return {

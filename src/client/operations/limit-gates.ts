@@ -63,7 +63,7 @@ interface Place extends Linked<Place> {
 }
 
 /** What all gates of a client share. */
-interface Shared {
+interface SharedGateState {
   readonly clock: Clock;
   readonly gates: ChurnMap<string, LimitGate>;
   operations: number;
@@ -76,7 +76,7 @@ interface Shared {
  * operations wait at it or have just passed it.
  */
 export class LimitGates {
-  readonly #shared: Shared;
+  readonly #shared: SharedGateState;
 
   constructor(clock: Clock) {
     this.#shared = { clock, gates: new ChurnMap(), operations: 0, bytes: 0 };
@@ -115,7 +115,7 @@ export class LimitGates {
  * leaves a gap between operations, which settles near this client's share of the limit.
  */
 export class LimitGate {
-  readonly #shared: Shared;
+  readonly #shared: SharedGateState;
   readonly #name: string;
   /** A refused probe keeps its turn here. */
   readonly #probed = new LinkedList<Place>();
@@ -136,7 +136,7 @@ export class LimitGate {
   #timer: Timer | undefined;
   #isAdvancing = false;
 
-  constructor(shared: Shared, name: string, refusal: KvError) {
+  constructor(shared: SharedGateState, name: string, refusal: KvError) {
     this.#shared = shared;
     this.#name = name;
     this.#refusal = refusal;

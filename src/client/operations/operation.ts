@@ -456,7 +456,7 @@ class Operation implements Sendable, AttemptOwner {
   }
 
   #verdict(error: KvError): KvError {
-    return this.#state.verdict(this.#explained(error));
+    return this.#state.finalError(this.#explained(error));
   }
 
   /**

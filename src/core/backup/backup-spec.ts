@@ -20,7 +20,7 @@ export interface BackupSpec {
   /** Empty for all namespaces. */
   readonly namespaces: readonly string[];
   readonly bytesPerSecond: number;
-  /** If set, a node refuses the backup unless this is its own setting. */
+  /** If set, a node refuses the backup unless its own S3 endpoint is the same. */
   readonly s3Endpoint?: string | undefined;
   /** The fingerprint of the key that every node encrypts with. The node that begins a backup sets it. */
   readonly keyId?: string | undefined;
@@ -56,7 +56,11 @@ export function checkBackupSpec(spec: BackupSpec): void {
     );
 }
 
-/** @throws KvError KV_USAGE, which does not repeat the URL */
+/**
+ * Refuses a URL with a port or credentials. The error does not repeat the URL, which may hold a
+ * secret.
+ * @throws KvError KV_USAGE
+ */
 export function refuseCredentials(path: string): void {
   if (!/^\w{2,}:\/+[^/]*[:@]/.test(path)) return;
   throw new KvError(

@@ -72,7 +72,10 @@ export function scheduleStateText(view: ScheduleView, nowMs: number): string {
   return `${overdue ? 'overdue, ' : ''}${past}, ${next}`;
 }
 
-/** Returns the newer figures of a part, unless it is counting its files again after a restart. */
+/**
+ * Returns whichever report of a part shows more progress. A node counts its files again after a
+ * restart, and the progress shown must not fall meanwhile.
+ */
 export function furtherPart<P extends PartProgress>(before: P | undefined, now: P): P {
   const doneOf = (part: P): number => part.linkedBytes + part.copiedBytes + part.reusedBytes;
   return before !== undefined && doneOf(before) > doneOf(now) ? before : now;

@@ -181,7 +181,10 @@ export function decodeManifestHead(
   return bodyBytes === fileBytes - line.length ? head : undefined;
 }
 
-/** @throws KvError KV_BACKUP_DAMAGED, KV_FORMAT_UNKNOWN; so do the functions that it returns */
+/**
+ * Verifies a manifest's checksums, and returns functions that decode its pieces.
+ * @throws KvError KV_BACKUP_DAMAGED, KV_FORMAT_UNKNOWN; so do the functions that it returns
+ */
 export function* checkManifest(bytes: Uint8Array, what: string): Steps<ManifestText> {
   const [line, body] = splitLine(bytes);
   const { checksum, head } = readFirstLine(line, what);
@@ -213,7 +216,10 @@ function headOf(
   return { id, nodeId, upToMs, isScheduled, parts: parts.length, addedBytes, ...scopeOf(summary) };
 }
 
-/** Release 0.2.0 writes no head. Only the metadata's namespaces are counted; the rest is not checked. */
+/**
+ * Builds the head of a manifest from release 0.2.0, which writes none. It only counts the
+ * namespaces in the metadata, and does not validate the rest.
+ */
 function headWithoutLine(
   { backup, nodeId }: Readonly<Record<'backup' | 'nodeId', JsonReader>>,
   snapshot: Uint8Array,

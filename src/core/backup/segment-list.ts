@@ -67,12 +67,12 @@ class Cursor {
   /** Reads one step's entries, and returns whether more follow. */
   readInto(byLength: ListedSegment[][]): boolean {
     for (let count = 0; count < SEGMENTS_PER_STEP && this.#at < this.#list.length; count++) {
-      const number = this.#numberAfter(this.#at === 0 ? TEXT.first : TEXT.next);
+      const number = this.#readNumberAfter(this.#at === 0 ? TEXT.first : TEXT.next);
       const group = (byLength[this.#digits] ??= []);
-      const bytes = this.#numberAfter(TEXT.bytes);
-      const seed = this.#numberAfter(TEXT.seed);
+      const bytes = this.#readNumberAfter(TEXT.bytes);
+      const seed = this.#readNumberAfter(TEXT.seed);
       this.#skip(TEXT.end);
-      if (number <= (group.at(-1)?.number ?? -1)) throw this.#unreadable();
+      if (number <= (group.at(-1)?.number ?? -1)) throw this.#buildError();
       group.push({ number, seed, bytes });
     }
     return this.#at < this.#list.length;
@@ -80,11 +80,11 @@ class Cursor {
 
   #skip(text: Uint8Array): void {
     for (let offset = 0; offset < text.length; offset++)
-      if (this.#list[this.#at + offset] !== text[offset]) throw this.#unreadable();
+      if (this.#list[this.#at + offset] !== text[offset]) throw this.#buildError();
     this.#at += text.length;
   }
 
-  #numberAfter(text: Uint8Array): number {
+  #readNumberAfter(text: Uint8Array): number {
     this.#skip(text);
     const list = this.#list;
     let at = this.#at;
@@ -92,12 +92,12 @@ class Cursor {
     for (let byte = list[at] ?? 0; byte >= ZERO && byte <= NINE; byte = list[++at] ?? 0)
       value = value * 10 + (byte - ZERO);
     this.#digits = at - this.#at;
-    if (this.#digits === 0 || value > Number.MAX_SAFE_INTEGER) throw this.#unreadable();
+    if (this.#digits === 0 || value > Number.MAX_SAFE_INTEGER) throw this.#buildError();
     this.#at = at;
     return value;
   }
 
-  #unreadable(): KvError {
+  #buildError(): KvError {
     return new KvError('KV_FORMAT_UNKNOWN', `${this.#what} has an unreadable list of segments`);
   }
 }

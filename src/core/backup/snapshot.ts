@@ -8,7 +8,7 @@ export interface SnapshotValue {
 
 /** A key that has a value in a backup. */
 export interface SnapshotKey {
-  /** In the backup. */
+  /** The id that the namespace has in the backup. */
   readonly namespaceId: number;
   readonly token: number;
   readonly key: Uint8Array;
@@ -67,12 +67,15 @@ export interface Snapshot {
   readonly namespaces: readonly NamespaceSnapshot[];
   /** The number of values that fail their checksum, for each node that has any. */
   readonly corrupt: readonly { readonly node: string; readonly values: number }[];
-  /** Returns a result for each piece of this worker. A piece that has one is not run again. */
+  /**
+   * Runs one stage on each piece of this worker, and returns the results. A piece that already has
+   * a result for the stage is not run again.
+   */
   readonly eachPiece: <T>(
     stage: string,
     run: (piece: Piece) => Promise<T>,
   ) => Promise<readonly T[]>;
-  /** Drops such a result. */
+  /** Drops a piece's result for a stage, so that `eachPiece` runs it again. */
   readonly forget: (stage: string, piece: Piece) => Promise<void>;
   /** Set if values must be read in the order of the logs. `forget` then drops every piece's result. */
   readonly streamed?: StreamedKeys | undefined;
@@ -86,8 +89,9 @@ interface StreamedKeys {
 }
 
 /**
- * The steps of a restore, in order. Searching counts nodes, reading bytes, merging copies, and the
- * others keys. While writing, `done / total` is the share of the bytes.
+ * The steps of a restore, in order. Progress counts nodes while `searching`, bytes while `reading`,
+ * copies while `merging`, and keys in the other steps. While `writing`, `done / total` is the share
+ * of the bytes.
  */
 export type RestoreStep =
   'searching' | 'reading' | 'merging' | 'resuming' | 'writing' | 'verifying';
@@ -95,7 +99,10 @@ export type RestoreStep =
 /** Reports progress. It may throw to stop the restore. */
 export type OnProgress = (step: RestoreStep, done: number, total: number) => void;
 
-/** Pauses for other processes. `workers` is empty unless it is time to name them. It may throw. */
+/**
+ * Pauses while the restore waits for other processes. `workers` is empty until it is time to tell
+ * the user which ones. It may throw to stop the restore.
+ */
 export type Wait = (delayMs: number, workers: readonly number[]) => Promise<void>;
 
 export interface SnapshotReadOptions {
@@ -123,7 +130,9 @@ export interface RestoreSource {
   readonly atMs: number;
   /** A name occurs twice if the namespace was recreated. `read` returns at most one of them. */
   readonly namespaces: readonly Namespace[];
-  /** It has fewer jobs than requested if the backup is small. */
+  /**
+   * The part of the restore that this process does. A small backup gets fewer jobs than requested.
+   */
   readonly share: Share;
   readonly warnings: readonly string[];
   /**

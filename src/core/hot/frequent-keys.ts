@@ -4,7 +4,7 @@ import { HOT_LIMITS } from './hot-limits.js';
 import { KeyHeat } from './key-heat.js';
 
 const { counters: COUNTERS, trackedCount: TRACKED_COUNT } = HOT_LIMITS;
-/** A quarter full at most, so that probes are short. */
+/** The index has four places for each counter, so that probes are short. */
 const INDEX_MASK = 4 * COUNTERS - 1;
 
 interface NamedKey {

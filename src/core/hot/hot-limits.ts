@@ -3,7 +3,7 @@ export const HOT_LIMITS = {
   /** The counters of a sketch, for keys and again for hash tags. */
   counters: 256,
   windowMs: 1000,
-  /** An operation counts once, and once more for each of these. */
+  /** An operation adds 1 to the load, and 1 more for each `bytesPerCount` bytes that it carries. */
   bytesPerCount: 16 * 1024,
   /** A key whose counter reaches this is copied, and counted exactly from then on. */
   trackedCount: 8,

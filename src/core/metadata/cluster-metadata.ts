@@ -50,9 +50,12 @@ export interface Member extends NodeDescriptor {
   readonly joinedEpoch: number;
   /** The node is refused like a removed one, and the quorums of moving ranges do without it. */
   readonly isForgotten?: boolean | undefined;
-  /** Healing removed the node, and no operator. */
+  /** The node was removed by healing, not by an operator. */
   readonly isHealed?: boolean | undefined;
-  /** The name in its directory and certificate, if its replacement has taken that name. */
+  /**
+   * The member's original name, which its directory and certificate still hold. Set once its
+   * replacement has taken that name, and `name` is an alias.
+   */
   readonly formerName?: string | undefined;
 }
 
@@ -83,8 +86,8 @@ export interface NamespaceSpec extends NamespaceLimits {
 export interface Namespace extends NamespaceSpec {
   readonly id: number;
   /**
-   * A plan spelled out the replication, and no operator has chosen its data centres. Like one
-   * without any, the namespace is part of the decisions on each new data centre.
+   * A plan filled in `replication`; no operator chose its data centres. The namespace therefore
+   * takes part in the decisions on each new data centre, like one whose `replication` is undefined.
    */
   readonly isDerived?: boolean | undefined;
   /** The latest restore into it; absent if there was none. */
@@ -132,8 +135,8 @@ export interface ClusterMetadata {
   /** Rate limit for streaming to a node that gains ranges; absent for the default. */
   readonly streamBytesPerSecond?: number | undefined;
   /**
-   * Absent while healing is off. It leaves the `spared` nodes alone, because an operator cancelled
-   * their removal.
+   * The healing setting; absent while healing is off. Healing does not remove the `spared` nodes,
+   * because an operator cancelled their removal.
    */
   readonly healing?: { readonly afterMs: number; readonly spared: readonly NodeId[] } | undefined;
   /** The most recently ended plans, oldest first; absent if there are none. */
@@ -202,7 +205,7 @@ export type MetadataChange =
       readonly tokens: readonly number[];
       /** The dead member whose tokens are taken over. */
       readonly replaces: NodeId | undefined;
-      /** That member's name from now on, if the new node takes its own. */
+      /** The new name of the replaced member, if the joining node takes over its name. */
       readonly alias?: string | undefined;
       /** Allows the entry while a plan runs. */
       readonly duringPlan?: boolean | undefined;
@@ -243,8 +246,8 @@ export type MetadataChange =
   /** Starts the staged removals and replacements of dead nodes ahead of the running plan. */
   | { readonly kind: 'interrupt-plan'; readonly plan: number }
   /**
-   * Identifies the plan and, implicitly, the previous step, so that two drivers cannot both advance
-   * it.
+   * Advances or cancels a plan. Each step follows exactly one other, so if two drivers propose the
+   * same step, the second entry is refused.
    */
   | { readonly kind: 'step-plan'; readonly plan: number; readonly to: PlanStep | PlanEnd }
   /** Forgets dead members for good, and makes the running plan final. */

@@ -73,7 +73,10 @@ export function clusterViewOf(
   return Object.freeze(view);
 }
 
-/** Builds a view with all that requests need. In `prepare`, they do not need the planned ring. */
+/**
+ * Builds a view in steps, with the rings and placements that requests need. In `prepare`, requests
+ * do not need the planned ring, so it is left for later.
+ */
 export function* servingView(metadata: ClusterMetadata, before?: ClusterView): Steps<ClusterView> {
   yield* each(metadata.members, deepFreeze);
   const view = clusterViewOf(metadata, before);
@@ -106,7 +109,10 @@ class LayoutView implements PlannedView {
   }
 }
 
-/** Every request needs these lookups, so they are keyed by the namespace object. */
+/**
+ * Caches a function of a namespace. Every request makes these lookups, so the key is the namespace
+ * object itself.
+ */
 function perNamespace<T>(make: (namespace: Namespace) => T): (namespace: Namespace) => T {
   const known = new WeakMap<Namespace, T>();
   return (namespace) => {

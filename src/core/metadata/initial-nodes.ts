@@ -2,15 +2,15 @@ import { KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import type { ClusterMetadata } from './cluster-metadata.js';
 
-type Forming = Pick<ClusterMetadata, 'members' | 'opened' | 'initialNodes'>;
+type FormingCluster = Pick<ClusterMetadata, 'members' | 'opened' | 'initialNodes'>;
 
 /** Returns how many more nodes must join before the cluster accepts its first write. */
-export function missingNodes(state: Forming): number {
+export function missingNodes(state: FormingCluster): number {
   return Math.max(0, (state.initialNodes ?? 0) - joinedNodes(state));
 }
 
 /** Returns why a new cluster refuses writes, or undefined if it waits for no node. */
-export function awaitingNodes(state: Forming): KvError | undefined {
+export function awaitingNodes(state: FormingCluster): KvError | undefined {
   if (missingNodes(state) === 0) return undefined;
   const [joined, wanted] = [joinedNodes(state), state.initialNodes];
   return new KvError(
@@ -20,8 +20,8 @@ export function awaitingNodes(state: Forming): KvError | undefined {
   );
 }
 
-/** Whether waiting for `count` nodes would make a difference to the cluster. */
-export function changesWait(state: Forming, count: number): boolean {
+/** Whether setting the initial nodes to `count` would change how many nodes a new cluster lacks. */
+export function changesWait(state: FormingCluster, count: number): boolean {
   return !state.opened && missingNodes(state) !== missingNodes({ ...state, initialNodes: count });
 }
 
@@ -49,7 +49,7 @@ export function openCluster(state: ClusterMetadata): ClusterMetadata {
   return { ...rest, opened: true };
 }
 
-function joinedNodes({ members }: Forming): number {
+function joinedNodes({ members }: FormingCluster): number {
   return members.filter(({ state }) => state === 'normal').length;
 }
 

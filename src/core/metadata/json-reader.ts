@@ -54,7 +54,7 @@ export class JsonReader {
   object<S extends Shape>(shape: S): FieldsOf<S> {
     const value = this.#value;
     if (typeof value !== 'object' || value === null || Array.isArray(value))
-      throw this.#wrong('an object');
+      throw this.#buildTypeError('an object');
     const extra = Object.keys(value).find((key) => !Object.hasOwn(shape, key));
     if (extra !== undefined)
       throw unreadable(this.#path, `has the unknown field ${JSON.stringify(extra)}`);
@@ -81,25 +81,25 @@ export class JsonReader {
   /** Reads one field of an object without checking the others. */
   field(key: string): JsonReader {
     const value = this.#value;
-    if (typeof value !== 'object' || value === null) throw this.#wrong('an object');
+    if (typeof value !== 'object' || value === null) throw this.#buildTypeError('an object');
     const member: unknown = Object.hasOwn(value, key) ? Reflect.get(value, key) : undefined;
     return new JsonReader(member, `${this.#path}.${key}`);
   }
 
   text(max = MAX_TEXT): string {
     if (typeof this.#value !== 'string' || this.#value.length > max)
-      throw this.#wrong(`a string of at most ${max} characters`);
+      throw this.#buildTypeError(`a string of at most ${max} characters`);
     return this.#value;
   }
 
   /** Reads a non-negative integer. */
   count(): number {
-    if (!isCount(this.#value)) throw this.#wrong('a whole number');
+    if (!isCount(this.#value)) throw this.#buildTypeError('a whole number');
     return this.#value;
   }
 
   flag(): boolean {
-    if (typeof this.#value !== 'boolean') throw this.#wrong('true or false');
+    if (typeof this.#value !== 'boolean') throw this.#buildTypeError('true or false');
     return this.#value;
   }
 
@@ -113,7 +113,7 @@ export class JsonReader {
 
   list<T>(read: Read<T>): readonly T[] {
     if (!Array.isArray(this.#value) || this.#value.length > MAX_ITEMS)
-      throw this.#wrong(`a list of at most ${MAX_ITEMS} items`);
+      throw this.#buildTypeError(`a list of at most ${MAX_ITEMS} items`);
     return this.#value.map((item, i) => read(new JsonReader(item, `${this.#path}[${i}]`)));
   }
 
@@ -128,7 +128,7 @@ export class JsonReader {
   map<T>(read: Read<T>): Readonly<Record<string, T>> {
     const value = this.#value;
     if (typeof value !== 'object' || value === null || Array.isArray(value))
-      throw this.#wrong('an object');
+      throw this.#buildTypeError('an object');
     return Object.fromEntries(
       Object.entries(value).map(([key, item]: [string, unknown]) => [
         key,
@@ -137,12 +137,12 @@ export class JsonReader {
     );
   }
 
-  /** Undefined when absent. */
+  /** Reads a value that may be absent, in which case the result is undefined. */
   optional<T>(read: Read<T>): T | undefined {
     return this.#value === undefined ? undefined : read(this);
   }
 
-  #wrong(wanted: string): KvError {
+  #buildTypeError(wanted: string): KvError {
     return unreadable(this.#path, this.#value === undefined ? 'is missing' : `is not ${wanted}`);
   }
 }

@@ -145,7 +145,8 @@ export function removeMember(state: ClusterMetadata, nodeId: NodeId): ClusterMet
   const alive = state.voters.filter((id) =>
     members.some((m) => m.nodeId === id && m.state !== 'removed'),
   );
-  // Otherwise the next change would wait for voters that will never reply.
+  // The remaining voters must be a majority, or the next change would wait for voters that will
+  // never reply.
   if (alive.length <= state.voters.length / 2)
     throw new KvError(
       'KV_CONFIG_INVALID',

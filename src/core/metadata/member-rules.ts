@@ -72,7 +72,8 @@ export function checkTokens(tokens: readonly number[], members: readonly Member[
     if (token <= before) throw bad('is unsorted or has duplicates');
     before = token;
   }
-  // Every node runs this for each join, and again when it replays or trims the log.
+  // A filter of the new tokens avoids searching the list for each token of the ring. Every node
+  // runs this check for each join, and again when it replays or trims the log.
   const isNew = new Uint8Array(FILTER_SIZE);
   for (const token of tokens) isNew[slotOf(token) % FILTER_SIZE] = 1;
   for (const member of members)

@@ -59,12 +59,16 @@ export function encodeSnapshot(state: ClusterMetadata): Uint8Array {
   return snapshotOf(state).get();
 }
 
-/** A node stores the base of its log, and sends the same bytes to each peer that needs them. */
+/**
+ * Encodes a state in steps, and only once: a node stores the base of its log, and sends the same
+ * bytes to each peer that needs them.
+ */
 export const snapshotOf = memoize((state: ClusterMetadata) => new Lazy(snapshotBytes(state)));
 
 function* snapshotBytes(state: ClusterMetadata): Steps<Uint8Array> {
   const rest = canonicalJson({ format: state.minFormat, snapshot: { ...state, members: [] } });
-  // Keys are sorted, so this is the end of `members`.
+  // The members are encoded one by one and spliced in. Keys are sorted, so `minFormat` directly
+  // follows the empty list of members.
   const end = rest.indexOf('],"minFormat":');
   const parts = [utf8Encode(rest.slice(0, end))];
   yield* each(state.members, (one, at) =>

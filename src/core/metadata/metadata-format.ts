@@ -2,6 +2,7 @@ import { usesBucket } from '../backup/backup-spec.js';
 import { hasLimits } from '../rate-limit.js';
 import type { ClusterMetadata, MetadataChange, MetadataEntry } from './cluster-metadata.js';
 
+/** The first metadata format that has each kind of change. */
 const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   init: 1,
   join: 1,
@@ -45,31 +46,51 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   'remove-dc': 7,
 };
 
+/** The first metadata format that has each field or value that was added to an older kind. */
+const SINCE = {
+  forgottenLeave: 4,
+  automaticPause: 4,
+  modes: 5,
+  homeChange: 5,
+  initialStage: 6,
+  initialNodes: 7,
+  routerRevocation: 7,
+  stagingDuringPlan: 7,
+  rateLimits: 7,
+  replacementInPlace: 8,
+  bucketSchedule: 8,
+  compression: 8,
+} as const;
+
 /**
  * Returns the oldest metadata format that supports a change. Older releases can read the log until
- * the cluster makes such a change.
+ * the cluster makes such a change. The newest formats are tested first, because a change that uses
+ * several additions needs the newest of them.
  */
 export function formatOf(change: MetadataChange): number {
-  if (change.kind === 'stage-join' && change.alias !== undefined) return 8;
+  if (change.kind === 'stage-join' && change.alias !== undefined) return SINCE.replacementInPlace;
   if (withoutDerived(change) !== change) return DERIVED_SINCE;
   if (change.kind === 'schedule-backups' && change.schedule && usesBucket(change.schedule.order))
-    return 8;
-  if (change.kind === 'create-namespace' && change.namespace.compression !== undefined) return 8;
-  if (change.kind === 'alter-namespace' && change.compression !== undefined) return 8;
-  if (change.kind === 'init' && change.initialNodes !== undefined) return 7;
-  if (change.kind === 'revoke-certs' && change.holder === 'router') return 7;
-  if ('duringPlan' in change && change.duringPlan !== undefined) return 7;
-  if (change.kind === 'create-namespace' && hasLimits(change.namespace)) return 7;
-  if (change.kind === 'alter-namespace' && hasLimits(change)) return 7;
-  if (change.kind === 'init' && change.stage !== undefined) return 6;
-  if (change.kind === 'create-namespace' && change.namespace.mode !== 'lww') return 5;
-  if (change.kind === 'stage-replication' && change.home !== undefined) return 5;
-  // Older readers reject these fields as unknown.
-  const isForgotten = change.kind === 'stage-leave' && change.isForgotten !== undefined;
-  const isPausedFor = change.kind === 'pause-plan' && change.pausedFor !== undefined;
-  return isForgotten || isPausedFor ? 4 : FORMATS[change.kind];
+    return SINCE.bucketSchedule;
+  if (change.kind === 'create-namespace' && change.namespace.compression !== undefined)
+    return SINCE.compression;
+  if (change.kind === 'alter-namespace' && change.compression !== undefined)
+    return SINCE.compression;
+  if (change.kind === 'init' && change.initialNodes !== undefined) return SINCE.initialNodes;
+  if (change.kind === 'revoke-certs' && change.holder === 'router') return SINCE.routerRevocation;
+  if ('duringPlan' in change && change.duringPlan !== undefined) return SINCE.stagingDuringPlan;
+  if (change.kind === 'create-namespace' && hasLimits(change.namespace)) return SINCE.rateLimits;
+  if (change.kind === 'alter-namespace' && hasLimits(change)) return SINCE.rateLimits;
+  if (change.kind === 'init' && change.stage !== undefined) return SINCE.initialStage;
+  if (change.kind === 'create-namespace' && change.namespace.mode !== 'lww') return SINCE.modes;
+  if (change.kind === 'stage-replication' && change.home !== undefined) return SINCE.homeChange;
+  if (change.kind === 'stage-leave' && change.isForgotten !== undefined)
+    return SINCE.forgottenLeave;
+  if (change.kind === 'pause-plan' && change.pausedFor !== undefined) return SINCE.automaticPause;
+  return FORMATS[change.kind];
 }
 
+/** The first format that can mark a namespace's replication as derived. */
 export const DERIVED_SINCE = 8;
 
 /** Leaves out the marks of derived replication, which older nodes cannot read. */
@@ -90,7 +111,7 @@ export function formatOfEntry({ change, atMs }: MetadataEntry): number {
 }
 
 /** Adds the author and time to an entry, unless that alone would lock older nodes out of the log. */
-export function attributed(
+export function withAuthor(
   { minFormat }: ClusterMetadata,
   entry: MetadataEntry,
   { by, wallMs }: { readonly by: MetadataEntry['by']; readonly wallMs: number },

@@ -4,7 +4,10 @@ import type { ClusterMetadata, LogRecovery } from './cluster-metadata.js';
 export interface LogHistory {
   readonly epoch: number;
   readonly recoveries: readonly LogRecovery[];
-  /** The id of the epoch's entry. It shows a fork without a recovery to a log that has the epoch. */
+  /**
+   * The id of the entry at `epoch`. A node that has another entry at that epoch learns from it that
+   * the logs have forked, even without a recovery.
+   */
   readonly entryId?: string | undefined;
 }
 
@@ -21,7 +24,11 @@ export function areForked(a: LogHistory, b: LogHistory): boolean {
   return lacks(a, b) || lacks(b, a);
 }
 
-/** Logs that share a recovery share all earlier ones, even if one log no longer lists them. */
+/**
+ * Whether `one` has reached the epoch of a recovery of `other` without having that recovery. Only
+ * those after the last shared one count: logs that share a recovery share all earlier ones, even if
+ * one log no longer lists them.
+ */
 function lacks(one: LogHistory, other: LogHistory): boolean {
   const shared = other.recoveries.findLastIndex(({ id }) =>
     one.recoveries.some((known) => known.id === id),

@@ -5,16 +5,22 @@ import type { ClusterMetadata, Member, Namespace } from './cluster-metadata.js';
  * time, the holder and a random part. Its default TTL holds the lease.
  */
 const NAME = /^kv-restart\.(node|host|rack)\.(\d+)\.([\w-]+)\.\w+$/;
-/** More than a cluster can have members. */
+/** The bound on `Lease.position` in a packed lease: more than a cluster can have members. */
 const POSITIONS = 20_000;
-/** The run goes on, or it stopped with this outcome of its last command. */
+/**
+ * The phases of a rolling restart: it is running, or it stopped with this outcome of its last
+ * command.
+ */
 const PHASES = ['running', 'succeeded', 'failed', 'failed-again'] as const;
 
 export interface Lease {
-  /** Counted from the run's start. */
+  /** When the lease ends, counted from the start of the rolling restart. */
   readonly endMs: number;
   readonly phase: (typeof PHASES)[number];
-  /** Of a node of the current step in the member list, from 1; or 0. */
+  /**
+   * Identifies the current step by one of its nodes: that node's position in the member list,
+   * counted from 1. It is 0 if there is no such node.
+   */
   readonly position: number;
 }
 
@@ -28,13 +34,16 @@ export function isLockName(name: string): boolean {
   return NAME.test(name);
 }
 
-/** Returns the lock's default TTL. The lease's end is rounded down to a second. */
+/**
+ * Packs a lease into one number, which the lock stores as its default TTL. The lease's end is
+ * rounded down to a second.
+ */
 export function packLease({ endMs, phase, position }: Lease): number {
   const seconds = Math.max(0, Math.floor(endMs / 1000));
   return (seconds * PHASES.length + PHASES.indexOf(phase)) * POSITIONS + position;
 }
 
-/** Returns undefined for a namespace that is not a lock. */
+/** Reads a rolling restart from its lock. Returns undefined for any other namespace. */
 export function restartRecordOf({
   name,
   defaultTtlMs = 0,
@@ -53,7 +62,9 @@ export function restartRecordOf({
   };
 }
 
-/** Returns the run whose lease covers a member at this time, if there is one. */
+/**
+ * Returns the rolling restart whose current step includes the member, unless its lease has ended.
+ */
 export function restartOf(
   { namespaces, members }: Pick<ClusterMetadata, 'namespaces' | 'members'>,
   member: Member,
@@ -67,7 +78,10 @@ export function restartOf(
     });
 }
 
-/** Equal for nodes that restart together. Data centres may reuse the names of hosts and racks. */
+/**
+ * Returns a key that is equal for nodes that restart in the same step. It includes the data centre,
+ * because data centres may reuse the names of hosts and racks.
+ */
 export function stepKey(
   node: Pick<Member, 'nodeId' | 'dc' | 'host' | 'rack'>,
   by: RestartRecord['by'],

@@ -84,7 +84,7 @@ function droppableVoters(
   return [...leaving, ...surplus.filter((id) => normal.has(id)), ...away];
 }
 
-interface Ranked {
+interface RankedMember {
   readonly member: Member;
   readonly rank: readonly number[];
 }
@@ -100,7 +100,7 @@ function rankOf({ dc, rack, host, joinedEpoch }: Member, chosen: readonly Member
   return rank;
 }
 
-function isBetter(a: Ranked, b: Ranked): boolean {
+function isBetter(a: RankedMember, b: RankedMember): boolean {
   const at = a.rank.findIndex((value, i) => value !== b.rank[i]);
   return at === -1 ? a.member.nodeId < b.member.nodeId : a.rank[at]! < b.rank[at]!;
 }

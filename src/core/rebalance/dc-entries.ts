@@ -108,7 +108,10 @@ export function isCancellable(
   return step === 'prepare' || (step === 'write-both' && forgottenBy(state, changes).size === 0);
 }
 
-/** A node of a retiring data centre may already be staged for removal, because it is dead. */
+/**
+ * Builds the change that takes out one node of the data centre. A node that is already staged for
+ * removal as dead stays marked as dead.
+ */
 function leaveOf(
   nodeId: NodeId,
   isForgotten: boolean,

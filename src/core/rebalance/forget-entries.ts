@@ -20,7 +20,7 @@ export function forgetMembers(
     nodeIds.includes(member.nodeId) ? { ...member, isForgotten: true } : member,
   );
   const changes = plan.changes.map((one) =>
-    one.kind === 'leave' && nodeIds.includes(one.nodeId) ? forgetting(one.nodeId) : one,
+    one.kind === 'leave' && nodeIds.includes(one.nodeId) ? forgetChangeOf(one.nodeId) : one,
   );
   const { pausedFor, ...rest } = plan;
   const resumed = pausedFor !== undefined && nodeIds.includes(pausedFor);
@@ -51,7 +51,7 @@ export function revisePlan(
       ? { ...member, state: 'leaving' as const }
       : member,
   );
-  return moveAgain({ ...state, members }, { ...plan, changes: [...kept, forgetting(without)] });
+  return moveAgain({ ...state, members }, { ...plan, changes: [...kept, forgetChangeOf(without)] });
 }
 
 /** Returns the forgotten members that would still own ranges after the running plan. */
@@ -60,11 +60,14 @@ export function forgottenNextOwners(state: ClusterMetadata): readonly NodeId[] {
   return [...forgottenMembers(state)].filter((nodeId) => !going.has(nodeId));
 }
 
-function forgetting(nodeId: NodeId): PlannedChange {
+function forgetChangeOf(nodeId: NodeId): PlannedChange {
   return { kind: 'leave', nodeId, isDead: true, isForgotten: true };
 }
 
-/** Quorums or owners have changed, so the fence and the transfer must be repeated. */
+/**
+ * Starts `write-both` again in a new epoch. The quorums or the owners have changed, so the fence
+ * and the transfer must be repeated.
+ */
 function moveAgain(state: ClusterMetadata, plan: TopologyPlan): ClusterMetadata {
   const epoch = state.epoch + 1;
   return {

@@ -7,15 +7,15 @@ export interface HealingView {
   readonly state: string;
   /** The nodes that are down or being removed. */
   readonly nodes: readonly string[];
-  /** When it will act, or why it will not. */
+  /** When healing will act, or why it will not. */
   readonly message: string;
-  /** One word for the obstacle, if it is blocked. */
+  /** One word for the obstacle, if healing is blocked. */
   readonly reason?: string | undefined;
-  /** What is left of the wait, if it is waiting or blocked. */
+  /** What is left of `afterMs`, if healing is waiting or blocked. */
   readonly dueInMs?: number | undefined;
 }
 
-/** Returns the line of the status and the dashboard. */
+/** Returns the line about healing that the status and the dashboard show. */
 export function healingText({ afterMs, message }: HealingView): string {
   return `healing after ${formatDuration(afterMs)}: ${message}`;
 }

@@ -9,7 +9,7 @@ import { healingPlan } from './topology-plan.js';
 
 export type HealingChange = ChangeOf<'set-healing' | 'begin-healing' | 'end-healing'>;
 
-/** @throws KvError KV_USAGE */
+/** Checks how long a machine may be down before healing removes it. @throws KvError KV_USAGE */
 export function checkHealAfter(afterMs: number): void {
   const [min, max] = [LIMITS.healMinAfterMs, LIMITS.healMaxAfterMs];
   if (Number.isInteger(afterMs) && afterMs >= min && afterMs <= max) return;

@@ -3,7 +3,7 @@ import type { ClusterMetadata, Member, NodeId } from '../metadata/cluster-metada
 import { jobOf } from './topology-plan.js';
 import type { TopologyChange } from './topology-views.js';
 
-/** Returns the member that has a name now. */
+/** Returns the member with this name. Removed members do not count, as their names are free. */
 export function holderOf(
   { members }: Pick<ClusterMetadata, 'members'>,
   name: string,
@@ -40,7 +40,9 @@ export function restoreNames(state: ClusterMetadata): ClusterMetadata {
   return { ...state, members };
 }
 
-/** Returns the next step for a member that has lost its data, and whose name a new node wants. */
+/**
+ * Returns advice for the operator when a member has lost its data, and a new node wants its name.
+ */
 export function inPlaceStep({ plan, staged }: ClusterMetadata, member: Member): string {
   const { name, nodeId, state } = member;
   if (staged?.some((one) => one.kind === 'join' && one.nodeId === nodeId) === true)

@@ -42,7 +42,10 @@ export function interruptPlan(
   };
 }
 
-/** An interruption returns all ranges to their old owners, so it has the limits of a cancellation. */
+/**
+ * Refuses to interrupt a plan whose ranges can no longer return to their old owners. An
+ * interruption returns them all, as a cancellation does.
+ */
 function refuseUninterruptible(state: ClusterMetadata, plan: TopologyPlan): void {
   const job = jobOf(plan);
   if (plan.step !== 'prepare' && forgottenBy(state, plan.changes).size > 0)

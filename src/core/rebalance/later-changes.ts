@@ -6,8 +6,8 @@ import { stateAfter } from './planned-state.js';
 import type { PlannedChange } from './topology-plan.js';
 
 /**
- * Adapts changes that waited for a plan to the ring that it left. Changes whose node is gone are
- * dropped.
+ * Adapts staged or interrupted changes to the ring as a finished plan has left it. A change whose
+ * node is gone is dropped. A replacement of a node that is gone becomes a plain join.
  */
 export function adaptChanges(
   state: ClusterMetadata,
@@ -26,6 +26,10 @@ export function adaptChanges(
   });
 }
 
+/**
+ * Keeps the moves whose token and receiver are still in the ring. Drops the whole change if none is
+ * left, or if a member would end without tokens.
+ */
 function adaptMoves(
   state: ClusterMetadata,
   change: Extract<PlannedChange, { kind: 'rebalance' }>,

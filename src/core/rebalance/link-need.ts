@@ -12,8 +12,9 @@ export interface PlacedLevel extends Pick<Namespace, 'defaultLevel' | 'home'> {
 }
 
 /**
- * When a level needs replicas in another data centre, in ascending order. `after-failure` is a
- * quorum that the local replicas can form, but that takes more than their own majority.
+ * When a level needs the link between data centres, from the least to the most dependent.
+ * `after-failure` is a quorum that the local replicas can form, but that takes more than their own
+ * majority.
  */
 const LINK_NEEDS = ['never', 'after-failure', 'always'] as const;
 type LinkNeed = (typeof LINK_NEEDS)[number];
@@ -25,7 +26,10 @@ export function dcsIn(copies: ReplicaCounts): readonly string[] {
     .sort(compareNames);
 }
 
-/** Returns the replicas in one data centre, whose name may also be that of an object's method. */
+/**
+ * Returns the replica count of one data centre. It reads only own properties, because a data centre
+ * may be named `constructor`.
+ */
 export function countIn(copies: ReplicaCounts, dc: string): number {
   return Object.hasOwn(copies, dc) ? (copies[dc] ?? 0) : 0;
 }
@@ -65,7 +69,10 @@ export function linkReason({ defaultLevel, home, copies }: PlacedLevel, dc: stri
   return `${fails}${when}, because ${defaultLevel} needs ${needed} of ${total} replicas, and ${dc} has ${local}`;
 }
 
-/** Warns of a default level that counts replicas across the link. A serial home is a choice. */
+/**
+ * Returns a warning if a namespace's default level needs replicas across the link. A serial
+ * namespace with a home gets none, because the operator chose that dependency.
+ */
 export function linkWarning(placed: PlacedLevel & Pick<Namespace, 'name'>): string | undefined {
   const [dc] = dcsNeedingLink(placed);
   if (dc === undefined || placed.home !== undefined) return undefined;

@@ -43,7 +43,8 @@ export function ownerQuorums({
       const counted = isCountedByCentre(namespace) ? byCentre(owners, { dcOf }) : [voters];
       return counted.map((nodeIds) => {
         const left = old === next ? nodeIds : nodeIds.filter((nodeId) => !forgotten.has(nodeId));
-        // A range cannot do without all of its next owners.
+        // Forgotten nodes lower the quorum of the next owners to one at the least. With zero, a
+        // range whose next owners are all forgotten would count as available.
         const max = owners === old ? left.length : Math.max(left.length, Math.sign(nodeIds.length));
         return { nodeIds, owners, needed: Math.min(majority(nodeIds.length), max) };
       });

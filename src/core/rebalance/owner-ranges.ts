@@ -19,8 +19,9 @@ export interface RangeView {
 const allRanges = new WeakMap<OwnerMap, readonly OwnedRange[]>();
 
 /**
- * Splits the ring at the current and planned tokens. Ranges are sorted by start, here and below.
- * This takes half a second for 1,200 members, so a node uses the narrower functions.
+ * Splits the whole ring at the current and planned tokens. Like the functions below, it sorts
+ * ranges by start. It takes half a second for 1,200 members, so a node uses `rangesWithin`,
+ * `rangesOfOwner` or `movingRanges` instead.
  */
 export function ownedRanges(view: RangeView, namespace: Namespace): readonly OwnedRange[] {
   const map = view.ownerMapOf(namespace);

@@ -64,7 +64,7 @@ export class OwnerMap {
 
   ownersOf(token: Token): Owners {
     const old = this.now.replicaSetOf(token);
-    if (this.planned !== undefined) return this.#pair(old, this.#next.replicaSetOf(token));
+    if (this.planned !== undefined) return this.#internPair(old, this.#next.replicaSetOf(token));
     let owners = this.#settled.get(old);
     if (owners === undefined) {
       owners = this.#make(old, old);
@@ -73,7 +73,7 @@ export class OwnerMap {
     return owners;
   }
 
-  #pair(old: readonly NodeId[], next: readonly NodeId[]): Owners {
+  #internPair(old: readonly NodeId[], next: readonly NodeId[]): Owners {
     let known = this.#pairs.get(old);
     if (known === undefined) {
       known = new Map();

@@ -15,8 +15,11 @@ export function blockersOf(
   );
 }
 
-/** Turns the checks that lack a decision into warnings, for a caller who cannot be asked. */
-export function unasked(checks: readonly PlanCheck[]): readonly PlanCheck[] {
+/**
+ * Turns each check that needs an operator's decision into a warning. A caller that cannot be asked,
+ * such as a program older than the decisions, would otherwise be refused.
+ */
+export function undecidedAsWarnings(checks: readonly PlanCheck[]): readonly PlanCheck[] {
   return checks.map(({ needsDecision, ...check }) =>
     needsDecision === true ? { ...check, name: 'nodes', code: 'KV_UNDECIDED' } : check,
   );

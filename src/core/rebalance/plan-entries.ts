@@ -72,7 +72,7 @@ export function stageLeave(
   how: Pick<ChangeOf<'stage-leave'>, 'isDead' | 'isForgotten' | 'duringPlan'>,
 ): ClusterMetadata {
   if (how.isDead ? !canBeDeclaredDead(state, member) : member.state !== 'normal')
-    throw refused(`${member.name} is ${member.state}: ${whyNot(state, member)}`);
+    throw refused(`${member.name} is ${member.state}: ${explainCannotLeave(state, member)}`);
   const { isDead, isForgotten } = how;
   if (isStaged(state, member.nodeId))
     throw refused(`${member.name} is already staged to leave or be replaced`);
@@ -88,7 +88,7 @@ export function stageLeave(
   return after;
 }
 
-function whyNot({ plan }: ClusterMetadata, { state, name, nodeId }: Member): string {
+function explainCannotLeave({ plan }: ClusterMetadata, { state, name, nodeId }: Member): string {
   if (state === 'removed') return 'it is no longer a member';
   const own = [plan, plan?.interrupted].find((one) =>
     one?.changes.some((change) => nodeOf(change) === nodeId || departingIn([change]).has(nodeId)),
@@ -110,9 +110,9 @@ export function stageReplication(
   const found = state.namespaces.find(({ id }) => id === namespace);
   if (found === undefined)
     throw new KvError('KV_NAMESPACE_UNKNOWN', `no namespace has the id ${namespace}`);
-  const machineExists = (one: PlannedChange): boolean =>
+  const isOfNamespace = (one: PlannedChange): boolean =>
     one.kind === 'replication' && one.namespace === namespace;
-  if (state.staged?.some(machineExists) === true)
+  if (state.staged?.some(isOfNamespace) === true)
     throw refused(`a replication change for ${found.name} is already staged`);
   checkReplication(afterStaged(state), { name: found.name, replication });
   checkHome(afterStaged(state), { ...found, replication, home: home ?? found.home });
@@ -155,7 +155,8 @@ export function stageRacks(
   state: ClusterMetadata,
   { racks }: ChangeOf<'stage-racks'>,
 ): ClusterMetadata {
-  // Until then, each node would put its own setting back.
+  // Until the cluster opens, each node updates its member from its own `--rack`, which would undo
+  // the change.
   if (!state.opened)
     throw refused(
       'the cluster holds no data yet, so it needs no plan: restart the nodes with their new --rack',
@@ -175,7 +176,10 @@ export function stageRacks(
   return { ...state, staged: [...(state.staged ?? []), ...changes] };
 }
 
-/** Returns the field that a staging entry needs while a plan runs. Older releases reject it. */
+/**
+ * Returns `duringPlan` for a staging entry, but only while a plan runs: older releases reject the
+ * field.
+ */
 export function duringPlanOf({ plan }: ClusterMetadata): { readonly duringPlan?: true } {
   return plan === undefined ? {} : { duringPlan: true };
 }
@@ -300,7 +304,10 @@ function afterEnd(ended: ClusterMetadata, { interrupted, origin }: TopologyPlan)
   };
 }
 
-/** Leaving nodes stay, and healing spares the dead ones. */
+/**
+ * Cancels the running plan. Its leaving nodes become normal members again. Its dead nodes are
+ * marked as spared, so that healing does not start the same removal again.
+ */
 function cancelPlan(state: ClusterMetadata, plan: TopologyPlan): ClusterMetadata {
   if (plan.isFinal === true) throw refusedAsFinal(state, plan);
   if (plan.step === 'read-new')
@@ -347,6 +354,7 @@ export function refusedAsFinal(state: ClusterMetadata, plan: TopologyPlan): KvEr
 /** Ended plans retained so that clients can look up their outcome. */
 const ENDED_KEPT = 8;
 
+/** Returns the list of ended plans with this one added, and the oldest dropped if it is full. */
 function endedWith(
   state: ClusterMetadata,
   { id, changes }: Pick<TopologyPlan, 'id' | 'changes'>,
@@ -363,8 +371,8 @@ export function pausePlan(
   { plan: id, paused, pausedFor }: ChangeOf<'pause-plan'>,
 ): ClusterMetadata {
   const { pausedFor: before, ...plan } = requirePlan(state, id);
-  // An operator's pause may replace an automatic pause, but not the reverse: only an operator
-  // resumes it.
+  // An operator's pause may replace an automatic one. The reverse is refused, because an automatic
+  // pause ends by itself, and only an operator may end an operator's pause.
   if (plan.paused === paused && (before === undefined || pausedFor !== undefined))
     throw refused(`plan ${id} ${paused ? 'is already paused' : 'is not paused'}`);
   return { ...state, plan: { ...plan, paused, ...(pausedFor === undefined ? {} : { pausedFor }) } };

@@ -1,4 +1,4 @@
-/** The progress of a whole plan. Only the estimate of the total can fall. */
+/** The progress of a whole plan. `totalBytes` is an estimate and can fall; the others cannot. */
 export interface PlanProgress {
   /** 0..1 */
   readonly share: number;

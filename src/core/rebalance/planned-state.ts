@@ -4,7 +4,7 @@ import type { PlannedChange, TopologyPlan } from './topology-plan.js';
 
 type PlannedMember = Pick<Member, 'nodeId' | 'state' | 'tokens'>;
 
-interface Planned {
+interface PlannedState {
   readonly members: readonly PlannedMember[];
   readonly namespaces: readonly Pick<Namespace, 'id' | 'replication' | 'isDerived'>[];
 }
@@ -13,7 +13,7 @@ interface Planned {
  * Returns the members and namespaces after the changes. Joined nodes own their tokens, and departed
  * nodes are removed.
  */
-export function stateAfter<S extends Planned>(state: S, changes: readonly PlannedChange[]): S {
+export function stateAfter<S extends PlannedState>(state: S, changes: readonly PlannedChange[]): S {
   let { namespaces } = state;
   const members = new Map(state.members.map((one) => [one.nodeId, one]));
   const set = (nodeId: string | undefined, to: Partial<Member>): void => {

@@ -64,9 +64,12 @@ export interface TopologyPlan {
   readonly pausedFor?: string | undefined;
   /** The plan has forgotten nodes, and can only finish. */
   readonly isFinal?: boolean | undefined;
-  /** The next owners, instead of the driver alone, repair the ranges that no node gains. */
+  /**
+   * For a range that no node gains, the next owners share the repair. Otherwise the driver does it
+   * all.
+   */
   readonly isShared?: boolean | undefined;
-  /** The cluster started the plan by itself. */
+  /** Healing started the plan, to remove a machine that has been down for too long. */
   readonly isHealing?: boolean | undefined;
   /**
    * The id of the first plan in a series of interruptions; absent if there was none. Nodes keep

@@ -239,6 +239,9 @@ export interface TopologyChangeRequest {
    * Defaults to the changes that were checked.
    */
   readonly expected?: readonly string[] | undefined;
-  /** Applies to a request that starts a plan. If absent, only `add-dc` is refused for lack of one. */
+  /**
+   * The operator's decisions, for a request that starts a plan. If they are absent, a missing
+   * decision refuses only `add-dc`; for other requests it is a warning.
+   */
   readonly decisions?: DcDecisions | undefined;
 }

@@ -100,6 +100,10 @@ function exchangesOf(
   });
 }
 
+/**
+ * Returns the task for one key, or undefined if the replicas agree. `hidden` marks the replicas
+ * that cannot read their record: they are sent nothing, and do not count as lacking the key.
+ */
 function taskOf(
   dataKey: Uint8Array,
   held: readonly (RecordDigest | undefined)[],
@@ -119,7 +123,7 @@ function taskOf(
       (copy, replica) =>
         copy !== undefined && compareHeads(copy, digest) === 0 && isComplete(replica),
     );
-  if (isDead) return { kind: 'drop', dataKey, from: dead(held) };
+  if (isDead) return { kind: 'drop', dataKey, from: copiesToDrop(held) };
   const to = [...held.keys()].filter((replica) => {
     const copy = held[replica];
     return !hidden[replica]! && (copy === undefined || compareHeads(copy, digest) !== 0);
@@ -127,7 +131,7 @@ function taskOf(
   return to.length === 0 ? undefined : { kind: 'send', dataKey, digest, holder, to };
 }
 
-function dead(
+function copiesToDrop(
   held: readonly (RecordDigest | undefined)[],
 ): readonly { readonly replica: number; readonly digest: RecordDigest }[] {
   return held.flatMap((digest, replica) => (digest === undefined ? [] : [{ replica, digest }]));

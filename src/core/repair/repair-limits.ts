@@ -10,7 +10,10 @@ export const REPAIR_LIMITS = {
   /** Spans per reply, and records per page of a bulk copy. */
   spans: 2048,
   scanKeys: 1024,
-  /** Requests that may end while a replica still divides a slot, after about 8 s each. */
+  /**
+   * How many `spans` replies may be empty because the replica is still dividing the slot. Each
+   * takes about 8 s.
+   */
   spanWaits: 75,
   /** How often a page is listed again because one of its values turned out to be corrupt. */
   relistings: 8,

@@ -44,7 +44,7 @@ export type RepairRequestBody =
   | {
       readonly kind: 'sums';
       readonly slots: readonly number[];
-      /** New for each request. */
+      /** The seed of the sums' hashes. It is new for each request. */
       readonly seed: Hash64;
     }
   /** Requests a page of a slot's spans. Only for a replica that reports `hasSpans`. */
@@ -167,7 +167,7 @@ export type RepairReply =
   | {
       readonly kind: 'hashes';
       readonly hashes: LeafHashes;
-      /** Per piece, the records in slots that have spans. Empty if there are none. */
+      /** For each piece, the number of records in its slots that have spans. Empty if none has. */
       readonly records: readonly number[];
     }
   | {

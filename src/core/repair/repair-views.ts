@@ -90,7 +90,10 @@ export interface RepairJobView {
   readonly resumedAtMs?: number | undefined;
   /** Each range counts once, in however many namespaces it is repaired. */
   readonly ranges: number;
-  /** The share of the bytes that is processed, successfully or not, as a number of ranges. */
+  /**
+   * Progress as a number of ranges: `ranges` times the share of the bytes that is processed,
+   * successfully or not.
+   */
   readonly done: number;
   /** Processed ranges that differed, that lacked an owner, and that failed. */
   readonly repaired: number;

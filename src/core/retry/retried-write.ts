@@ -13,7 +13,7 @@ const FINAL: ReadonlySet<string> = new Set([
  * Copies the write with a new version. Lists each field, because object spread is slow on this hot
  * path.
  */
-export function stamped(request: WriteRequest, version: Version): WriteRequest {
+export function withVersion(request: WriteRequest, version: Version): WriteRequest {
   if (request.kind === 'transact' || request.context !== undefined) return { ...request, version };
   const { namespace, key, level, trace, caller } = request;
   if (request.kind === 'delete')

@@ -15,7 +15,10 @@ export type Patience = 'patient' | 'quick' | 'relay';
 /** What the operations of one client, router or listener share. */
 export interface RetryRules {
   readonly patience: Patience;
-  /** True if every attempt goes the same way, so that there is no second opinion. */
+  /**
+   * True if all attempts use the same node or router. A fault of one node is then not retried,
+   * because the retry would meet it again.
+   */
   readonly hasOneRoute?: boolean;
   readonly budget: RetryBudget;
   readonly random: { nextFloat(): number };
@@ -27,7 +30,11 @@ export interface RetryTime {
   readonly deadlineMs: number;
 }
 
-/** `retry` makes another attempt after the delay. `ask-again` only repeats the question. */
+/**
+ * A wait, and what follows it. After `retry`, the caller makes another attempt. `ask-again` means
+ * that the retry budget is empty: after the wait, the caller asks for a decision again, and sends
+ * nothing yet.
+ */
 export interface RetryDelay {
   readonly kind: 'retry' | 'ask-again';
   readonly delayMs: number;
@@ -65,15 +72,21 @@ const BACKOFFS: Record<Cause, { readonly atOnce: number; readonly maxMs: number 
 
 const FIRST_DELAY_MS = 50;
 const BUDGET_DELAY_MS = 400;
-/** Attempts that reach the replicas and fail there, whatever time is left. */
+/** The most attempts of one call that may time out at the replicas, however much time is left. */
 const TIMEOUTS_MAX = 16;
-/** The attempts of a router that may cost a node work, including a hedge. */
+/** The most attempts of a router's call that may cost a node work, including a hedge. */
 const RELAYED_MAX = 2;
 /** A replica that has been down this long is unlikely to return within a call. */
 const LONG_DOWN_MS = 30_000;
-/** So many attempts in a row must say so, because a coordinator may itself be cut off. */
+/**
+ * A patient call gives up after this many attempts in a row report a long outage. One is not
+ * enough, because that coordinator may itself be cut off.
+ */
 const LONG_DOWN_ATTEMPTS = 5;
-/** An attempt with less time would mostly turn a certain failure into an unknown outcome. */
+/**
+ * The time that a retry leaves for its attempt before the deadline. An attempt with less would
+ * mostly turn a certain failure into an unknown outcome.
+ */
 const LAST_ATTEMPT_MS = 250;
 
 /** Decides whether and when a failed call is sent again. */
@@ -94,7 +107,8 @@ export class RetrySchedule {
     const cause = causeOf(error);
     this.#failures.set(cause, (this.#failures.get(cause) ?? 0) + 1);
     if (cause !== 'not started' && cause !== 'overload') this.#costly += 1;
-    // This coordinator did not agree with an earlier one's refusal.
+    // This coordinator failed for another reason, so it does not confirm an earlier one's refusal.
+    // Start counting those again.
     if (cause === 'replicas' || cause === 'timeout') this.#failures.delete('one node');
     if (cause === 'replicas') this.#longDown = isLongOutage(error) ? this.#longDown + 1 : 0;
   }
@@ -108,7 +122,7 @@ export class RetrySchedule {
    * Returns the delay after a recorded error, or undefined to give up. A wait for replicas is
    * stretched to about `spacingMs`, so that many waiting calls do not flood the remaining nodes.
    */
-  after(error: KvError, nowMs: number, spacingMs = 0): RetryDelay | undefined {
+  delayAfter(error: KvError, nowMs: number, spacingMs = 0): RetryDelay | undefined {
     const { budget, patience, random } = this.#rules;
     const { deadlineMs, timeoutMs } = this.#time;
     const cause = causeOf(error);
@@ -125,7 +139,8 @@ export class RetrySchedule {
     const leftMs = deadlineMs - nowMs - spareMs;
     const boundMs = Math.max(
       kind === 'retry' ? doubledMs : BUDGET_DELAY_MS,
-      // However many wait, each gets a turn in the last quarter of its time.
+      // The spacing never skips the last quarter of a call's time, so each call gets a late attempt
+      // however many are waiting.
       cause === 'replicas' ? Math.min(spacingMs, leftMs > timeoutMs / 4 ? leftMs : Infinity) : 0,
     );
     const delayMs = (boundMs / 2) * (1 + random.nextFloat());
@@ -142,7 +157,7 @@ export class RetrySchedule {
       case 'overload':
         return true;
       case 'rate limit':
-        // Another node would admit it, and so multiply the limit.
+        // A router does not retry: another node would admit the request, and so multiply the limit.
         return patience !== 'relay';
       case 'replicas':
         return patience === 'patient' ? this.#longDown < LONG_DOWN_ATTEMPTS : failures < 2;

@@ -2,7 +2,7 @@ import { withClause, KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import { isWrite, type ClientRequest } from '../operations.js';
 import type { Stamp, Version } from '../version/version.js';
-import { isStoredRefusal, stamped } from './retried-write.js';
+import { isStoredRefusal, withVersion } from './retried-write.js';
 import { RetrySchedule, type RetryDelay, type RetryRules } from './retry-schedule.js';
 
 export interface RestampRules extends RetryRules {
@@ -17,7 +17,7 @@ export interface RetryMoment {
   readonly wallMs: number;
   /** How long the failed attempt took. */
   readonly tookMs: number;
-  /** See `RetrySchedule.after`. */
+  /** See `RetrySchedule.delayAfter`. */
   readonly spacingMs?: number;
 }
 
@@ -27,7 +27,10 @@ export type RetryStep =
   | { readonly kind: 'restamp'; readonly above: Stamp }
   | { readonly kind: 'give-up'; readonly error: KvError };
 
-/** After so many restamps, a write is taken to be slower than a rival that keeps writing. */
+/**
+ * After this many restamps, a write is taken to be losing to a rival that keeps writing the key.
+ * Further restamps get a head start: see `withHeadStart`.
+ */
 const PLAIN_RESTAMPS = 2;
 /** A head start never takes a version further ahead than a clock may be without a warning. */
 const HEAD_START_MAX_MS = 500;
@@ -45,18 +48,18 @@ const HEAD_START_MAX_MS = 500;
  */
 export class RetryState {
   readonly timeoutMs: number;
-  /** Monotonic. Set when the first attempt is about to be sent. */
+  /** The deadline on the monotonic clock. It is set when the first attempt is about to be sent. */
   deadlineMs = 0;
-  /** True for a write that came without a version. */
+  /** True for a write that came without a version. This operation issues one, so it may restamp. */
   readonly ownsVersion: boolean;
   readonly #rules: RestampRules;
   #request: ClientRequest;
   /** Created at the first failure. */
   #schedule: RetrySchedule | undefined;
   #restamps = 0;
-  /** An attempt that may still be running, or may have been acknowledged. */
+  /** The error of an attempt that may still be running, or may have been acknowledged. */
   #unknown: KvError | undefined;
-  /** A superseded attempt that some replica has stored or may still store. */
+  /** The error of a superseded attempt that some replica has stored or may still store. */
   #leftBehind: KvError | undefined;
   #lacksReplicas = false;
   /** The latest error that says what was wrong with the replicas. */
@@ -74,7 +77,7 @@ export class RetryState {
     return this.#request;
   }
 
-  /** Whether every failed attempt got a reply that gave up its version. */
+  /** Whether no failed attempt has an unknown outcome, so that none can still be acknowledged. */
   get isAnswered(): boolean {
     return this.#unknown === undefined;
   }
@@ -94,7 +97,7 @@ export class RetryState {
   }
 
   stamp(version: Version): void {
-    if (isWrite(this.#request)) this.#request = stamped(this.#request, version);
+    if (isWrite(this.#request)) this.#request = withVersion(this.#request, version);
   }
 
   /** Makes nodes store even a refusal, so that no other attempt can apply after it. */
@@ -121,7 +124,10 @@ export class RetryState {
     return isStoredRefusal(sent, error) && this.#leftBehind === undefined;
   }
 
-  /** Whether the error calls for a restamp that need not know how the other attempts ended. */
+  /**
+   * Whether the write may be restamped after this error even if an earlier attempt got no reply.
+   * That is safe only in `lww`, and only for the issuer of the version.
+   */
   restampsFreely({ supersededBy, replicas }: KvError): boolean {
     if (supersededBy === undefined || !this.ownsVersion) return false;
     if (this.#request.kind === 'transact') return false;
@@ -130,25 +136,27 @@ export class RetryState {
     return this.#rules.modeOf(this.#request.namespace) === 'lww';
   }
 
-  /** Decides what follows a recorded error. Pass the error of `give-up` through `verdict`. */
+  /** Decides what follows a recorded error. Pass the error of `give-up` through `finalError`. */
   next(error: KvError, moment: RetryMoment): RetryStep {
     // A router names the newer version in a timeout, if one of its own attempts got no reply.
     const newer = isWrite(this.#request) ? error.supersededBy : undefined;
     if (newer === undefined) {
-      const delay = this.#schedule?.after(error, moment.nowMs, moment.spacingMs);
+      const delay = this.#schedule?.delayAfter(error, moment.nowMs, moment.spacingMs);
       return delay ?? { kind: 'give-up', error };
     }
     if (!this.ownsVersion && this.isAnswered)
       return { kind: 'give-up', error: this.#leftBehind ?? error };
-    const why = this.#whyNoRestamp(error, moment.nowMs);
-    if (why !== undefined) return { kind: 'give-up', error: this.#superseded(error, why) };
+    const why = this.#explainNoRestamp(error, moment.nowMs);
+    if (why !== undefined)
+      return { kind: 'give-up', error: this.#buildSupersededError(error, why) };
     const isSlow = this.#restamps++ >= PLAIN_RESTAMPS && this.restampsFreely(error);
     return { kind: 'restamp', above: isSlow ? withHeadStart(newer, moment) : newer };
   }
 
   /** Returns the error for the caller. Its outcome is `unknown` if any attempt may have applied. */
-  verdict(error: KvError): KvError {
-    // The state of the replicas says more than a last attempt at a missing one.
+  finalError(error: KvError): KvError {
+    // If the last attempt found its node unreachable or not ready, an earlier error about the
+    // replicas tells the caller more.
     const isAbsent = error.code === 'KV_UNREACHABLE' || error.code === 'KV_NOT_READY';
     const last = (isAbsent ? this.#explanation : undefined) ?? error;
     const earlier = this.#unknown ?? this.#leftBehind;
@@ -162,7 +170,7 @@ export class RetryState {
     });
   }
 
-  #whyNoRestamp(error: KvError, nowMs: number): string | undefined {
+  #explainNoRestamp(error: KvError, nowMs: number): string | undefined {
     if (!this.isAnswered && !this.restampsFreely(error))
       return 'an earlier attempt may have been acknowledged';
     if (this.#restamps === LIMITS.restamps)
@@ -170,7 +178,7 @@ export class RetryState {
     return nowMs < this.deadlineMs ? undefined : 'the operation timed out';
   }
 
-  #superseded(cause: KvError, why: string): KvError {
+  #buildSupersededError(cause: KvError, why: string): KvError {
     return withClause(cause, `not retried with a newer version: ${why}`, {
       code: this.mayHaveApplied ? 'KV_WRITE_TIMEOUT' : 'KV_SUPERSEDED',
       outcome: this.mayHaveApplied ? 'unknown' : 'not_applied',
@@ -180,7 +188,10 @@ export class RetryState {
   }
 }
 
-/** Allows for the versions that a rival will issue before the next attempt reaches the replicas. */
+/**
+ * Returns a time ahead of the rival's version, by twice the duration of the last attempt. The rival
+ * issues further versions while the next attempt travels, and would otherwise win again.
+ */
 function withHeadStart(newer: Stamp, { wallMs, tookMs }: RetryMoment): Stamp {
   const ms = Math.ceil(Math.min(newer.ms + 2 * tookMs, wallMs + HEAD_START_MAX_MS));
   return ms > newer.ms ? { ms, logical: 0 } : newer;

@@ -98,7 +98,10 @@ export class JoinShares {
     return this;
   }
 
-  /** Batches count visited entries, because a walk may take three of them or a whole lap. */
+  /**
+   * Whether it is time to yield. A batch is 2,048 visited entries, not a number of walks, because
+   * one walk may visit three entries or a whole lap.
+   */
   #endsBatch(): boolean {
     const before = this.#batch;
     this.#batch = this.#walk.steps >> 11;
@@ -116,7 +119,7 @@ export class JoinShares {
       range = this.#chain.previous(range);
       if (this.#endsBatch()) yield;
     } while (range !== entry);
-    let imbalance = this.#primaryChange(entry);
+    let imbalance = this.#measurePrimary(entry);
     for (let i = 0; i < this.#touchedCount; i++) {
       const node = this.#touched[i]!;
       imbalance += growthOfSquare(this.#held[node]!, this.#change[node]!);
@@ -165,8 +168,11 @@ export class JoinShares {
     this.#change[node]! += slots;
   }
 
-  /** The entry takes primary ownership of its range from the next node. */
-  #primaryChange(entry: number): number {
+  /**
+   * Returns the weighted change in primary imbalance when the entry takes its range from the next
+   * node.
+   */
+  #measurePrimary(entry: number): number {
     const loser = this.#chain.owners[this.#chain.next[entry]!]!;
     if (loser === this.#joiner) return 0;
     const length = this.#chain.lengthOf(entry);

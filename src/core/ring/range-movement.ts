@@ -7,7 +7,7 @@ import { distanceBetween, RING_SIZE } from './token.js';
  * The data stored after a change, and the part that is new to its node. A value of 1 is one copy of
  * the whole ring.
  */
-export interface Movement {
+export interface DataMovement {
   readonly copies: number;
   readonly moved: number;
 }
@@ -16,7 +16,7 @@ export interface Movement {
  * Computes how much data moves to new owners when `before` becomes `after`. Neither ring may be
  * empty.
  */
-export function movementBetween(before: Ring, after: Ring, replication: Replication): Movement {
+export function movementBetween(before: Ring, after: Ring, replication: Replication): DataMovement {
   const old = Placement.of(before, replication);
   const now = Placement.of(after, replication);
   let moved = 0;

@@ -80,7 +80,7 @@ export class Ring {
   ranges(): readonly TokenRange[] {
     this.#ranges ??= Object.freeze(
       Array.from(this.#tokens, (start, index) =>
-        Object.freeze({ index, start, end: this.#end(index) }),
+        Object.freeze({ index, start, end: this.#endOf(index) }),
       ),
     );
     return this.#ranges;
@@ -92,7 +92,7 @@ export class Ring {
   }
 
   rangeAt(index: number): TokenRange {
-    return { index, start: this.#tokens[index]!, end: this.#end(index) };
+    return { index, start: this.#tokens[index]!, end: this.#endOf(index) };
   }
 
   /** A node's index in `members`, or -1. */
@@ -125,7 +125,7 @@ export class Ring {
     return this.#owners[index]!;
   }
 
-  #end(rangeIndex: number): Token {
+  #endOf(rangeIndex: number): Token {
     return this.#tokens[(rangeIndex + 1) % this.size]!;
   }
 

@@ -56,7 +56,7 @@ export class TokenChain implements TokenCircle {
   /** Links one of the new node's entries at a free slot. */
   put(entry: number, slot: number): void {
     this.#slots[entry] = slot;
-    this.#link(entry, this.#after(slot));
+    this.#link(entry, this.#findOwner(slot));
   }
 
   /** Unlinks an entry. */
@@ -81,18 +81,18 @@ export class TokenChain implements TokenCircle {
   }
 
   /** The entry that owns a free slot. */
-  #after(slot: number): number {
+  #findOwner(slot: number): number {
     const low = upperBound(this.#slots, slot, this.settled);
     let entry = low % this.settled;
     // The new node's entries may precede this settled entry, so step back while that gets closer.
     for (;;) {
       const before = this.#previous[entry]!;
-      if (this.#distance(slot, before) >= this.#distance(slot, entry)) return entry;
+      if (this.#distanceTo(slot, before) >= this.#distanceTo(slot, entry)) return entry;
       entry = before;
     }
   }
 
-  #distance(slot: number, entry: number): number {
+  #distanceTo(slot: number, entry: number): number {
     return clockwise(slot, this.#slots[entry]!);
   }
 }

@@ -12,7 +12,10 @@ export const SCAN_LIMITS = {
   spanSlots: SLOT_COUNT / 8,
   nodes: 8,
   runs: 64,
-  /** A page that those nodes fill less than this goes on with a wide read. */
+  /**
+   * If those nodes fill less than this share of a page, the page continues with a wide read: one
+   * that asks all prompt nodes of its data centres.
+   */
   sparseShare: 1 / 8,
   /** Wide reads that a node coordinates at a time, and the open requests of each. */
   wideReads: 4,

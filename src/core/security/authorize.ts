@@ -57,7 +57,10 @@ export function authorizeNeed(caller: Caller, need: Need): KvError | undefined {
   return new KvError('KV_FORBIDDEN', message, { hints: ['kv whoami'] });
 }
 
-/** A request may repeat the current limits, as a program does that sends back what it has read. */
+/**
+ * Whether a request gives a namespace other rate limits than it has. Repeating the current ones is
+ * no change, because a program may send back what it has read.
+ */
 function changesLimits(caller: Caller, { namespace, limits }: Need): boolean {
   if (limits === undefined) return false;
   const current = caller.metadata()?.namespaces.find(({ name }) => name === namespace);

@@ -6,7 +6,10 @@ import type { Author } from './security-state.js';
 /** Returns the node's current metadata, or undefined while the node is starting. */
 export type MetadataSource = () => ClusterMetadata | undefined;
 
-/** The latest rights of each proof that a router sent. Its operations each get a `Caller`. */
+/**
+ * Caches the latest rights of each proof that a router sent. The cache is outside `Caller`, because
+ * each routed operation gets a new one.
+ */
 const ROUTED_RIGHTS = new WeakMap<Proof, readonly [ClusterMetadata | undefined, Rights]>();
 
 /** The sender of a request. Its rights follow the metadata, however long a session holds it. */

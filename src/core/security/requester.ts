@@ -11,7 +11,10 @@ import type { Author } from './security-state.js';
 export interface Requester {
   /** Absent for a node that asks to join. */
   readonly author?: Author | undefined;
-  /** A change that ends the way back to a release fails, so that the caller can say so first. */
+  /**
+   * If true, a change that rules out a return to an earlier release fails with KV_NO_WAY_BACK, so
+   * that the caller can warn of it first.
+   */
   readonly wantsNotice?: boolean;
   /** Returns the error to reply with, or undefined if this state permits the request. */
   refusalAt(state: ClusterMetadata): KvError | undefined;

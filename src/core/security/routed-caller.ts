@@ -17,7 +17,7 @@ export interface RoutedCaller {
 /** A routed caller as a node receives it. */
 export type ClaimedCaller = Pick<RoutedCaller, 'address' | 'key'>;
 
-/** Create one for each login, not for each request. */
+/** Builds a routed caller. It encodes the proof, so create one for each login, not each request. */
 export function routedCaller(proof: RoutedProof, address: string): RoutedCaller {
   return { proof, address, key: proofText(proof) };
 }
@@ -29,7 +29,7 @@ export function proofText(proof: RoutedProof): string {
   return JSON.stringify([cluster, kind, name, issuedMs]);
 }
 
-/** Far more than the names in a certificate take. */
+/** The longest proof that a node parses: far more than the names in a certificate take. */
 const PROOF_LENGTH_MAX = 1024;
 
 /** Reads the result of `proofText`. @throws KvError KV_USAGE */

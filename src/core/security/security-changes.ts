@@ -14,7 +14,7 @@ import {
   type User,
 } from './security-state.js';
 
-/** Every metadata snapshot holds all users. */
+/** The number of users is limited because every metadata snapshot holds them all. */
 const USERS_MAX = 1000;
 
 /** Applies a change of the stage, the users or the audit setting. @throws KvError KV_USAGE */
@@ -97,7 +97,10 @@ function putUser(security: SecurityState, user: User): SecurityState {
   return { ...security, users: [...others, user] };
 }
 
-/** Reserves a revocation for every user, so that deleting one never fails. */
+/**
+ * Checks that there is room for one more user. It also reserves room for a revocation of every
+ * user, so that deleting one never fails.
+ */
 function checkRoom({ users, revocations }: SecurityState, name: string): void {
   if (users.length >= USERS_MAX)
     throw new KvError('KV_USAGE', `a cluster can have ${USERS_MAX} users: delete one first`);
@@ -109,7 +112,10 @@ function checkRoom({ users, revocations }: SecurityState, name: string): void {
     );
 }
 
-/** Routers are not members, so any name can be revoked. */
+/**
+ * Checks that a router's name can be revoked. Routers are not members, so any valid name can be,
+ * until the list is full.
+ */
 function checkRouter({ revocations: { router = [] } }: SecurityState, name: string): void {
   if (!isName(name)) throw new KvError('KV_USAGE', `a router name must have ${NAME_RULE}`);
   if (router.length >= MAX_ITEMS && !router.some((one) => one.name === name))

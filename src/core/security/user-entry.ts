@@ -33,14 +33,14 @@ export function userEntry(
   const { action, name, password } = change;
   if (action === 'create') {
     if (findUser(state, name) !== undefined) throw userExists(name);
-    return put('create', { name, grants: granted(state, [], change), password, disabled: false });
+    return put('create', { name, grants: addGrants(state, [], change), password, disabled: false });
   }
   const user = userNamed(securityOf(state), name);
   switch (action) {
     case 'grant':
-      return put(action, { ...user, grants: granted(state, liveGrants(state, user), change) });
+      return put(action, { ...user, grants: addGrants(state, liveGrants(state, user), change) });
     case 'revoke':
-      return put(action, { ...user, grants: revoked(state, liveGrants(state, user), change) });
+      return put(action, { ...user, grants: removeGrants(state, liveGrants(state, user), change) });
     case 'set-password':
       return put('password', { ...user, password });
     case 'remove-password':
@@ -80,7 +80,7 @@ function put(edit: ChangeOf<'put-user'>['edit'], user: User): SecurityChange {
   return { kind: 'put-user', edit, user };
 }
 
-function granted(
+function addGrants(
   state: ClusterMetadata,
   grants: readonly Grant[],
   change: HashedUserChange,
@@ -95,8 +95,11 @@ function granted(
   });
 }
 
-/** Refuses to revoke what was never granted, because the caller would believe that access is gone. */
-function revoked(
+/**
+ * Returns the grants without the change's roles. It refuses to revoke what was never granted,
+ * because the caller would believe that access is gone.
+ */
+function removeGrants(
   state: ClusterMetadata,
   grants: readonly Grant[],
   change: HashedUserChange,

@@ -11,6 +11,7 @@ export function isAbove(a: Version, b: Version | undefined): boolean {
   return b === undefined || compareVersions(a, b) > 0;
 }
 
+/** Whether two versions are equal. Two absent versions are equal too. */
 export function isSame(a: Version | undefined, b: Version | undefined): boolean {
   return a === undefined || b === undefined ? a === b : compareVersions(a, b) === 0;
 }
@@ -25,8 +26,12 @@ export function highestBallot({ head, open }: AcceptorState, promised: Version):
 }
 
 /**
- * What an acceptor must commit together with accepting a proposal: nothing, or its open proposal.
- * `lacks` means that it must be brought the preceding decision first.
+ * Returns the decision that an acceptor must commit when it accepts a proposal, so that it does not
+ * skip the proposal's predecessor (`after`).
+ *
+ * - undefined: the proposal names no predecessor, or the acceptor's head has reached it.
+ * - The acceptor's open proposal, if that is the predecessor.
+ * - `lacks`: the acceptor does not have the predecessor, and must be sent it before it can accept.
  */
 export function predecessorOf(
   { head, open }: AcceptorState,
@@ -58,15 +63,27 @@ export type IsQuorum = (passes: (replica: number) => boolean) => boolean;
 
 /** What the states of a quorum reveal about a partition. */
 export interface QuorumState {
-  /** The proposal with the highest ballot; undefined if there is none above the watermark. */
+  /**
+   * The version of the proposal with the highest ballot. Undefined if no replica has a ballot above
+   * the watermark.
+   */
   readonly version: Version | undefined;
-  /** Its content, if a replica still has it open. */
+  /** The content of that proposal, if a replica still has it open. */
   readonly proposal: Proposal | undefined;
-  /** False if that proposal must be finished first. */
+  /**
+   * Whether that proposal is known to be decided: a replica has committed it, or a quorum has
+   * accepted it under one ballot. If not, a proposer must finish it before it proposes its own.
+   */
   readonly isDecided: boolean;
-  /** Whether a quorum names it as the newest. Only then are the replies a consistent snapshot. */
+  /**
+   * Whether that proposal is the last vote of a quorum. Only then are the replies a consistent
+   * snapshot.
+   */
   readonly isAgreed: boolean;
-  /** The `after` of the next proposal. */
+  /**
+   * The predecessor that the next proposal must name. Undefined if a quorum has already committed
+   * it, or if it is not above the watermark.
+   */
   readonly after: Version | undefined;
   readonly watermarkMs: number;
 }
@@ -106,7 +123,7 @@ export function quorumStateOf(
   };
 }
 
-/** Finds a proposal among the open ones. */
+/** Returns the open proposal with this version, from the first replica that has it. */
 export function openWith(
   states: readonly (AcceptorState | undefined)[],
   version: Version,
@@ -114,12 +131,20 @@ export function openWith(
   return states.find((state) => isSame(state?.open?.proposal.version, version))?.open;
 }
 
-/** The proposal that finishes an undecided one. It keeps its version, records and receipts. */
-export function finishing(proposal: Proposal, watermarkMs: number): Proposal {
+/**
+ * Returns what a proposer sends to finish an undecided proposal: the same version, records and
+ * receipts. It drops a predecessor that is not above the watermark, because a replica that has
+ * purged that head would reply `lacks`.
+ */
+export function proposalToFinish(proposal: Proposal, watermarkMs: number): Proposal {
   // Every owner has the decisions below a watermark, and their heads may be purged.
   return (proposal.after?.ms ?? 0) > watermarkMs ? proposal : { ...proposal, after: undefined };
 }
 
+/**
+ * Returns a replica's vote with the highest ballot, whether open or committed. A vote that is not
+ * above the watermark counts as none, because other replicas may have purged it.
+ */
 function lastVoteOf({ head, open }: AcceptorState, watermarkMs: number): Vote | undefined {
   const isOpen = open !== undefined && isAbove(open.ballot, head?.ballot);
   const vote = isOpen ? { ballot: open.ballot, version: open.proposal.version } : head;

@@ -13,7 +13,9 @@ export interface Receipt {
   readonly hash: Hash64;
   /** When the id expires, in Unix ms. */
   readonly untilMs: number;
-  /** The encoded sums or refusal. */
+  /**
+   * The encoded result: the counters after the request's additions, or the reason for its refusal.
+   */
   readonly result: Uint8Array;
 }
 
@@ -95,7 +97,10 @@ type PartitionStep =
       readonly range?: PartitionRange | undefined;
     }
   | ({ readonly kind: 'accept' } & OpenProposal)
-  /** `proposal` is set for a replica that has not accepted it. */
+  /**
+   * Tells a replica that a proposal is decided. `proposal` carries the content for a replica that
+   * has not accepted it.
+   */
   | ({
       readonly kind: 'commit';
       /** An accept is waiting for this commit, so even a full disk takes it. */
@@ -131,7 +136,7 @@ export type SerialRequestBody =
 
 export type SerialReplyBody =
   | PartitionState
-  /** The replica takes only ballots above this one. */
+  /** The request's ballot is too low: the replica takes only ballots above `ballot`. */
   | { readonly kind: 'rejected'; readonly ballot: Version }
   /** `sequence` is the store's durable sequence, which lets peers detect a rolled-back disk. */
   | { readonly kind: 'accepted'; readonly sequence: number }

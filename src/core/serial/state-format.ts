@@ -111,15 +111,15 @@ export function encodeHead(
 ): Uint8Array {
   const fields = new FieldWriter().u8(FORMAT).version(ballot).version(version);
   writeReceipts(fields, receipts);
-  return sealed(
+  return withChecksum(
     key,
     fields.list(written, (one) => fields.bytes(one.key).version(one.version)),
   );
 }
 
-/** Returns undefined if the value is damaged, as do the other decoders. */
+/** Decodes a stored head. Like the other decoders, it returns undefined for a damaged value. */
 export function decodeHead(key: Uint8Array, value: Uint8Array): Head | undefined {
-  return unsealed(key, value, (fields) => ({
+  return readChecked(key, value, (fields) => ({
     ballot: fields.version(),
     version: fields.version(),
     receipts: readReceipts(fields),
@@ -128,34 +128,35 @@ export function decodeHead(key: Uint8Array, value: Uint8Array): Head | undefined
 }
 
 export function encodeOpen(key: Uint8Array, { ballot, proposal }: OpenProposal): Uint8Array {
-  return sealed(key, writeProposal(new FieldWriter().u8(FORMAT).version(ballot), proposal));
+  return withChecksum(key, writeProposal(new FieldWriter().u8(FORMAT).version(ballot), proposal));
 }
 
 export function decodeOpen(key: Uint8Array, value: Uint8Array): OpenProposal | undefined {
-  return unsealed(key, value, (fields) => ({
+  return readChecked(key, value, (fields) => ({
     ballot: fields.version(),
     proposal: readProposal(fields),
   }));
 }
 
 export function encodeReceipt(key: Uint8Array, receipt: Receipt): Uint8Array {
-  return sealed(key, writeReceipt(new FieldWriter().u8(FORMAT), receipt));
+  return withChecksum(key, writeReceipt(new FieldWriter().u8(FORMAT), receipt));
 }
 
 export function decodeReceipt(key: Uint8Array, value: Uint8Array): Receipt | undefined {
   const id = decodeStateKey(key)?.id;
-  return id && unsealed(key, value, (fields) => readReceipt(fields, id));
+  return id && readChecked(key, value, (fields) => readReceipt(fields, id));
 }
 
 /** Appends a checksum over key and value, as the record log requires. */
-function sealed(key: Uint8Array, fields: FieldWriter): Uint8Array {
+function withChecksum(key: Uint8Array, fields: FieldWriter): Uint8Array {
   const end = fields.length;
   const value = fields.copyInto(transientBytes(end + CHECKSUM));
   writeU32be(value, end, crc32c(value, crc32c(key), end));
   return value;
 }
 
-function unsealed<T>(
+/** Verifies the checksum of a stored value and reads its fields. Undefined if either fails. */
+function readChecked<T>(
   key: Uint8Array,
   value: Uint8Array,
   read: (fields: FieldReader) => T,
@@ -165,6 +166,9 @@ function unsealed<T>(
   return parse(value, FORMAT, read);
 }
 
+/**
+ * Reads the fields after the first byte. Undefined unless that byte is `first` and they are whole.
+ */
 function parse<T>(
   bytes: Uint8Array,
   first: number,

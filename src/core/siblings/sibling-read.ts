@@ -31,7 +31,10 @@ export function siblingViewOf(
   };
 }
 
-/** Returns the latest expiry that has passed. No later read may use an earlier time. */
+/**
+ * Returns the latest expiry among a set's values that has passed. No later read may judge expiry by
+ * an earlier time, or a value that this read saw as expired would return.
+ */
 export function lastExpiryMs(record: StoredRecord | undefined, nowMs: number): number | undefined {
   if (record?.expiresAtMs === undefined || record.expiresAtMs > nowMs) return undefined;
   const expiries = setOf(record).values.flatMap(({ expiresAtMs }) => expiresAtMs ?? []);

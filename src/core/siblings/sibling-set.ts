@@ -7,7 +7,7 @@ import { compareStamps, compareVersions, type Version } from '../version/version
  */
 export type VersionVector = readonly Version[];
 
-/** The dot that an owner gave to a client's put. */
+/** Remembers a client's put by its dot: the version that an owner gave to it. */
 interface Receipt {
   readonly dot: Version;
   /** 16 hex digits, equal in all attempts of one operation. */
@@ -42,7 +42,10 @@ export interface SiblingWrite {
   readonly ttlMs: number | undefined;
 }
 
-/** Part of the format: replicas that kept different numbers would never have equal bytes. */
+/**
+ * The number of receipts that a set keeps. It is part of the format: replicas that kept different
+ * numbers would never have equal bytes.
+ */
 export const RECEIPTS_KEPT = 32;
 
 export const EMPTY_SET: SiblingSet = { clock: [], values: [], receipts: [] };
@@ -62,7 +65,7 @@ export function mergeSets(a: SiblingSet, b: SiblingSet): SiblingSet {
     ...b.values.filter(({ dot }) => !covers(a.clock, dot)),
   ];
   return {
-    clock: joined([...a.clock, ...b.clock]),
+    clock: vectorOf([...a.clock, ...b.clock]),
     values: values.sort(byDot),
     receipts: latest([...a.receipts, ...b.receipts]),
   };
@@ -90,7 +93,7 @@ export function applyWrite(
   dot: Version,
 ): SiblingSet {
   const { request, context, value, ttlMs, fromMs = dot.ms } = write;
-  const clock = joined([...set.clock, ...context, dot]);
+  const clock = vectorOf([...set.clock, ...context, dot]);
   const unseen = set.values.filter((one) => !covers(context, one.dot));
   const values = withoutReplacedRetries(unseen, [...set.receipts, ...set.values]);
   if (value === undefined) return { clock, values, receipts: set.receipts };
@@ -128,9 +131,13 @@ export function visibleValues(set: SiblingSet, nowMs: number, formerMs = 0): rea
 
 /** Counts the distinct writers of some dots. */
 export function countWriters(dots: readonly Version[]): number {
-  return joined([...dots]).length;
+  return vectorOf([...dots]).length;
 }
 
+/**
+ * Drops each value whose request also has a known dot that is no longer among the values. A put
+ * that was retried on another owner has several dots, and replacing one must replace them all.
+ */
 function withoutReplacedRetries(
   values: readonly Sibling[],
   known: readonly Receipt[],
@@ -148,12 +155,14 @@ function hasDot(items: readonly Receipt[], dot: Version): boolean {
   return items.some((item) => compareVersions(item.dot, dot) === 0);
 }
 
-function joined(dots: Version[]): VersionVector {
+/** Reduces dots to a version vector: the latest dot of each writer. Sorts its argument. */
+function vectorOf(dots: Version[]): VersionVector {
   return dots
     .sort((a, b) => compareWriters(a, b) || compareStamps(b, a))
     .filter((dot, i) => i === 0 || compareWriters(dots[i - 1]!, dot) !== 0);
 }
 
+/** Returns the newest `RECEIPTS_KEPT` distinct receipts, oldest first. Sorts its argument. */
 function latest(receipts: Receipt[]): readonly Receipt[] {
   return receipts
     .sort(byDot)

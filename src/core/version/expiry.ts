@@ -4,9 +4,11 @@ import type { Stamp } from './version.js';
 
 /** Bounds on the current time. They differ while a node's clock disagrees with its peers'. */
 export interface ExpiryTimes {
-  /** Values that expire by this time have expired. */
+  /**
+   * The earliest that the time can be. A value has expired only if its expiry is not after this.
+   */
   earliestMs(): number;
-  /** A time to live counts from this time. */
+  /** The latest that the time can be. A time to live counts from here, so it is never cut short. */
   latestMs(): number;
 }
 
@@ -35,6 +37,7 @@ export function expiredFormerly(
   formerMs: number,
 ): boolean {
   if (expiresAtMs === undefined || expiresAtMs > formerMs) return false;
-  // After a crash, dots lead the clock by the reserve, which may be more than a TTL.
+  // After a crash, a node's versions lead its clock by up to `hlcReserveMs`. With a short TTL, a
+  // value's version can therefore be later than its own expiry.
   return ms <= Math.min(formerMs, expiresAtMs + LIMITS.hlcReserveMs);
 }

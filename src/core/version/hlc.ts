@@ -34,7 +34,7 @@ export class Hlc {
    * Whether the next timestamp is below the ceiling, so that the clock restarts above it after a
    * crash.
    */
-  issuable(wallMs: number, ceilingMs: number): boolean {
+  canIssue(wallMs: number, ceilingMs: number): boolean {
     return this.peek(wallMs).ms < ceilingMs;
   }
 
@@ -79,7 +79,10 @@ export interface HlcService {
    * to peers or merge it.
    */
   ownMs(): number;
-  /** Like `ownMs`, but never goes back once compared. Judge the age of a version by this time. */
+  /**
+   * Like `ownMs`, but never goes back once the node has compared its clock with a peer's. Judge the
+   * age of a version by this time.
+   */
   versionMs(): number;
   /** How far `versionMs` is ahead of `ownMs` after the clocks went back; 0 if that is negligible. */
   leadMs(): number;

@@ -2,7 +2,7 @@ import { compareBytes } from '../../stdx/bytes.js';
 import type { RecordHead, StoredRecord } from './record.js';
 import { compareVersions } from './version.js';
 
-type Ordered = Pick<RecordHead, 'version' | 'tombstone' | 'expiresAtMs' | 'checksum'>;
+type OrderFields = Pick<RecordHead, 'version' | 'tombstone' | 'expiresAtMs' | 'checksum'>;
 
 const NEVER_MS = 2 ** 48;
 
@@ -23,7 +23,7 @@ export function compareRecords(a: StoredRecord, b: StoredRecord): number {
  * Like `compareRecords`, but for heads and digests. Records with the same version and checksum
  * count as equal.
  */
-export function compareHeads(a: Ordered, b: Ordered): number {
+export function compareHeads(a: OrderFields, b: OrderFields): number {
   return (
     compareVersions(a.version, b.version) ||
     Number(a.tombstone) - Number(b.tombstone) ||

@@ -54,7 +54,9 @@ export function expiryOfPut(
     return expiresAtMs <= nowMs ? nowMs : Math.max(expiresAtMs, expiry.latestMs() + 1);
   }
   if (ttlMs === undefined) return undefined;
-  // A slow client clock must not shorten the value's life, nor the lead of versions extend it.
+  // The TTL counts from the later of now and the put's version, so that a slow client clock does
+  // not shorten the value's life. While versions lead the clock, it counts from now, because the
+  // lead would otherwise extend that life.
   const nowMs = expiry.latestMs();
   const leads = hlc.leadMs() > DEFAULT_SETTINGS.clockSkewMaxMs;
   return expiryOf(ttlMs, leads ? nowMs : Math.max(nowMs, put.version?.ms ?? 0));

@@ -4,7 +4,10 @@ import { Hlc } from './hlc.js';
 import { LEAD_RATE } from './version-time.js';
 import { compareStamps, type Stamp, type Version } from './version.js';
 
-/** Slightly slower than the nodes, so that an issuer that got ahead of them falls back. */
+/**
+ * The speed at which an issuer follows version time while that leads the wall clock. It is slightly
+ * below the nodes' speed, so that an issuer that got ahead of them falls back.
+ */
 const FOLLOW_RATE = 0.98 * LEAD_RATE;
 
 /**
@@ -30,12 +33,17 @@ export class VersionIssuer {
     this.#writerLo = readU32be(writer, 4);
   }
 
+  /**
+   * Issues the next version. If the last one is further ahead of both the wall clock and the
+   * cluster than nodes allow, the issuer goes back to the cluster's time under a new writer id, so
+   * that it repeats no version.
+   */
   issue(wallMs: number): Version {
     if (this.#issuedMs - Math.max(wallMs, this.#observed.ms) > DEFAULT_SETTINGS.clockSkewMaxMs) {
       this.#hlc = new Hlc(this.#observed);
       this.#writerLo = (this.#writerLo + 1) >>> 0;
     }
-    const { ms, logical } = this.#hlc.issue(this.#timeMs(wallMs));
+    const { ms, logical } = this.#hlc.issue(this.#advanceTime(wallMs));
     this.#issuedMs = ms;
     return { ms, logical, writerHi: this.#writerHi, writerLo: this.#writerLo };
   }
@@ -47,8 +55,12 @@ export class VersionIssuer {
     this.#hlc.observe(version);
   }
 
-  /** Keeps pace with versions that lead the wall clock, so that writes need no restamp. */
-  #timeMs(wallMs: number): number {
+  /**
+   * Returns the time for the next version. Normally that is the wall time. While the cluster's
+   * versions lead it by more than the allowed skew, this estimates their time from the last one
+   * observed, so that writes need no restamp.
+   */
+  #advanceTime(wallMs: number): number {
     const { clockSkewMaxMs } = DEFAULT_SETTINGS;
     const { ms } = this.#observed;
     const passedMs = this.#followedMs === 0 ? 0 : Math.max(0, wallMs - this.#wallMs);

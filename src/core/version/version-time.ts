@@ -12,7 +12,9 @@ export class VersionTime {
   #fromMs = -Infinity;
   #fromMonoMs = 0;
 
-  /** The lowest version time at a reading of the monotonic clock. */
+  /**
+   * Returns the time below which version time cannot be when the monotonic clock reads `monoMs`.
+   */
   at(monoMs: number): number {
     return Math.floor(this.#fromMs + (monoMs - this.#fromMonoMs) * LEAD_RATE);
   }

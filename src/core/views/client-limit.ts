@@ -11,7 +11,7 @@ const ADVICE = {
   router: 'raise --workers or add routers',
 };
 
-/** The words of the alert, the log and the error. */
+/** Describes a client limit that is near or reached. The alert, the log and the error share it. */
 export function clientLimitText(report: ClientLimitReport, of: keyof typeof ADVICE): string {
   const effect = report.isRefusing ? 'and refuses new ones' : 'at which it closes idle ones';
   return `has ${report.sessions} client sessions with a limit of ${report.limit}, ${effect}: ${ADVICE[of]}`;

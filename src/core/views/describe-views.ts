@@ -64,7 +64,9 @@ export interface DescribedNode {
   readonly plannedTokens: readonly number[];
 }
 
-/** Whether two lists of one epoch agree on the rest: liveness and addresses. */
+/**
+ * Whether two node lists of one epoch agree on what can change within it: liveness and addresses.
+ */
 export function hasSameGossip(a: readonly DescribedNode[], b: readonly DescribedNode[]): boolean {
   const isSame = (one: DescribedNode, other: DescribedNode): boolean =>
     one.liveness === other.liveness &&

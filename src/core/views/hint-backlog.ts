@@ -24,7 +24,7 @@ export interface TargetHints {
   readonly holders: readonly HolderView[];
 }
 
-/** The dashboard asks several times for each frame. */
+/** Caches `hintsByTarget`, which the dashboard calls several times for each frame. */
 const backlogs = new WeakMap<readonly NodeView[], readonly TargetHints[]>();
 
 /** Groups the reported hints by target, largest backlog first. */

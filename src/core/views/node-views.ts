@@ -235,7 +235,10 @@ export interface NodeView {
 /** A node's display state, or the state of the link to it if that says more. */
 export type ShownWord = ShownState | 'unreachable' | 'link refused';
 
-/** Gossip shows a node as up that cannot be dialled, and one that refuses the link as down. */
+/**
+ * Returns the word that a node is shown with. The link can override the state, because gossip shows
+ * a node that cannot be dialled as up, and one that refuses the link as down.
+ */
 export function shownWord({
   state,
   liveness,

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { linkWarning } from '../../core/rebalance/link-need.js';
-import { unasked } from '../../core/rebalance/plan-blockers.js';
+import { undecidedAsWarnings } from '../../core/rebalance/plan-blockers.js';
 import { joinCommand } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView } from '../../core/rebalance/topology-views.js';
@@ -86,7 +86,7 @@ async function begin(
     const request = { change: { action: 'commit' }, checks: 'strict', commit: true } as const;
     try {
       await admin.topology.change({ ...request, dryRun: false }, LIMITS.clientTotalMs);
-      for (const { code, message } of unasked(preview?.checks ?? []))
+      for (const { code, message } of undecidedAsWarnings(preview?.checks ?? []))
         if (code !== undefined) print(`warning: ${message}`);
       continue;
     } catch (error) {

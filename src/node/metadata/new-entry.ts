@@ -3,7 +3,7 @@ import type {
   MetadataChange,
   MetadataEntry,
 } from '../../core/metadata/cluster-metadata.js';
-import { attributed } from '../../core/metadata/metadata-format.js';
+import { withAuthor } from '../../core/metadata/metadata-format.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Random } from '../../env/random.js';
@@ -31,7 +31,7 @@ export function newEntry(
   const change = decide();
   if (change === undefined) return undefined;
   const bare = { epoch: state.epoch + 1, id: toHex(parts.random.bytes(8)), change };
-  const entry = attributed(state, bare, { by: by?.author, wallMs: clusterWallMs(parts, state) });
+  const entry = withAuthor(state, bare, { by: by?.author, wallMs: clusterWallMs(parts, state) });
   applyEntry(state, entry);
   return entry;
 }

@@ -11,7 +11,7 @@ import { formatOf, DERIVED_SINCE, withoutDerived } from '../../core/metadata/met
 import { majority, recoveryVoters } from '../../core/metadata/voters.js';
 import { forgottenIn } from '../../core/rebalance/forgotten.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
-import { blockersOf, unasked } from '../../core/rebalance/plan-blockers.js';
+import { blockersOf, undecidedAsWarnings } from '../../core/rebalance/plan-blockers.js';
 import { beginPlan } from '../../core/rebalance/plan-entries.js';
 import type { PlanProgress } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
@@ -375,7 +375,7 @@ function refuseBlocked(
   const found = preview?.checks ?? [];
   // A program that is older than the decisions sends none.
   const asks = decisions !== undefined || change.action === 'add-dc';
-  const blockers = blockersOf(asks ? found : unasked(found), checks);
+  const blockers = blockersOf(asks ? found : undecidedAsWarnings(found), checks);
   if (blockers.length === 0 || dryRun) return;
   throw new KvError(
     'KV_PLAN_REFUSED',

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { finishing, higherOf, isAbove, isSame } from '../../core/serial/paxos-rules.js';
+import { higherOf, isAbove, isSame, proposalToFinish } from '../../core/serial/paxos-rules.js';
 import type { PartitionRange } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { transactionBytes } from '../../core/transaction.js';
@@ -237,7 +237,7 @@ export class Proposer {
     this.#completeSettles(round, basis, batch);
     if (isDecided || proposal === undefined)
       return await this.#decide(round, basis, { batch, versions });
-    const isFinished = await round.decide(ballot, finishing(proposal, watermarkMs));
+    const isFinished = await round.decide(ballot, proposalToFinish(proposal, watermarkMs));
     if (isFinished) this.#parts.counters.finished.inc();
     return isFinished;
   }

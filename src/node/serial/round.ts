@@ -17,7 +17,7 @@ import type { Version } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
 
 import {
-  finishing,
+  proposalToFinish,
   isAbove,
   isSame,
   openWith,
@@ -187,7 +187,7 @@ export class Round implements BallotVoters {
     const isCommitted = this.#states.some((state) => isSame(state?.head?.version, version));
     return await this.decide(
       ballot,
-      isCommitted ? { ...proposal, after: undefined } : finishing(proposal, watermarkMs),
+      isCommitted ? { ...proposal, after: undefined } : proposalToFinish(proposal, watermarkMs),
     );
   }
 

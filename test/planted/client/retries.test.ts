@@ -13,10 +13,10 @@ const SHORT_OUTAGES = [2_000, 9_000].flatMap((atMs) =>
 
 const givesUpAtOnce = inMethod(
   RetrySchedule.prototype,
-  'after',
-  (after) =>
+  'delayAfter',
+  (delayAfter) =>
     function (this: RetrySchedule, error, ...rest) {
-      return error.code === 'KV_UNAVAILABLE' ? undefined : after.call(this, error, ...rest);
+      return error.code === 'KV_UNAVAILABLE' ? undefined : delayAfter.call(this, error, ...rest);
     },
 );
 

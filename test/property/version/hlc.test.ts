@@ -56,14 +56,14 @@ it('an issued timestamp is the lowest that exceeds all seen and is not behind th
   );
 });
 
-it('issuable() predicts whether the next timestamp is below the ceiling', () => {
+it('canIssue() predicts whether the next timestamp is below the ceiling', () => {
   fc.assert(
     fc.property(
       fc.tuple(nearby, wall),
       fc.integer({ min: 0, max: 80 }),
       ([seen, wallMs], ceiling) => {
         const clock = new Hlc(seen);
-        const issuable = clock.issuable(wallMs, ceiling);
+        const issuable = clock.canIssue(wallMs, ceiling);
         expect(clock.issue(wallMs).ms < ceiling).toBe(issuable);
       },
     ),
