@@ -327,11 +327,8 @@ export class StoreWriter {
 /** Reads the head of a record, or the full value where it is needed. */
 function readSlot(storage: RecordStorage, slot: Slot): Eventually<ValueHead | undefined> {
   const { dataKey, needsValue } = slot;
-  return needsValue ? whenReady(storage.get(dataKey), wholeHead) : storage.getHead(dataKey, true);
-}
-
-function wholeHead(value: Uint8Array | undefined): ValueHead | undefined {
-  return value && { length: value.length, bytes: value };
+  if (!needsValue) return storage.getHead(dataKey, true);
+  return whenReady(storage.get(dataKey), (bytes) => bytes && { length: bytes.length, bytes });
 }
 
 /** Bytes of keys and values. */

@@ -74,10 +74,8 @@ async function isBuilt(store: BackgroundStore): Promise<boolean> {
   return (await takeEntries(store, range)).length > 0;
 }
 
-async function indexRecord(
-  { store, clock }: IndexBuilderParts,
-  { key, head }: HeadEntry,
-): Promise<void> {
+async function indexRecord(parts: IndexBuilderParts, { key, head }: HeadEntry): Promise<void> {
+  const { store, clock } = parts;
   const copy = decodeHead(key, head);
   if (typeof copy !== 'object') return;
   if (!copy.tombstone && copy.expiresAtMs === undefined) return;

@@ -61,11 +61,8 @@ export class FrameWriter {
     const { length } = value;
     const savedBytes = original?.savedBytes ?? 0;
     const head = original?.head ?? (length < INLINE_BYTES ? undefined : headOf(value));
-    this.#beginEntry(
-      head === undefined ? codec.PUT : codec.PUT_LARGE,
-      key,
-      original && codec.SNAPPY,
-    );
+    const op = head === undefined ? codec.PUT : codec.PUT_LARGE;
+    this.#beginEntry(op, key, original && codec.SNAPPY);
     const place = { segment, position: position + this.#bodyAt, length, savedBytes, head };
     const replaced = placed(operation, place);
     this.#writeU32(replaced.segment);

@@ -1,5 +1,5 @@
 import type { NodeEnv } from '../../env/env.js';
-import type { Disk, RecordDisk, RecordStorage, StorageOptions } from '../../env/storage.js';
+import type { RecordDisk, RecordStorage, StorageOptions } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { hasRecordLog, LOG_FOLDER, noteRecordLog, SHARD_FOLDER } from '../format.js';
 import { checkBeforeOpen, TableDamage } from '../loss/check-tables.js';
@@ -24,22 +24,20 @@ type LogDiskEnv = Pick<NodeEnv, 'disk' | 'random'> &
  */
 export class LogDisk implements RecordDisk {
   readonly #env: LogDiskEnv;
-  readonly #disk: Disk;
   readonly #limits: LogLimits | undefined;
   #acceptsLoss = false;
 
   constructor(env: LogDiskEnv, limits?: LogLimits) {
     this.#env = env;
-    this.#disk = env.disk;
     this.#limits = limits;
   }
 
   async open(options: StorageOptions): Promise<RecordStorage> {
-    const hasLog = await hasRecordLog(this.#disk);
+    const hasLog = await hasRecordLog(this.#env.disk);
     const storage = await this.#open(options, hasLog);
     try {
       // Update FORMAT before writing anything that a format 1 reader would miss.
-      if (!hasLog) await noteRecordLog(this.#disk);
+      if (!hasLog) await noteRecordLog(this.#env.disk);
     } catch (error) {
       await storage.close();
       throw error;
@@ -67,15 +65,15 @@ export class LogDisk implements RecordDisk {
       return storage;
     } catch (error) {
       if (!(error instanceof IndexDamage) || !hasLog) throw error;
-      if (await isRebuildable(this.#disk, LOG_FOLDER)) {
+      if (await isRebuildable(this.#env.disk, LOG_FOLDER)) {
         const repaired = this.#acceptsLoss ? undefined : await rebuildDamagedPart(parts, error);
         if (repaired !== undefined) return repaired;
         const message = 'the index is damaged; rebuilding it from the record log';
         this.#env.log.warn(message, { error });
-        await this.#disk.clearStorage(SHARD_FOLDER);
-      } else if (this.#acceptsLoss) await this.#disk.salvageStorage(SHARD_FOLDER);
+        await this.#env.disk.clearStorage(SHARD_FOLDER);
+      } else if (this.#acceptsLoss) await this.#env.disk.salvageStorage(SHARD_FOLDER);
       else throw error;
-      await noteRun(this.#disk, NOT_CHECKED);
+      await noteRun(this.#env.disk, NOT_CHECKED);
       const fresh = { ...options, mustExist: false };
       return await openLogStorage({ ...parts, options: fresh, rebuilt: error.message });
     }
@@ -85,28 +83,28 @@ export class LogDisk implements RecordDisk {
   async #checkTables(hasLog: boolean): Promise<boolean> {
     const { buggify } = this.#env;
     const isDiscarded = hasLog && buggify !== undefined && buggify('store.rebuilt-index');
-    if (isDiscarded && (await isRebuildable(this.#disk, LOG_FOLDER)))
+    if (isDiscarded && (await isRebuildable(this.#env.disk, LOG_FOLDER)))
       throw new IndexDamage('The simulator discarded the index');
     try {
       await checkBeforeOpen({ env: this.#env, folder: SHARD_FOLDER });
       return true;
     } catch (error) {
       if (!(error instanceof TableDamage)) throw error;
-      const isRestorable = hasLog && (await isRebuildable(this.#disk, LOG_FOLDER));
+      const isRestorable = hasLog && (await isRebuildable(this.#env.disk, LOG_FOLDER));
       if (!error.isReadable || isRestorable)
         throw new IndexDamage(error.message, error, error.file);
       // Some values are not in the log yet. Damage to them shows up as corrupt records, which are
       // healed.
-      await noteRun(this.#disk, NOT_CHECKED);
+      await noteRun(this.#env.disk, NOT_CHECKED);
       return false;
     }
   }
 
   async salvage(): Promise<void> {
-    if (await hasRecordLog(this.#disk)) this.#acceptsLoss = true;
+    if (await hasRecordLog(this.#env.disk)) this.#acceptsLoss = true;
     else {
-      await this.#disk.salvageStorage(SHARD_FOLDER);
-      await noteRun(this.#disk, NOT_CHECKED);
+      await this.#env.disk.salvageStorage(SHARD_FOLDER);
+      await noteRun(this.#env.disk, NOT_CHECKED);
     }
   }
 }

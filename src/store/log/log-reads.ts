@@ -27,7 +27,7 @@ interface LogReadsParts {
   readonly onScanError: (error: unknown) => void;
 }
 
-/** Serves the reads of a `LogStorage`: it finds a key in the index, and a large value in the log. */
+/** The reading half of a `LogStorage`: it finds a key in the index, and a large value in the log. */
 export class LogReads {
   readonly #places: PlaceCache;
   readonly #proposals: ProposalEntries;

@@ -5,7 +5,6 @@ import type { NodeEnv } from '../../env/env.js';
 import type {
   BatchOperation,
   CheckedPart,
-  HeadEntry,
   KeyRange,
   LogFolder,
   LogUpkeep,
@@ -13,13 +12,10 @@ import type {
   SealedLog,
   SegmentHold,
   Storage,
-  StorageEntry,
   StorageFigures,
-  ValueHead,
 } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { Deferred } from '../../stdx/deferred.js';
-import type { Eventually } from '../../stdx/eventually.js';
 import { mapped } from '../../stdx/filled.js';
 import { sizeOf } from '../store-writer.js';
 import type { CarriedKeys } from './carried-keys.js';
@@ -64,9 +60,8 @@ export interface LogStorageParts {
 }
 
 /** An ordered map that stores its values in a log and uses a second map as the index. */
-export class LogStorage implements RecordStorage, LogUpkeep {
+export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
   readonly #parts: LogStorageParts;
-  readonly #reads: LogReads;
   readonly #commits: CommitLoop;
   readonly #checkpoints: Checkpoints;
   readonly #holds: SegmentHolds;
@@ -76,12 +71,11 @@ export class LogStorage implements RecordStorage, LogUpkeep {
   #onCorrupt: ((dataKey: Uint8Array) => void) | undefined;
 
   constructor(parts: LogStorageParts) {
-    this.#parts = parts;
     const { index, files } = parts;
     const [places, proposals] = [new PlaceCache(), new ProposalEntries(index)];
+    super({ files, places, proposals, onScanError: (error) => this.#failIfDamaged(error) });
+    this.#parts = parts;
     const locating = { index, places, proposals, isRebuildable: () => this.isRebuildable() };
-    const onScanError = this.#failIfDamaged.bind(this);
-    this.#reads = new LogReads({ files, places, proposals, onScanError });
     const checkpoints = (this.#checkpoints = new Checkpoints({
       ...parts,
       atRest: (atRest) => this.#commits.enqueue({ moves: [], operations: [], atRest }),
@@ -103,7 +97,11 @@ export class LogStorage implements RecordStorage, LogUpkeep {
       onIndexDamage,
     }));
     this.#migration = new Migration({ ...parts, write, onIndexDamage });
-    const onFailed = this.#stopAfterFailure.bind(this);
+    const onFailed = (error: unknown): void => {
+      if (error instanceof StoreDamage) this.#indexDamage.resolve(error.message);
+      void collector.stop();
+      void this.#migration.stop();
+    };
     this.#commits = new CommitLoop({ ...parts, locating, collector, checkpoints, onFailed });
   }
 
@@ -111,26 +109,6 @@ export class LogStorage implements RecordStorage, LogUpkeep {
   start(): void {
     this.#collector.start();
     this.#migration.start();
-  }
-
-  get(key: Uint8Array): Eventually<Uint8Array | undefined> {
-    return this.#reads.get(key);
-  }
-
-  getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
-    return this.#reads.getMany(keys);
-  }
-
-  getHead(key: Uint8Array, forWrite = false): Eventually<ValueHead | undefined> {
-    return this.#reads.getHead(key, forWrite);
-  }
-
-  iterate(range: KeyRange): AsyncIterable<StorageEntry> {
-    return this.#reads.iterate(range);
-  }
-
-  iterateHeads(range: KeyRange): AsyncIterable<HeadEntry> {
-    return this.#reads.iterateHeads(range);
   }
 
   /** Resolves when the write is durable, regardless of `sync`. */
@@ -337,12 +315,6 @@ export class LogStorage implements RecordStorage, LogUpkeep {
    */
   checkpoint(): Promise<void> {
     return this.#checkpoints.take();
-  }
-
-  #stopAfterFailure(error: unknown): void {
-    if (error instanceof StoreDamage) this.#indexDamage.resolve(error.message);
-    void this.#collector.stop();
-    void this.#migration.stop();
   }
 
   #failIfDamaged(error: unknown): void {

@@ -139,13 +139,13 @@ export class DotAssignment implements RecordUpdate {
     if (write.value === undefined) return record;
     const count = visibleValues(after, nowMs).length;
     if (count > SIBLING_LIMITS.values)
-      throw tooManySiblings(
+      throw limitError(
         `the key would have ${count} siblings, the limit is ${SIBLING_LIMITS.values}`,
       );
     const maxBytes = Math.floor(LIMITS.valueBytesHard / owners);
     if (record.encodedBytes <= maxBytes) return record;
     const sizes = `${formatSize(record.encodedBytes)}, the limit is ${formatSize(maxBytes)} (${formatSize(LIMITS.valueBytesHard)} divided by the number of replicas)`;
-    if (count > 1) throw tooManySiblings(`the key's ${count} siblings would take ${sizes}`);
+    if (count > 1) throw limitError(`the key's ${count} siblings would take ${sizes}`);
     throw new KvError('KV_VALUE_TOO_LARGE', `the value would take ${sizes}; store a smaller value`);
   }
 }
@@ -153,7 +153,7 @@ export class DotAssignment implements RecordUpdate {
 /** What to do about a key with many siblings. */
 export const MERGE_ADVICE = 'read the key, merge its values and write the result with the context';
 
-function tooManySiblings(problem: string): KvError {
+function limitError(problem: string): KvError {
   return new KvError('KV_TOO_MANY_SIBLINGS', `${problem}; ${MERGE_ADVICE}`);
 }
 
