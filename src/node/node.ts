@@ -332,7 +332,8 @@ export class KvNode {
     this.readiness.setAnnouncing(true);
     const { membership } = this.#cluster;
     const failed = await membership.announceStart(this.tasks.signal);
-    // An image or a copy takes no clients while members that it does not know may still turn up.
+    // A node that runs from an image or a copy waits, for a bounded time, until it votes again.
+    // Members that it does not know may still dial it and reveal that it is out of date.
     const confirmMs = dialledWithinMs(membership) + CONFIRM_MS;
     if (this.#abstaining) await within(this.#context.clock, confirmMs, this.#abstaining);
     this.readiness.setAnnouncing(false);
@@ -425,7 +426,7 @@ export class KvNode {
   }
 
   #followMetadata(metadata: ClusterMetadata): void {
-    this.#cluster.peerSecurity.applied();
+    this.#cluster.peerSecurity.followMetadata();
     this.readiness.setMaintained(metadata.maintenance?.includes(this.nodeId) === true);
     this.#cluster.departure.note(metadata);
     const isLastStep = metadata.plan?.step === 'read-new';
@@ -440,13 +441,19 @@ export class KvNode {
     await this.#closeStore();
   }
 
-  /** First, while the links still work, so that the peers hear of a backup that cannot go on. */
+  /**
+   * Stops the background work. This comes first, while the links still work, so that the peers hear
+   * of a backup that cannot go on.
+   */
   async #endWork(): Promise<void> {
     this.tasks.abort();
     await this.#services.backups?.stop();
   }
 
-  /** Before the wait: closing the links fails the calls in flight, so no task waits for a peer. */
+  /**
+   * Closes the links. That fails the calls in flight, so no task waits for a peer in the next
+   * phase.
+   */
   async #disconnect(): Promise<void> {
     const { membership, metadata } = this.#cluster;
     const { serial, coordinator } = this.#services.data;
@@ -457,14 +464,20 @@ export class KvNode {
     await this.#context.transport.close();
   }
 
-  /** While the store is open, because tasks save their positions and what they know of peers. */
+  /**
+   * Waits for the tasks while the store is still open, because they save their positions and what
+   * they know of peers.
+   */
   async #awaitWork(): Promise<void> {
     await this.#cluster.peerMemory.close();
     await this.#cluster.membership.idle();
     await this.tasks.idle();
   }
 
-  /** Last, because the clock's final ceiling must lie above every timestamp that a task took. */
+  /**
+   * Closes the clock and the store. This comes last, because the clock's final ceiling must lie
+   * above every timestamp that a task took.
+   */
   async #closeStore(): Promise<void> {
     // The ceiling cannot be lowered after a failed write. The only effect is that the clock starts
     // slightly ahead on the next boot.

@@ -78,7 +78,7 @@ export interface LivenessService {
    * failed, it still applies metadata entries.
    */
   hasFailed(nodeId: NodeId): boolean;
-  /** Whether a node, possibly this one, was rolled back and does not vote on metadata yet. */
+  /** Whether a node, possibly this one, runs from an image or a copy and does not vote yet. */
   abstains?(nodeId: NodeId): boolean;
   livenessOf(nodeId: NodeId): PeerLivenessView | undefined;
   /** Returns why this node cannot dial a peer, if it has tried and failed. */

@@ -25,15 +25,16 @@ const NODES_AT_ONCE = 32;
 /** The longest wait grows with the nodes, so the driver sends about 100 polls a second at most. */
 const POLL_MS = { firstShare: 0.04, max: 500, perNode: 10, ceiling: 20_000 };
 /**
- * Once the others have finished, a silent node is left out after a share of the time that the backup
- * had run. If the backup needs the node, it waits for all that time again.
+ * How long the driver waits for a silent node. If the backup is complete without the node, the
+ * driver waits for `share` of the time that the backup had run, between `minMs` and `maxMs`.
+ * Otherwise it waits for as long as the backup had run, but at least `neededMinMs`, and then fails.
  */
 const SILENCE_LIMIT = { share: 0.1, minMs: 60_000, maxMs: 3_600_000, neededMinMs: 600_000 };
 /** Keeps a reason within the limit on strings in a manifest. */
 const CAUSE_LENGTH = 300;
-/** A node that has just restarted needs a moment to connect. */
+/** The delay before a silent node gets a step again. A restarted node needs it to connect. */
 const SECOND_TRY_MS = 2000;
-/** The nodes go on deleting after this long; the driver only stops waiting. */
+/** How long the driver waits for the nodes to prune. They go on deleting after it stops waiting. */
 const PRUNE_MS = 600_000;
 
 export interface JobEnv extends ContextParts<'clock' | 'log' | 'events'>, StandingEnv {
@@ -70,12 +71,15 @@ export class BackupJob {
   readonly #participants = new Map<NodeId, Participant>();
   readonly #absent: AbsentNode[] = [];
   readonly #stopped = new AbortController();
-  /** By whether they have the members. */
+  /** The encoded outlines, keyed by whether they include the member list. */
   readonly #outlines = new Map<boolean, string>();
   #view: ClusterView | undefined;
-  /** As it was first sent to the nodes. */
+  /** The summary at the seal. Nodes that are left out later are recorded only in `#absent`. */
   #summary: BackupSummary | undefined;
-  /** The nodes without which the backup was last found to lack writes, and why. */
+  /**
+   * Caches the last coverage check for overdue nodes: a key made of their names, and the error if
+   * the backup would lack writes without them.
+   */
   #needed: { readonly names: string; readonly problem: KvError | undefined } | undefined;
   #isCommitting = false;
   #isHandedOver = false;
@@ -244,7 +248,11 @@ export class BackupJob {
     };
   }
 
-  /** An acknowledged serial write may exist only as votes, which a replica can drop before it seals. */
+  /**
+   * Decides the open proposals of serial namespaces before the seal. An acknowledged serial write
+   * may exist only as votes, which a replica can drop before it seals. Meanwhile the parts are
+   * polled, so that they do not give up their driver.
+   */
   async #settle(): Promise<void> {
     const { clock, settle, log } = this.#env;
     const settled = new AbortController();
@@ -252,7 +260,7 @@ export class BackupJob {
       for (;;) {
         await pause(clock, POLL_MS.ceiling, settled.signal);
         if (settled.signal.aborted) return;
-        await this.#each((one) => this.#send(one, { id: this.id, step: 'poll' }));
+        await this.#forEachNode((one) => this.#send(one, { id: this.id, step: 'poll' }));
       }
     };
     const renewing = renewLeases().catch((error: unknown) => {
@@ -267,7 +275,10 @@ export class BackupJob {
     }
   }
 
-  /** Sends a step that cannot wait long, and leaves out the nodes that do not take it. */
+  /**
+   * Sends a step to every node, and once more to those that do not reply. Nodes that are down,
+   * unfit or still silent are left out, because the others cannot wait long for their seal.
+   */
   async #requireEach(request: PartRequest): Promise<void> {
     const before = this.#absent.length;
     let silent = [...this.#participants.values()];
@@ -297,7 +308,7 @@ export class BackupJob {
       this.#leaveOutRemoved();
       const own = this.#participants.get(this.#env.ownId);
       // Nodes that have finished are polled too, which tells them that the backup has a driver.
-      await this.#each((one) =>
+      await this.#forEachNode((one) =>
         one === own && this.#isCommitting ? undefined : this.#advance(one),
       );
       // The driver commits last, so that after a crash it finds its part and reports the outcome.
@@ -346,7 +357,10 @@ export class BackupJob {
       : { id, step: 'poll' };
   }
 
-  /** The members' tokens are most of an outline, and a node that sealed in the same epoch has them. */
+  /**
+   * Encodes the outline for one node. The members' tokens are most of its size, so they are omitted
+   * for a node that sealed in the summary's epoch and therefore has them.
+   */
   #outlineFor({ reply }: Participant): string {
     const summary = this.#summary;
     assert(summary !== undefined, 'the nodes have sealed');
@@ -360,7 +374,10 @@ export class BackupJob {
     return outline;
   }
 
-  /** A silent node costs nothing while others still copy, so it is given up only at the end. */
+  /**
+   * Leaves out the nodes that have been silent for too long, or fails if the backup needs them. It
+   * acts only once every other node has finished, because waiting costs nothing until then.
+   */
   #leaveOutSilent(): void {
     const nowMs = this.#env.clock.monotonicMs();
     const isDone = (one: Participant): boolean =>
@@ -395,6 +412,7 @@ export class BackupJob {
     if (problem !== undefined) throw problem;
   }
 
+  /** Returns why the backup cannot be completed without these nodes, if it cannot. */
   #problemWithout(absent: readonly AbsentNode[]): KvError | undefined {
     const ids = new Set(absent.map(({ nodeId }) => nodeId));
     const others = [...this.#participants.values()].filter(({ node }) => !ids.has(node.nodeId));
@@ -410,10 +428,13 @@ export class BackupJob {
     return coverageProblem(this.#view, this.#namespaces, absent);
   }
 
-  /** A node that misses this gives up by itself when it finds that the others have. */
+  /**
+   * Tells every node to abort its part. A node that misses the request aborts by itself, once it
+   * finds that the others have.
+   */
   async #abort(): Promise<void> {
     const { id } = this;
-    await this.#each(async (one) => {
+    await this.#forEachNode(async (one) => {
       const { reply } = one;
       await this.#send(one, { id, step: 'abort' }).catch((error: unknown) => {
         this.#env.log.debug('could not abort a part of a backup', { peer: one.node.name, error });
@@ -454,7 +475,7 @@ export class BackupJob {
     this.#stopped.abort(new KvError('KV_CANCELLED', 'another node drives the backup'));
   }
 
-  #each(work: (one: Participant) => Promise<unknown> | undefined): Promise<void> {
+  #forEachNode(work: (one: Participant) => Promise<unknown> | undefined): Promise<void> {
     return eachAtOnce([...this.#participants.values()], NODES_AT_ONCE, async (one) => {
       await work(one);
     });

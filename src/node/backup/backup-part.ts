@@ -28,8 +28,9 @@ import type { PartRecord, PartRecordFile } from './part-record.js';
 import { copySegments, linkSegments, type Destination } from './store-segments.js';
 
 /**
- * After an error, a part tries again for a share of the time that the backup has run, so a long copy
- * outlasts a mount's outage and a new one fails at once. A mount may also come up after its node.
+ * After an error, a part retries for `share` of the time since its seal, up to `maxMs`. A long copy
+ * thus outlasts the outage of a mount, while a new one fails at once. After a restart it retries
+ * for at least `afterRestartMs`, because a mount may come up later than its node.
  */
 const RETRY = { share: 0.1, maxMs: 300_000, afterRestartMs: 120_000, everyMs: 5000 };
 
@@ -74,9 +75,9 @@ export class BackupPart {
   #sealed:
     (Pick<SealedLog, 'segments'> & { readonly metadata?: ClusterMetadata | undefined }) | undefined;
   #manifest: Manifest | undefined;
-  /** Set by the commit. */
+  /** The nodes that the committed manifest leaves out. Undefined until the commit. */
   #absent: readonly AbsentNode[] | undefined;
-  /** The earlier part, which may still be cleaning up the same folders. */
+  /** Resolves when the node's previous part has stopped cleaning up the same folders. */
   #previous: Promise<void> | undefined;
   #retriesAtLeastMs = 0;
 
@@ -90,7 +91,7 @@ export class BackupPart {
     const pacer = new Pacer(env, { bytesPerSecond, ...PACE.backup });
     this.#destinations = (to === undefined ? [dir] : [dir, to]).map((path, at) => ({
       place: { dir: path, nodeId, name, s3Endpoint, keyId },
-      transfer: this.#transfer(at === 0, pacer),
+      transfer: this.#createTransfer(at === 0, pacer),
     }));
   }
 
@@ -139,14 +140,14 @@ export class BackupPart {
 
   prepare(previous: BackupPart | undefined): Promise<void> {
     this.#previous = previous?.idle();
-    return this.#step(async () => {
+    return this.#queueStep(async () => {
       for (const { place } of this.#destinations) await this.#env.files.prepare(place);
     });
   }
 
   seal(placementEpoch: number): Promise<void> {
     const { seal, clock } = this.#env;
-    return this.#step(async () => {
+    return this.#queueStep(async () => {
       if (this.#sealed !== undefined || this.#stage !== 'prepared') return;
       const { segments } = (this.#hold = await seal());
       const metadata = this.#env.metadata.current()?.metadata;
@@ -164,7 +165,7 @@ export class BackupPart {
   store(outline: string): void {
     if (this.#stage !== 'prepared') return;
     this.#stage = 'loading';
-    void this.#step(async () => {
+    void this.#queueStep(async () => {
       const manifest = this.#manifestOf(outline);
       await this.#previous;
       for (const { place, transfer } of this.#destinations)
@@ -185,7 +186,7 @@ export class BackupPart {
     this.#hold = hold;
     this.#retriesAtLeastMs = RETRY.afterRestartMs;
     this.#stage = absent === undefined ? 'loading' : 'committed';
-    void this.#step(async () => {
+    void this.#queueStep(async () => {
       if (progress.isStored) await hold?.release();
       if (absent !== undefined) return;
       const manifest = await this.#load().catch((cause: unknown) => {
@@ -197,14 +198,14 @@ export class BackupPart {
   }
 
   commit(absent: readonly AbsentNode[] = []): Promise<void> {
-    return this.#step(async () => {
+    return this.#queueStep(async () => {
       if (!this.#progress.isStored) throw new KvError('KV_USAGE', 'the backup is not stored');
       const known = new Set(this.#absent?.map(({ nodeId }) => nodeId));
       if (this.#absent !== undefined && absent.every(({ nodeId }) => known.has(nodeId))) return;
       const stored = await this.#load();
       const manifest = { ...stored, summary: withoutNodes(stored.summary, absent) };
       for (const { place } of this.#destinations)
-        await this.#retrying(() => this.#env.files.commit(place, manifest));
+        await this.#retry(() => this.#env.files.commit(place, manifest));
       this.#absent = manifest.summary.absent;
       await this.#save();
       this.#stage = 'committed';
@@ -215,7 +216,7 @@ export class BackupPart {
 
   prune(retention: Retention, keptFromMs: readonly number[] = []): Promise<void> {
     const { files, audit, metadata } = this.#env;
-    return this.#step(async () => {
+    return this.#queueStep(async () => {
       if (this.#absent === undefined) throw new KvError('KV_USAGE', 'the backup is not finished');
       const members = metadata.current()?.metadata.members ?? [];
       const departed = members.filter(({ state }) => state === 'removed');
@@ -257,7 +258,8 @@ export class BackupPart {
     const hasFiles = this.#stage !== 'prepared';
     this.#failure = new KvError('KV_UNAVAILABLE', why);
     this.#stopped.abort(this.#failure);
-    // These come first: a step that hangs on a dead mount must not fill the data disk.
+    // Clear the record and release the hold without waiting for the running step. If that step
+    // hangs on a dead mount, the held segments would fill the data disk.
     const cleared =
       hasFiles && this.#driverTerm !== undefined ? records.write(undefined) : undefined;
     const begun = Promise.all([this.#warnIfFailed(cleared), this.#release()]);
@@ -286,14 +288,14 @@ export class BackupPart {
 
   async #load(): Promise<Manifest> {
     const { place } = this.#destinations[0]!;
-    return (this.#manifest ??= await this.#retrying(() => this.#env.files.load(place, this.id)));
+    return (this.#manifest ??= await this.#retry(() => this.#env.files.load(place, this.id)));
   }
 
   async #storeSegments({ segments }: Manifest): Promise<void> {
     const { files, clock } = this.#env;
     const rest = (): Promise<void> => pause(clock, 0, this.#stopped.signal);
     const storing = { files, destinations: this.#destinations, hold: this.#hold, rest };
-    await this.#retrying(async () => {
+    await this.#retry(async () => {
       this.#progress = { ...this.#progress, linkedBytes: 0, copiedBytes: 0, reusedBytes: 0 };
       const missing = await linkSegments(segments, storing);
       const foundBytes = this.#progress.linkedBytes + this.#progress.reusedBytes;
@@ -309,7 +311,7 @@ export class BackupPart {
     await this.#hold?.release();
   }
 
-  async #retrying<T>(work: () => Promise<T>): Promise<T> {
+  async #retry<T>(work: () => Promise<T>): Promise<T> {
     const { clock, log } = this.#env;
     const { signal } = this.#stopped;
     let outage: { readonly copiedBytes: number; readonly endMs: number } | undefined;
@@ -362,8 +364,9 @@ export class BackupPart {
   }
 
   /**
-   * Namespace changes leave the placement as it is. But a dropped one may have lost its records
-   * before the seal, and one that the driver has not heard of may hold acknowledged writes.
+   * Fails the part if namespaces changed after the driver took its snapshot. The seal checks only
+   * the placement epoch, which such changes leave as it is. A dropped namespace may have lost its
+   * records before the seal, and a new one may hold acknowledged writes that the backup omits.
    */
   #checkNamespaces({ metadata, namespaces }: BackupSummary): void {
     const now = this.#env.metadata.current()?.metadata;
@@ -384,7 +387,7 @@ export class BackupPart {
   }
 
   /** Queues a step. It never rejects; `reply` reports its failure. */
-  #step(run: () => Promise<void>): Promise<void> {
+  #queueStep(run: () => Promise<void>): Promise<void> {
     this.#queued += 1;
     this.#steps = this.#steps
       .then(() => (this.#failure === undefined ? run() : undefined))
@@ -398,7 +401,7 @@ export class BackupPart {
     return this.#steps;
   }
 
-  #transfer(mayLink: boolean, pacer: Pacer): Transfer {
+  #createTransfer(mayLink: boolean, pacer: Pacer): Transfer {
     return {
       mayLink,
       signal: this.#stopped.signal,

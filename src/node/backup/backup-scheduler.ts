@@ -102,7 +102,8 @@ export class BackupScheduler {
     }
     const driver = metadata.members.find(({ nodeId }) => nodeId === running.nodeId);
     const isGone = driver?.state === 'removed' || !this.#isAlive(running.nodeId);
-    // This loop waits for its own runs, so a claim of this node is left from a crash or an error.
+    // This node has no job for the run. If the claim is its own, a crash or an error left it
+    // behind.
     const isSuspect = running.nodeId === ownId || (isGone && metadata.voters.includes(ownId));
     if (isSuspect && !(await isContinued(running.id)))
       await this.#fail(running.id, `${driver?.name ?? running.nodeId} did not finish it`);
@@ -113,7 +114,7 @@ export class BackupScheduler {
     const turn = voters.filter((nodeId) => this.#isAlive(nodeId)).indexOf(ownId);
     if (backup === undefined || backup.running !== undefined || turn < 0) return false;
     const waitMs = nextAttemptMs(backup) + turn * TURN_MS - clock.wallMs();
-    // So long a wait was computed on a clock that has since been set back.
+    // A wait of more than two intervals means that the clock was set back, so the run is due now.
     return waitMs <= 0 || waitMs > 2 * backup.schedule.everyMs;
   }
 

@@ -33,7 +33,7 @@ import { scheduleView } from './schedule-status.js';
 
 /** The deadline of one step, which is shorter than a part's lease. */
 const STEP_MS = 20_000;
-/** A poll does no work, and a few silent nodes must not delay the others' turn. */
+/** The deadline of a poll. It is short, so that a few silent nodes do not delay the other polls. */
 const POLL_MS = 5000;
 const STOP_MS = 5000;
 const JOBS_KEPT = 8;
@@ -134,7 +134,7 @@ export class BackupService {
     remainingMs: number,
     by: Requester | undefined,
   ): Promise<void> {
-    // The nodes' endpoint may change while the schedule stays.
+    // A schedule stores no S3 endpoint, so that it survives a change of the nodes' own setting.
     const schedule = given && { ...given, order: { ...given.order, s3Endpoint: undefined } };
     await this.#env.metadata.change(
       ({ metadata }) => {
@@ -156,7 +156,10 @@ export class BackupService {
     return jobs.findLast((job) => id === undefined || job.id === id);
   }
 
-  /** A schedule names no key, so that each run takes the one that is current. */
+  /**
+   * Adds this node's current encryption key to an order, and checks that the live members support
+   * it. A schedule stores no key, so each run uses the one that is current then.
+   */
   async #resolve(order: BackupSpec): Promise<BackupSpec> {
     const spec = await this.#within(STEP_MS, this.#env.files.resolve(order));
     const isPlain = spec.keyId === undefined && !usesBucket(spec);
@@ -208,7 +211,10 @@ export class BackupService {
     return decodePartReply(reply.response);
   }
 
-  /** Gives up before the driver does, so that a hung mount is not mistaken for a dead node. */
+  /**
+   * Runs a step on this node's part. It times out before the driver's request does, so that the
+   * driver does not mistake a hung mount for a dead node.
+   */
   #handle(request: PartRequest): Promise<PartReply> {
     return this.#within(STEP_MS * 0.9, this.#parts.handle(request));
   }

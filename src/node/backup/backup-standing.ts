@@ -56,7 +56,11 @@ export async function pollParts(
   return (await Promise.all(replies)).flat();
 }
 
-/** The driver itself takes over after its restart, and otherwise the first node in the summary that can. */
+/**
+ * Asks other nodes whether a backup still has a driver, and who must take over if not. A driver
+ * that has restarted takes over itself. Otherwise the first node in the summary that is storing
+ * does.
+ */
 export async function standingOf(
   { id, driverTerm, summary }: BackupPart,
   env: StandingEnv,

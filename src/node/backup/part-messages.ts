@@ -64,7 +64,10 @@ export interface PartReply extends PartProgress {
   readonly segments: number;
   readonly bytes: number;
   readonly isStored: boolean;
-  /** After pruning, for each directory: older backups have expired. Absent from older nodes. */
+  /**
+   * Set by pruning: for each directory, the time before which backups have expired. Older nodes
+   * omit it..
+   */
   readonly keptFromMs?: readonly number[] | undefined;
   /** Absent from release 0.2.0, whose parts survive no restart and cannot leave a node out later. */
   readonly state?: PartState | undefined;
@@ -80,11 +83,13 @@ export interface PartState {
   readonly isLed: boolean;
   /** Whether a step is still running. */
   readonly isWorking: boolean;
-  /** Changes with every read and write. */
+  /**
+   * Counts the part's reads and writes, so that the driver can tell a slow node from a hung one.
+   */
   readonly ticks: number;
   /** The epoch of the metadata that the node had when it sealed. */
   readonly epoch: number;
-  /** Those of the committed manifest. */
+  /** The nodes that the committed manifest leaves out. */
   readonly absent: readonly AbsentNode[];
 }
 

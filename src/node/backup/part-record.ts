@@ -8,7 +8,7 @@ import { utf8Encode } from '../../stdx/bytes.js';
 import { TaskQueue } from '../../stdx/task-queue.js';
 import { readDriverTerm, readPartReply, type DriverTerm, type PartReply } from './part-messages.js';
 
-/** In the data directory. It is empty if the latest backup was given up. */
+/** The name of the record's file in the data directory. It is empty after a part was given up. */
 const FILE = 'backup-part';
 
 /** What a node needs, besides its manifest, to continue its part after a restart. */
@@ -16,7 +16,7 @@ export interface PartRecord {
   readonly id: string;
   readonly order: BackupSpec;
   readonly lead: DriverTerm;
-  /** As it was before the first copy, or at the end. */
+  /** The progress before the first copy, or the final progress once the part is stored. */
   readonly progress: PartReply;
   /** Whether `progress` counts what was linked and reused. */
   readonly isCounted: boolean;

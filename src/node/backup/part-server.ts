@@ -13,7 +13,7 @@ import {
   type PartRequest,
 } from './part-messages.js';
 
-/** A part has no driver once that has been silent for this long. */
+/** A part counts as having no driver once its driver has sent no step for this long. */
 const LEASE_MS = 60_000;
 /** A part that cannot read its manifest, and so knows no other node to ask, waits this long. */
 const LOADING_MS = 600_000;
@@ -86,7 +86,8 @@ export class PartServer {
     if (part === undefined) return await this.#handleEarlier(request);
     if (!(await this.#follows(part, request.lead))) return part.reply(this.#isDriven());
     if (request.step === 'abort') {
-      // An earlier driver may have reported the backup as complete.
+      // Once a part is committed, only the driver that committed it may abort it, because an
+      // earlier driver may already have reported the backup as complete.
       if (part.stage !== 'committed' || this.#commitTerm === part.driverTerm?.term)
         await this.#wait(part, part.abort('the backup was aborted'));
       return NOTHING_YET;
@@ -189,7 +190,10 @@ export class PartServer {
     return this.#hasReceivedStep && this.#silenceMs() < LEASE_MS && !this.#isDriverDown();
   }
 
-  /** A driver of release 0.2.0 takes any reply as the end of the step. */
+  /**
+   * Waits for a step, but at most `REPLY_MS`, after which the driver polls. A driver of release
+   * 0.2.0 takes any reply as the end of the step, so its steps are awaited in full.
+   */
   async #wait(part: BackupPart, step: Promise<void>): Promise<void> {
     await (part.driverTerm === undefined ? step : within(this.#env.clock, REPLY_MS, step));
   }

@@ -29,7 +29,7 @@ export class Participant {
     this.#advancedMs = env.clock.monotonicMs();
   }
 
-  /** The reply that has come furthest. */
+  /** The progress to display. It does not fall back when the node restarts and counts again. */
   get shown(): PartReply {
     return this.reply.isStored ? this.reply : furtherPart(this.#furthest, this.reply);
   }
@@ -44,13 +44,16 @@ export class Participant {
     return this.#confirmed.size > 0 && this.reply.state === undefined;
   }
 
-  /** Only the driver that sealed an older node can know that it has no outline yet. */
+  /**
+   * Whether the node still needs the `store` step. Release 0.2.0 reports no stage, so for such a
+   * node the steps that it has confirmed to this driver decide.
+   */
   get needsOutline(): boolean {
     if (this.reply.state !== undefined) return this.reply.state.stage === 'prepared';
     return this.#confirmed.has('seal') && !this.#confirmed.has('store');
   }
 
-  /** Whether its finished manifest leaves out these nodes. */
+  /** Whether the node has committed a manifest that leaves out all these nodes. */
   isCommitted(absent: readonly AbsentNode[]): boolean {
     const { state } = this.reply;
     if (state === undefined) return this.#confirmed.has('commit');

@@ -39,7 +39,8 @@ export function decideRestore(
   }
   if (running === undefined) checkAge();
   if (isRecorded) return undefined;
-  // If a namespace was dropped and created again, no share is done in it.
+  // Every worker starts as missing, even in a running restore: a namespace that was dropped and
+  // created again has lost what the finished workers wrote.
   const missing = Array.from({ length: workers }, (_, at) => at + 1);
   return set({ backup, version: kept, workers, missing });
 }

@@ -162,7 +162,11 @@ export class RestoreService implements RestoreCalls {
       );
   }
 
-  /** A trial may carry the wall time in place of a version. */
+  /**
+   * Refuses a version that is ahead of this node's clock, or so old that its records could undo
+   * purged deletes. A trial may carry the wall time in place of a version, so the clock's lead does
+   * not count towards its age.
+   */
   #checkAge({ ms }: Version, isTrial = false): void {
     const { settings } = this.#metadata();
     const { hlc } = this.#parts;

@@ -14,17 +14,20 @@ export interface Destination {
   readonly transfer: Transfer;
 }
 
-export interface Storing {
+export interface StoreParts {
   readonly files: Pick<BackupFiles, 'link' | 'copy'>;
   readonly destinations: readonly Destination[];
-  /** Undefined if the log has lost it. */
+  /** Keeps the sealed segments in the log. Undefined if the log no longer has the hold. */
   readonly hold: SegmentHold | undefined;
   /** Lets other work run. */
   readonly rest: () => Promise<void>;
 }
 
 /** The segments that must be copied, oldest first, each with the directories that lack it. */
-type Missing = Map<number, { readonly segment: BackupSegment; readonly from: Destination[] }>;
+type MissingSegments = Map<
+  number,
+  { readonly segment: BackupSegment; readonly from: Destination[] }
+>;
 
 /**
  * Links what can be linked, and releases the segments that every directory has.
@@ -32,9 +35,9 @@ type Missing = Map<number, { readonly segment: BackupSegment; readonly from: Des
  */
 export async function linkSegments(
   segments: readonly BackupSegment[],
-  { files, destinations, hold, rest }: Storing,
-): Promise<Missing> {
-  const missing: Missing = new Map();
+  { files, destinations, hold, rest }: StoreParts,
+): Promise<MissingSegments> {
+  const missing: MissingSegments = new Map();
   for (const destination of destinations)
     for (const segment of await files.link(destination.place, segments, destination.transfer)) {
       const { number } = segment;
@@ -51,13 +54,13 @@ export async function linkSegments(
 }
 
 /**
- * Copies the segments, and releases each as soon as it is stored. Collected ones go first, because
- * only the backup keeps them on the data disk.
+ * Copies the segments, and releases each as soon as it is stored. Segments that the log has
+ * collected go first, because only the backup keeps them on the data disk.
  * @throws KvError
  */
 export async function copySegments(
-  missing: Missing,
-  { files, hold }: Storing,
+  missing: MissingSegments,
+  { files, hold }: StoreParts,
   bytesPerSecond: number,
 ): Promise<void> {
   function* inOrder(): Generator<number, void, undefined> {

@@ -25,7 +25,7 @@ export interface HotHistoryParts {
 }
 
 /** The counts of a window or period, and its start in monotonic time. */
-interface Counted {
+interface TimedTally {
   readonly atMs: number;
   readonly tally: HotTally;
 }
@@ -39,9 +39,9 @@ export class HotHistory {
     this.#add(window);
   });
   readonly #parts: HotHistoryParts;
-  #windows: Counted[] = [];
+  #windows: TimedTally[] = [];
   /** By their Unix time, oldest first. */
-  readonly #periods = new Map<number, Counted>();
+  readonly #periods = new Map<number, TimedTally>();
   #open: HotTally | undefined;
   /** The namespaces when the running window began. */
   #namespaces: readonly Namespace[] = [];
@@ -52,7 +52,7 @@ export class HotHistory {
 
   /** Returns the counts that a peer, or this node, asks for. */
   select({ sinceMs, namespace, limit, wanted }: HotCountsQuery): HotPeriod[] {
-    const latest = this.#latest();
+    const latest = this.#mergeWindows();
     if (wanted.length > 0)
       return wanted.map(({ startMs, keys }) => {
         const tally = startMs === LATEST_PERIOD ? latest : this.#periods.get(startMs)?.tally;
@@ -60,7 +60,7 @@ export class HotHistory {
         return { startMs, operations: tally?.operations ?? 0, keys: known };
       });
     const tallies =
-      sinceMs === undefined ? new Map([[LATEST_PERIOD, latest]]) : this.#since(sinceMs);
+      sinceMs === undefined ? new Map([[LATEST_PERIOD, latest]]) : this.#periodsSince(sinceMs);
     const peaks = peaksIn(tallies)
       .filter(({ count }) => namespace === undefined || count.namespace === namespace)
       .slice(0, limit);
@@ -74,7 +74,7 @@ export class HotHistory {
    * may miss two of the later seconds, as it does when the node pauses.
    */
   steady(): HotCount[] {
-    const latest = this.#latest();
+    const latest = this.#mergeWindows();
     const [first] = this.#windows;
     if (first?.atMs !== this.#oldestMs()) return [];
     const missed = (id: string): number =>
@@ -93,14 +93,14 @@ export class HotHistory {
     return isLast ? [...last.tally.counts.values()] : [];
   }
 
-  #latest(): HotTally {
+  #mergeWindows(): HotTally {
     this.#advance();
     const latest = new HotTally();
     for (const { tally } of this.#windows) latest.merge(tally);
     return latest;
   }
 
-  #since(sinceMs: number): Map<number, HotTally> {
+  #periodsSince(sinceMs: number): Map<number, HotTally> {
     const fromMs = this.#parts.clock.monotonicMs() - sinceMs - PERIOD_MS;
     const periods = [...this.#periods].filter(([, { atMs }]) => atMs > fromMs);
     return new Map(periods.map(([startMs, { tally }]) => [startMs, tally]));

@@ -24,7 +24,8 @@ export interface HelloCheck {
 export function validateHello(check: HelloCheck): KvError | undefined {
   const { remote, metadata, entryAt } = check;
   const refusal = refuseWire(check) ?? refuseCluster(check) ?? refuseFormat(check);
-  // An old image that has decided entries of its own must be told that it is old, which stops it.
+  // Compare the entries last. An old image may have decided entries of its own, and it must get the
+  // rollback error, which stops it, instead of the error for a fork.
   return refusal ?? refuseIncarnation(check) ?? refuseHistory(remote, { metadata, entryAt });
 }
 

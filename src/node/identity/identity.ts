@@ -56,7 +56,7 @@ export async function settleIdentity(
   const member = checkMetadata(identity, found.metadata);
   switch (intent.kind) {
     case 'init':
-      if (!member) throw halfJoined(identity);
+      if (!member) throw halfJoinedError(identity);
       checkSameCluster(found.metadata, intent.clusterName);
       return { kind: 'member', identity, ignored: stored === undefined ? undefined : 'init' };
     case 'join':
@@ -140,7 +140,7 @@ function checkSameCluster(metadata: ClusterMetadata | undefined, name: string | 
   );
 }
 
-function halfJoined({ name, clusterId }: Identity): KvError {
+function halfJoinedError({ name, clusterId }: Identity): KvError {
   return new KvError(
     'KV_ALREADY_INITIALIZED',
     `the data directory belongs to ${name}, which has not finished joining cluster ${clusterId}: ` +

@@ -51,7 +51,10 @@ export class PeerAdmission {
   readonly #dataVerdicts = new WeakMap<Hello, DataVerdict>();
   /** Connections to peers whose metadata log has forked. */
   readonly #forked = new WeakMap<Hello, KvError>();
-  /** Each node's latest tentative hello that was admitted. Its gossip confirms it. */
+  /**
+   * Each node's latest admitted tentative hello. Its boot is recorded only once gossip shows the
+   * same nonce, because a node gossips only after its peers have accepted it. See `Introduction`.
+   */
   readonly #tentative = new LruCache<string, Hello>({ maxEntries: LIMITS.peersRemembered });
   /** The verdict on each node's latest hello, and the key under which it was reported. */
   readonly #reported = new LruCache<string, { event: string; refusal: KvError | undefined }>({
@@ -131,16 +134,18 @@ export class PeerAdmission {
     }
     const seen = this.#memory.seen(claim.nodeId);
     const { nonce, lineage } = this.#tentative.get(claim.nodeId) ?? {};
-    // Only a hello shows where a boot began. Gossip from a peer that was deceived must not replace
-    // the record that would expose an old image.
+    // Gossip may add a node or update its known boot. It advances the boot only after an admitted
+    // hello of that boot, which shows the sequence at its start. Otherwise a peer that an old image
+    // has deceived could overwrite the record that would expose the image.
     if (seen === undefined || seen.boot === claim.boot) this.#memory.observe(claim);
     else if (lineage !== undefined && nonce === claim.nonce)
       this.#memory.observe({ ...claim, lineage: { ...lineage, isTentative: false } });
   }
 
   /**
-   * A process that was paused or cut off keeps its connections after a copy has taken its place. It
-   * lacks the copy's writes, so it must not complete a quorum before gossip tells it to stop.
+   * Refuses data requests from a process once a later boot of its node is known. A process that was
+   * paused or cut off keeps its connections after a copy has taken its place. It lacks the copy's
+   * writes, so it must not complete a quorum before gossip tells it to stop.
    */
   #refuseReplaced({ nodeId, name, boot }: Hello): KvError | undefined {
     if ((this.#memory.seen(nodeId)?.boot ?? 0) <= boot) return undefined;

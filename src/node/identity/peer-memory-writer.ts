@@ -102,12 +102,12 @@ export class PeerMemoryWriter {
     this.#timer?.timer.cancel();
     const timer = clock.after(delayMs, () => {
       this.#timer = undefined;
-      void this.#turn();
+      void this.#writeAndReschedule();
     });
     this.#timer = { dueMs, timer };
   }
 
-  async #turn(): Promise<void> {
+  async #writeAndReschedule(): Promise<void> {
     this.#writing = this.#write();
     await this.#writing;
     this.#writing = undefined;

@@ -21,7 +21,7 @@ export interface StartClaim {
   /** Undefined if not reported. */
   readonly sequence: number | undefined;
   readonly epoch?: number | undefined;
-  /** Only a hello has it. */
+  /** The node's recent starts. A hello carries them; gossip does not. */
   readonly lineage?: Lineage | undefined;
   /** True if the claim came from the node itself. False for relayed gossip, which may be stale. */
   readonly direct: boolean;

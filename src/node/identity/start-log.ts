@@ -20,12 +20,18 @@ import type { SeenStart } from './peer-memory.js';
 /** Name of the file in the data directory. Release 0.3.0 ignores it. */
 export const STARTS_FILE = 'starts.json';
 const STARTS_MAX = 16;
-/** An accepted rollback continues at a multiple of this, above the boots that the image lacks. */
+/**
+ * After an accepted rollback, the boot counter jumps to the next multiple of this, to pass the
+ * boots that peers have seen but the image does not know.
+ */
 const BOOT_LEAP = 1_000;
 const REFUSALS = ['KV_ROLLED_BACK', 'KV_CLONE', 'KV_IDENTITY_REMOVED'] as const;
 
-interface Stored {
-  /** `contact` differs between two starts if the node heard of a peer between them. */
+interface StartRecords {
+  /**
+   * The recent starts, oldest first. `contact` is a checksum of the peer boot records at that
+   * start, so it differs between two starts if the node heard of a peer between them.
+   */
   readonly starts: readonly (PastStart & { readonly contact: number })[];
   readonly acceptedBoot: number;
   readonly abstains: boolean;
@@ -40,7 +46,7 @@ interface Stored {
     | undefined;
 }
 
-const EMPTY: Stored = { starts: [], acceptedBoot: 0, abstains: false };
+const EMPTY: StartRecords = { starts: [], acceptedBoot: 0, abstains: false };
 
 /**
  * What a data directory remembers of its own starts: where each began, and whether a peer refused
@@ -48,11 +54,11 @@ const EMPTY: Stored = { starts: [], acceptedBoot: 0, abstains: false };
  */
 export class StartLog {
   readonly #disk: Disk;
-  /** A run writes at most a refusal and the end of its abstention at the same time. */
+  /** Serialises the writes. Only a refusal and the end of the abstention can overlap. */
   readonly #turn = new Semaphore({ permits: 1, maxWaiting: 2 });
-  #stored: Stored;
+  #stored: StartRecords;
 
-  private constructor(disk: Disk, stored: Stored) {
+  private constructor(disk: Disk, stored: StartRecords) {
     this.#disk = disk;
     this.#stored = stored;
   }
@@ -90,7 +96,10 @@ export class StartLog {
     return (Math.floor(highest / BOOT_LEAP) + 1) * BOOT_LEAP;
   }
 
-  /** Whether the files were copied since their latest start, so that the original may have run on. */
+  /**
+   * Whether the directory was copied since its latest start. If so, the original may have
+   * acknowledged writes and votes that the copy lacks.
+   */
   isCopy(birth: string | undefined): boolean {
     return birth !== undefined && birth !== (this.#stored.birth ?? birth);
   }
@@ -112,7 +121,9 @@ export class StartLog {
       return;
     }
     const starts = [...this.#stored.starts, latest];
-    // Restarts that no peer saw must not push out the start that gives an old image away.
+    // When the list is full, drop a start from within a series that had no contact with peers, or
+    // else the oldest. Otherwise restarts in isolation would push out the start that exposes an old
+    // image.
     const unseen = starts.findIndex((one, i) =>
       [i - 2, i - 1, i + 1].every((at) => starts[at]?.contact === one.contact),
     );
@@ -133,7 +144,7 @@ export class StartLog {
     await this.#update({ abstains: false });
   }
 
-  async #update(change: Partial<Stored>): Promise<void> {
+  async #update(change: Partial<StartRecords>): Promise<void> {
     await this.#turn.run(async () => {
       const next = { ...this.#stored, ...change };
       await this.#disk.replaceFile(STARTS_FILE, utf8Encode(`${canonicalJson(next)}\n`));
@@ -142,17 +153,17 @@ export class StartLog {
   }
 }
 
-function highestBootOf(refusal: NonNullable<Stored['refusal']>): number | undefined {
+function highestBootOf(refusal: NonNullable<StartRecords['refusal']>): number | undefined {
   return refusal.highestBoot ?? olderErrorFacts(refusal).highestBoot;
 }
 
-function unknownAge(why: string): NonNullable<Stored['refusal']> {
+function unknownAge(why: string): NonNullable<StartRecords['refusal']> {
   const message = `${why}, so this data directory may be an old disk image: start it with --accept-rollback --confirm NAME`;
   return { code: 'KV_ROLLED_BACK', message };
 }
 
-/** A damaged file may have held a refusal, so it counts as one. */
-function parse(bytes: Uint8Array): Stored {
+/** Parses the file. A damaged one counts as a refusal, because it may have held one. */
+function parse(bytes: Uint8Array): StartRecords {
   const start = { boot: count, nonce: text, sequence: count, epoch: count, contact: count };
   try {
     return JsonReader.parse(bytes, 'it').pick({

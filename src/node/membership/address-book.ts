@@ -80,7 +80,10 @@ export class AddressBook {
     this.#writing ??= this.#write(this.#store);
   }
 
-  /** Writes at once, because a node is often restarted again as soon as the cluster is healthy. */
+  /**
+   * Writes the changed records without delay, because an operator often restarts a node again as
+   * soon as the cluster is healthy.
+   */
   async #write({ storage, onFailed }: AddressStore): Promise<void> {
     try {
       while (this.#changed.size > 0) {

@@ -17,7 +17,7 @@ export interface ClockComparisonParts {
   readonly boundMs: number;
 }
 
-/** With the local clock, the clocks of this many witnesses give a median that exposes one wrong clock. */
+/** Two witnesses and the local clock make three clocks, whose median ignores one wrong clock. */
 const ENOUGH_WITNESSES = 2;
 
 /**
@@ -39,7 +39,7 @@ export class ClockComparison {
 
   /** Resolves to whether enough peers replied to compare the local clock. */
   async run(): Promise<boolean> {
-    this.#round();
+    this.#runRound();
     await this.#end.promise;
     return this.#isCompared();
   }
@@ -50,16 +50,16 @@ export class ClockComparison {
     this.#end.resolve();
   }
 
-  #round(): void {
+  #runRound(): void {
     const { clock, draw } = this.#parts;
     if (this.#isCompared() || clock.monotonicMs() >= this.#endMs) {
       this.stop();
       return;
     }
-    const pending = this.#uncompared().filter((id) => !this.#comparing.has(id));
+    const pending = this.#listUncompared().filter((id) => !this.#comparing.has(id));
     for (const id of sample(pending, GOSSIP_LIMITS.fanout, draw)) void this.#compareWith(id);
     this.#timer = clock.after(LIMITS.clockRequestMs, () => {
-      this.#round();
+      this.#runRound();
     });
   }
 
@@ -73,21 +73,22 @@ export class ClockComparison {
 
   #isCompared(): boolean {
     const { clocks, others } = this.#parts;
-    const all = this.#witnesses([...others()]).size;
-    const compared = this.#witnesses([...others()].filter((id) => clocks.knows(id))).size;
+    const all = this.#witnessesOf([...others()]).size;
+    const compared = this.#witnessesOf([...others()].filter((id) => clocks.knows(id))).size;
     if (compared >= Math.min(ENOUGH_WITNESSES, all)) return true;
-    // The median of three clocks lies between any two of them, so the third is not needed.
+    // With two witnesses, one that agrees with the local clock is enough: the median of three
+    // clocks lies between any two of them.
     return compared === 1 && all === 2 && this.#agreesWithAll();
   }
 
-  #witnesses(nodeIds: readonly NodeId[]): ReadonlySet<string> {
+  #witnessesOf(nodeIds: readonly NodeId[]): ReadonlySet<string> {
     return new Set(nodeIds.flatMap((id) => this.#parts.clocks.witnessOf(id) ?? []));
   }
 
   /** Returns the nodes of the witnesses that have not replied. */
-  #uncompared(): readonly NodeId[] {
+  #listUncompared(): readonly NodeId[] {
     const { clocks, others } = this.#parts;
-    const heard = this.#witnesses([...others()].filter((id) => clocks.knows(id)));
+    const heard = this.#witnessesOf([...others()].filter((id) => clocks.knows(id)));
     return [...others()].filter((id) => {
       const witness = clocks.witnessOf(id);
       return witness !== undefined && !heard.has(witness);

@@ -5,7 +5,7 @@ import type { Clock } from '../../env/clock.js';
 
 /** Age after which a sample can be replaced by one with a much longer round trip. */
 const SAMPLE_KEPT_MS = 30_000;
-/** More than clocks drift apart in that time. */
+/** A larger change in a peer's offset is a step of its clock: no drift adds up to this so soon. */
 const STEP_MS = 500;
 
 /** A reading of a peer's wall clock, taken between two readings of the local monotonic clock. */
@@ -22,7 +22,10 @@ export interface OwnClocks {
   readonly monoMs: number;
 }
 
-/** Travels with every reading, so a node that has compared its clock knows these times too. */
+/**
+ * The version and expiry times that are ahead of the wall clock, as after clocks were set back.
+ * Every clock reading carries these times, so a node that has compared its clock knows them too.
+ */
 interface SharedLead {
   ahead(): TimesAhead | undefined;
   follow(ahead: TimesAhead): void;
@@ -40,16 +43,20 @@ interface Sample {
 
 /**
  * Estimates each peer's clock offset from recent readings with short round trips. Every request
- * needs the median, so its cost does not depend on the number of peers. Each witness counts once in
- * the median, with its latest reading, or the nodes of one machine would confirm its wrong clock.
+ * needs the median, so its cost does not depend on the number of peers.
+ *
+ * A witness is an independent clock, normally another machine (see `witnessesOf`). Each counts once
+ * in the median, with its latest reading. Otherwise the nodes of one machine would confirm its
+ * wrong clock.
  */
 export class ClockOffsets {
   readonly lead: SharedLead | undefined;
   readonly witnessOf: (nodeId: NodeId) => string | undefined;
   readonly #samples = new Map<NodeId, Sample>();
   /**
-   * The differences that count towards the median, by witness and oldest first. In a large cluster, the other
-   * samples are minutes old, and would hide a step of all clocks for that long.
+   * The latest difference of each recently heard witness, oldest first. Only these count towards
+   * the median. In a large cluster the other samples are minutes old, and would hide a step of all
+   * clocks for that long.
    */
   readonly #latest = new Map<string, number>();
   /** Those differences in ascending order, computed lazily. */
@@ -77,7 +84,9 @@ export class ClockOffsets {
     this.#count(nodeId, differenceMs);
   }
 
-  /** Call it when the members change, which can also change the witnesses. */
+  /**
+   * Drops the samples of all other nodes. Call it when the members, and so the witnesses, change.
+   */
   keepOnly(nodeIds: ReadonlySet<NodeId>): void {
     this.#latest.clear();
     this.#sorted = this.#recent = undefined;

@@ -17,11 +17,11 @@ export class ContactLog {
     this.#clock = clock;
   }
 
-  exchanged(exchange: Contact<ExchangeView>): void {
+  recordExchange(exchange: Contact<ExchangeView>): void {
     this.#exchanges.push([this.#clock.monotonicMs(), exchange]);
   }
 
-  probed(probe: Contact<ProbeView>): void {
+  recordProbe(probe: Contact<ProbeView>): void {
     this.#probes.push([this.#clock.monotonicMs(), probe]);
   }
 

@@ -10,7 +10,7 @@ export interface DeltaRequest {
   readonly after: number;
 }
 
-interface Packing {
+interface PackingOptions {
   readonly rotation: number;
   readonly round: number;
   readonly budgetBytes: number;
@@ -23,7 +23,7 @@ interface Packing {
 export function packDeltas(
   table: EndpointTable,
   deltaRequests: readonly DeltaRequest[],
-  { rotation, round, budgetBytes }: Packing,
+  { rotation, round, budgetBytes }: PackingOptions,
 ): readonly EndpointDelta[] {
   const rank = ({ state, after }: DeltaRequest): number => {
     if (state.nodeId === table.selfId) return 0;

@@ -13,16 +13,20 @@ export const FACT = {
   release: 'release',
   /** `running`, or `stopping` once shutdown starts. */
   status: 'status',
-  /** `failed` once the node can no longer write to disk; absent until then. */
+  /**
+   * `failed` while the node cannot write to disk, and `ok` after a stall has ended; absent before.
+   */
   disk: 'disk',
   /**
-   * `failed` once the node can no longer write its metadata log or apply epochs. Absent until then,
-   * and in older releases.
+   * `failed` while the node cannot write its metadata log or apply epochs, and `ok` after a stall
+   * has ended. Absent before, and in older releases.
    */
   log: 'log',
   /** `full` while the node rejects writes for lack of disk space, then `free`; absent until then. */
   space: 'space',
-  /** `abstains` after a rollback, then `counted`; absent otherwise. */
+  /**
+   * `abstains` after a rollback or a copy, `counted` once the node votes again; absent otherwise.
+   */
   votes: 'votes',
   /** `DC NAMESPACE HOST:PORT` while the node's Redis listener takes clients, or else empty or absent. */
   redis: 'redis',
@@ -36,8 +40,8 @@ export const FACT = {
 export const STOPPING = 'stopping';
 
 /**
- * The value of the `disk` or `log` fact from a failure until the next boot. The node stays up but
- * is excluded from work that must write there.
+ * The value of the `disk` or `log` fact during a disk stall, or from a failure until the next boot.
+ * The node stays up but is excluded from work that must write there.
  */
 export const FAILED = 'failed';
 

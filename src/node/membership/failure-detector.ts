@@ -17,12 +17,12 @@ import {
   initialSuspicion,
   wantsProbe,
   type Evidence,
-  type Leaving,
+  type DepartureKind,
   type Suspicion,
 } from './suspicion.js';
 
 /** Per-node state, updated in place because every node sends a heartbeat each round. */
-interface Watched {
+interface WatchedNode {
   suspicion: Suspicion;
   arrivals: ArrivalWindow;
   /**
@@ -64,7 +64,7 @@ export interface ProbeTicket {
  * ms.
  */
 export class FailureDetector {
-  readonly #watched = new Map<NodeId, Watched>();
+  readonly #watched = new Map<NodeId, WatchedNode>();
   readonly #gossipMs: number;
   #health: LocalHealth;
 
@@ -148,7 +148,7 @@ export class FailureDetector {
   }
 
   /** Marks a node up without waiting for heartbeats. */
-  started(nodeId: NodeId, nowMs: number): Transition | undefined {
+  markStarted(nodeId: NodeId, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(nodeId);
     if (watched === undefined) return undefined;
     watched.lastHeardMs = nowMs;
@@ -178,7 +178,7 @@ export class FailureDetector {
   }
 
   /** Records that the node announced its shutdown or was removed. */
-  left(nodeId: NodeId, how: Leaving, nowMs: number): Transition | undefined {
+  markLeft(nodeId: NodeId, how: DepartureKind, nowMs: number): Transition | undefined {
     return this.#watched.has(nodeId)
       ? this.#applyEvidence(nodeId, { kind: 'left', how }, nowMs)
       : undefined;
@@ -210,7 +210,7 @@ export class FailureDetector {
 
   /** Starts at most `room` probe rounds, longest-silent nodes first. */
   beginProbes(room: number, nowMs: number): readonly ProbeTicket[] {
-    const due: (readonly [NodeId, Watched])[] = [];
+    const due: (readonly [NodeId, WatchedNode])[] = [];
     for (const [id, watched] of this.#watched) {
       if (watched.suspicion.kind === 'up') continue;
       if (
@@ -240,7 +240,7 @@ export class FailureDetector {
   }
 }
 
-function recordHeartbeat(watched: Watched, nowMs: number, gossipMs: number): void {
+function recordHeartbeat(watched: WatchedNode, nowMs: number, gossipMs: number): void {
   // Sample only nodes that are up: an outage is not a heartbeat interval.
   if (watched.suspicion.kind === 'up') {
     const intervalMs = Math.min(nowMs - watched.lastHeardMs, scaledMs('downAfterMs', gossipMs));

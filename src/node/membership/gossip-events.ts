@@ -47,8 +47,8 @@ export class GossipEvents {
   }
 
   onDeltas({ changes, aboutSelf, unknown }: AppliedDeltas, from: NodeId): void {
-    for (const change of changes) this.#changed(change, from);
-    for (const delta of aboutSelf) this.#aboutSelf(delta, from);
+    for (const change of changes) this.#applyChange(change, from);
+    for (const delta of aboutSelf) this.#checkOwnState(delta, from);
     for (const delta of unknown) this.#noteEpoch(delta, from);
   }
 
@@ -62,17 +62,17 @@ export class GossipEvents {
     onEpochSeen(this.#newest.epoch, this.#newest.nodeId);
   }
 
-  #changed(change: EndpointChange, from: NodeId): void {
+  #applyChange(change: EndpointChange, from: NodeId): void {
     const { memberList, watch } = this.#options;
     const { nodeId } = change.after;
-    if (states(change, FACT.epoch)) this.#noteEpoch(change.after, from);
+    if (changesFact(change, FACT.epoch)) this.#noteEpoch(change.after, from);
     if (isTombstone(change.after)) {
       memberList.refreshAddress(nodeId);
-      watch.left(nodeId, 'removed');
+      watch.markLeft(nodeId, 'removed');
       return;
     }
-    if (change.started || states(change, FACT.address)) memberList.refreshAddress(nodeId);
-    if (change.started || states(change, FACT.sequence)) this.#seen(change.after, from);
+    if (change.started || changesFact(change, FACT.address)) memberList.refreshAddress(nodeId);
+    if (change.started || changesFact(change, FACT.sequence)) this.#reportBoot(change.after, from);
     this.#evaluateLiveness(change, from);
   }
 
@@ -86,7 +86,7 @@ export class GossipEvents {
         message: `restarted (boot ${after.boot})`,
       });
     if (factOf(after, FACT.status) === STOPPING) {
-      watch.left(nodeId, 'stops');
+      watch.markLeft(nodeId, 'stops');
       return;
     }
     if (before !== undefined && after.boot > before.boot) this.#options.onRestart(nodeId);
@@ -100,16 +100,17 @@ export class GossipEvents {
    * Detects gossip about a conflicting incarnation of this node, which means an old disk image here
    * or a clone elsewhere.
    */
-  #aboutSelf(delta: EndpointDelta, from: NodeId): void {
+  #checkOwnState(delta: EndpointDelta, from: NodeId): void {
     if (isTombstone(delta)) {
       this.#noteEpoch(delta, from);
       return;
     }
     const { self } = this.#options;
-    if (delta.boot >= self.boot && compareIncarnations(delta, self) !== 0) this.#seen(delta, from);
+    if (delta.boot >= self.boot && compareIncarnations(delta, self) !== 0)
+      this.#reportBoot(delta, from);
   }
 
-  #seen(state: EndpointState, from: NodeId): void {
+  #reportBoot(state: EndpointState, from: NodeId): void {
     const { nodeId, boot, nonce } = state;
     const fact = factOf(state, FACT.sequence);
     const sequence = fact === undefined ? undefined : countOf(fact);
@@ -129,7 +130,7 @@ export class GossipEvents {
   }
 }
 
-function states({ facts }: EndpointChange, name: string): boolean {
+function changesFact({ facts }: EndpointChange, name: string): boolean {
   return facts.some((fact) => fact.name === name);
 }
 

@@ -74,10 +74,10 @@ export class Gossiper {
   /** Handles the second step of an exchange that `from` started. */
   replyToDigests(received: Digests & { readonly from: NodeId }): ControlReply {
     const { table, metrics, clock, clocks, contacts } = this.#options;
-    const { deltas, wanted } = replyToDigests(table, received, this.#turn());
+    const { deltas, wanted } = replyToDigests(table, received, this.#drawTurn());
     metrics.sentBytes.inc(gossipBytes(wanted, deltas));
     const news = { received: wanted.length, sent: deltas.length };
-    contacts.exchanged({ peer: received.from, inbound: true, error: '', ...news });
+    contacts.recordExchange({ peer: received.from, inbound: true, error: '', ...news });
     return {
       kind: 'gossip-deltas',
       deltas,
@@ -143,7 +143,7 @@ export class Gossiper {
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       metrics.failedExchanges.inc();
-      contacts.exchanged({ peer, inbound: false, error: error.code, received: 0, sent: 0 });
+      contacts.recordExchange({ peer, inbound: false, error: error.code, received: 0, sent: 0 });
       log.debug('gossip exchange failed', { peer, code: error.code, message: error.message });
       return error;
     }
@@ -163,7 +163,7 @@ export class Gossiper {
   async #exchange(peer: NodeId, link: PeerLink): Promise<void> {
     const { table, clock, clocks, metrics, contacts } = this.#options;
     const sentMonoMs = clock.monotonicMs();
-    const digests = makeDigests(table, this.#turn());
+    const digests = makeDigests(table, this.#drawTurn());
     metrics.sentBytes.inc(gossipBytes(digests.digests, []));
     const request = { kind: 'gossip-digests', wallMs: clock.wallMs(), ...digests } as const;
     const reply = await link.control(request, GOSSIP_LIMITS.exchangeMs);
@@ -176,16 +176,16 @@ export class Gossiper {
     const receivedMonoMs = clock.monotonicMs();
     clocks.note(from, { peerWallMs: reply.wallMs, ahead: reply.ahead, sentMonoMs, receivedMonoMs });
     this.accept(reply.deltas, from);
-    const deltas = deltasFor(table, reply.wanted, this.#turn());
+    const deltas = deltasFor(table, reply.wanted, this.#drawTurn());
     const tookMs = receivedMonoMs - sentMonoMs;
     const news = { received: reply.deltas.length, sent: deltas.length };
-    contacts.exchanged({ peer: from, inbound: false, error: '', tookMs, ...news });
+    contacts.recordExchange({ peer: from, inbound: false, error: '', tookMs, ...news });
     if (deltas.length === 0) return;
     metrics.sentBytes.inc(gossipBytes([], deltas));
     await link.control({ kind: 'gossip-deltas', deltas }, GOSSIP_LIMITS.exchangeMs);
   }
 
-  #turn(): GossipTurn {
+  #drawTurn(): GossipTurn {
     const { draw, buggify } = this.#options;
     const small = buggify('gossip.small-message');
     return {

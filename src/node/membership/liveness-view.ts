@@ -73,7 +73,8 @@ export class LivenessView {
     const failure = links.existing(nodeId)?.failure();
     if (failure === undefined) return undefined;
     const forMs = clock.monotonicMs() - failure.sinceMs;
-    // A node whose identity is refused exits, and the link shows only that nothing listens.
+    // A peer exits when its identity is refused, so the link shows only that nothing listens.
+    // Report the refusal instead, which is the cause.
     const view = {
       forMs,
       ...linkFailureOf(identityRefusalOf?.(nodeId) ?? failure.error, self.name),

@@ -11,7 +11,7 @@ import {
 } from './failure-detector.js';
 import type { MembershipMetrics } from './membership-metrics.js';
 import type { Prober } from './prober.js';
-import type { Leaving } from './suspicion.js';
+import type { DepartureKind } from './suspicion.js';
 
 /** Nodes that are probed at once under buggify. */
 const EARLY_PROBES = 12;
@@ -77,13 +77,13 @@ export class LivenessWatch {
   }
 
   /** Marks a node up without waiting for heartbeats. */
-  started(nodeId: NodeId): void {
-    this.#publish(this.#detector.started(nodeId, this.#observedNow()));
+  markStarted(nodeId: NodeId): void {
+    this.#publish(this.#detector.markStarted(nodeId, this.#observedNow()));
   }
 
   /** Records that the node announced its shutdown or was removed. */
-  left(nodeId: NodeId, how: Leaving): void {
-    this.#publish(this.#detector.left(nodeId, how, this.#observedNow()));
+  markLeft(nodeId: NodeId, how: DepartureKind): void {
+    this.#publish(this.#detector.markLeft(nodeId, how, this.#observedNow()));
   }
 
   /** Emits an event about a node. */

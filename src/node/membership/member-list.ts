@@ -54,7 +54,7 @@ export class MemberList {
     return nodeId !== this.#options.table.selfId && state !== 'removed' && !this.isDeparted(nodeId);
   }
 
-  /** Names the witness that a peer speaks for. Undefined if its word adds nothing to this node's. */
+  /** Returns the witness that a peer counts as, or undefined if it is none. See `witnessesOf`. */
   witnessOf(nodeId: NodeId): string | undefined {
     return this.#witnesses.get(nodeId);
   }
@@ -65,7 +65,7 @@ export class MemberList {
   }
 
   /** Keeps one of these peers for each other machine, and then more until there are `min`. */
-  independent(nodeIds: readonly NodeId[], min: number): readonly NodeId[] {
+  pickIndependent(nodeIds: readonly NodeId[], min: number): readonly NodeId[] {
     const members = nodeIds.flatMap((id) => this.#members.get(id) ?? []);
     const witnesses = new Set(nodeIds.flatMap((id) => this.witnessOf(id) ?? []));
     return acrossHosts(members, this.#members.get(this.#options.table.selfId))
@@ -171,9 +171,12 @@ export class MemberList {
 }
 
 /**
- * Maps peers to witnesses. The nodes of a machine share its clock, so each other machine is one
- * witness and this node's is none. A cluster on one machine has only its nodes to ask. A node that
- * is still joining does not change that, because it may never return.
+ * Maps each peer to its witness: the independent source that it counts as when clocks are compared
+ * or nodes are probed. The nodes of a machine share its clock, so each other machine is one
+ * witness, and peers on this node's machine are none.
+ *
+ * If the whole cluster is on one machine, each peer is a witness of its own. A joining node on
+ * another machine does not end that exception, because it may never return.
  */
 function witnessesOf({ members }: ClusterMetadata, selfId: NodeId): ReadonlyMap<NodeId, string> {
   const self = members.find(({ nodeId }) => nodeId === selfId);

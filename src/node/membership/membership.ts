@@ -142,7 +142,7 @@ export class Membership implements LivenessService, PeerDirectory {
       metrics: this.#metrics,
       table: this.#table,
       clocks: this.#clocks,
-      candidates: () => this.#candidates(),
+      candidates: () => this.#listCandidates(),
       onDeltas: (applied, from) => {
         this.#gossipEvents.onDeltas(applied, from);
       },
@@ -208,7 +208,10 @@ export class Membership implements LivenessService, PeerDirectory {
     await this.#gossiper.sendOwnState(this.#inState('up'), remainingMs);
   }
 
-  /** Returns a fact of this node and of each that is up. A failed link shows a crash before gossip does. */
+  /**
+   * Returns the values of one fact on this node and on each peer that is up. It omits peers whose
+   * link fails, because a link shows a crash before gossip does.
+   */
   liveFacts(name: string): readonly string[] {
     return [this.#table.selfId, ...this.#inState('up')]
       .filter((nodeId) => this.#links.existing(nodeId)?.failure() === undefined)
@@ -377,18 +380,22 @@ export class Membership implements LivenessService, PeerDirectory {
     });
   }
 
-  /** After a start of either node, a peer waits neither for heartbeats nor for a link's backoff. */
+  /**
+   * Marks a peer up and renews its link, after the peer or this node has started. Otherwise
+   * requests would avoid the peer until several heartbeats had arrived and the link's backoff had
+   * ended.
+   */
   #useAtOnce(nodeId: NodeId): void {
     const state = this.#table.get(nodeId);
     if (this.#tasks.isStopping() || !this.#memberList.isOther(nodeId)) return;
     if (state !== undefined && factOf(state, FACT.status) === STOPPING) return;
     this.#links.renew(nodeId, state?.boot ?? 0);
-    this.#watch.started(nodeId);
+    this.#watch.markStarted(nodeId);
   }
 
   #helpersFor(target: NodeId): readonly NodeId[] {
     const up = this.#inState('up').filter((id) => id !== target);
-    return this.#memberList.independent(up, GOSSIP_LIMITS.indirectProbes);
+    return this.#memberList.pickIndependent(up, GOSSIP_LIMITS.indirectProbes);
   }
 
   #statesFailure(nodeId: NodeId, fact: string): boolean {
@@ -420,7 +427,7 @@ export class Membership implements LivenessService, PeerDirectory {
     this.#links.closeUnused(down.length > GOSSIP_LIMITS.downLinks ? down : []);
   }
 
-  #candidates(): Candidates {
+  #listCandidates(): Candidates {
     const live: NodeId[] = [];
     const down: NodeId[] = [];
     for (const [id, state] of this.#watch.liveness()) (state === 'down' ? down : live).push(id);

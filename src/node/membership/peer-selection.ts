@@ -20,8 +20,9 @@ export type Draw = (bound: number) => number;
 
 /**
  * Selects distinct peers for one round: up to `fanout` random live nodes, and sometimes a down node
- * or a seed. The more nodes are down, the more likely it is to pick one. If several are down, they
- * also get the places that no live node takes, or the dead would hide one that is reachable again.
+ * or a seed. The more nodes are down, the more likely it is to pick one. If several are down and
+ * fewer than `fanout` are live, down nodes fill the free places. Otherwise it would take many
+ * rounds to find, among the dead, the one that is reachable again.
  */
 export function selectPeers(
   { live, down, seeds }: Candidates,
@@ -29,7 +30,8 @@ export function selectPeers(
   draw: Draw,
 ): readonly NodeId[] {
   const chosen = new Set(sample(live, fanout, draw));
-  // Among very many, a few more tries would rarely help, and each would keep a link dialling.
+  // Above `downLinks`, a few more tries would rarely find a live node, and each would keep a link
+  // dialling.
   if (down.length > 1 && down.length <= GOSSIP_LIMITS.downLinks && live.length < fanout)
     for (const peer of sample(down, fanout - live.length, draw)) chosen.add(peer);
   else if (down.length > 0 && draw(live.length + 1) < down.length)

@@ -42,14 +42,14 @@ export class Prober {
   async probe(nodeId: NodeId): Promise<ProbeResult> {
     const { contacts } = this.#options;
     if (await this.probeDirectly(nodeId, GOSSIP_LIMITS.probeMs)) {
-      contacts.probed({ peer: nodeId, alive: true, helpers: [] });
+      contacts.recordProbe({ peer: nodeId, alive: true, helpers: [] });
       return { alive: true };
     }
     const others = this.#options.helpers(nodeId).filter((id) => id !== nodeId);
     const chosen = sample(others, GOSSIP_LIMITS.indirectProbes, this.#options.draw);
     const replies = await Promise.all(chosen.map((helper) => this.probeThrough(helper, nodeId)));
     const alive = replies.includes(true);
-    contacts.probed({
+    contacts.recordProbe({
       peer: nodeId,
       alive,
       helpers: chosen.filter((_, i) => replies[i] === alive),

@@ -17,13 +17,14 @@ export interface AnnouncementParts extends ContextParts<'ownId' | 'clock'> {
 /** The wait for a peer that has shown no sign of life. */
 const REPLY_MS = 1_000;
 const RETRY_MS = 100;
-/** The longest backoff of a link, and the time to dial. */
+/** The time in which a peer redials this node: a link's longest backoff, plus the dial itself. */
 const REDIAL_MS = 1_200;
 
 /**
  * Pushes this node's state to its peers, and has each probe it back, which proves that the peer
- * knows the node and can dial it. Returns the live peers that failed to. Those whose turn does not
- * come in time have heard the gossip of all the others by then.
+ * knows the node and can dial it. Returns the live peers that failed to. In a large cluster, the
+ * time limit can pass before every peer is contacted. The remaining peers do not count as failed,
+ * because gossip has reached them by then.
  */
 export async function announceStart(
   parts: AnnouncementParts,
@@ -40,7 +41,8 @@ export async function announceStart(
     if (!hasReplied || hello?.nodeId !== peer) return peers.stateOf(peer) !== 'up';
     parts.onReply(peer);
     if (hello.lineage === undefined) {
-      // Release 0.3.0 waits out the backoff of each stream, and counts heartbeats after a restart too.
+      // A peer of release 0.3.0 does not use a restarted node at once. Wait for the backoff of its
+      // streams, then send as many heartbeats as it needs to mark this node up.
       await pause(clock, REDIAL_MS - tookMs(), signal);
       for (let beats = 0; beats < GOSSIP_LIMITS.upAfterHeartbeats; beats++) {
         gossiper.beat();

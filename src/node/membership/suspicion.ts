@@ -64,18 +64,21 @@ export type Evidence =
   /** The local event loop stalled, which invalidates any running probe. */
   | { readonly kind: 'stalled' }
   /** The peer announced its shutdown or was removed. */
-  | { readonly kind: 'left'; readonly how: Leaving };
+  | { readonly kind: 'left'; readonly how: DepartureKind };
 
 /** The kind of planned departure. A stopped node may return; a removed node never does. */
-export type Leaving = 'stops' | 'removed';
+export type DepartureKind = 'stops' | 'removed';
 
 /**
- * Neither is a failure, but a stopped node leaves its ranges one replica short until it returns.
+ * The event for each planned departure. Neither kind is a failure, but a stop is a warning, because
+ * the node's ranges are one replica short until it returns.
  */
 const LEAVING = {
   stops: { severity: 'warn', reason: 'it is stopping' },
   removed: { severity: 'info', reason: 'removed from the cluster' },
-} as const satisfies Readonly<Record<Leaving, Pick<EventView, 'severity'> & { reason: string }>>;
+} as const satisfies Readonly<
+  Record<DepartureKind, Pick<EventView, 'severity'> & { reason: string }>
+>;
 
 /** The next state, and an event if liveness changed. */
 export interface Evaluation {
@@ -217,7 +220,7 @@ function toDown(
   nowMs: number,
 ): Evaluation {
   return {
-    // Only a failure is bad.
+    // Only a failure has the severity `bad`, so any other severity means a planned departure.
     next: { kind: 'down', sinceMs: nowMs, reason, hasLeft: severity !== 'bad', freshHeartbeats: 0 },
     event: { severity, reason: 'down', message: `down: ${reason}` },
   };

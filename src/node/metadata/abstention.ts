@@ -28,15 +28,17 @@ export function dialledWithinMs(liveness: Pick<LivenessService, 'intervalMs'>): 
 }
 
 /**
- * Resolves when a node that runs from a disk image or a copy may vote again, or when the signal aborts.
+ * Resolves when a node that runs from a disk image or a copy may vote again, or when the signal
+ * aborts.
  *
- * Votes concern only the first undecided epoch, so the forgotten ones are void once a new entry is
- * decided without relying on them. A majority of voters that forgot nothing can do that. Without
- * one, all members must agree, because any of them may hold the only copy of a later entry.
+ * Such a node may have forgotten votes. A vote concerns only the first undecided epoch, so the
+ * forgotten votes no longer matter once a new entry is decided without relying on them. A majority
+ * of voters that forgot nothing can decide that entry. Without such a majority, all members must
+ * agree, because any of them may hold the only copy of a later entry.
  *
- * An image does not list the members that joined after it, but they list this node and keep dialling
- * it. The unanimous ballot therefore waits until they have had time to. It is logged as a recovery,
- * so that one that was down or cut off meanwhile sees the fork at its first hello.
+ * An image does not list the members that joined after it, but they list this node and keep
+ * dialling it. The unanimous ballot therefore waits until they have had time to. Its entry is a
+ * recovery, so that a member that was down or cut off meanwhile sees the fork at its first hello.
  */
 export async function awaitNewEpoch(parts: AbstentionParts, signal: AbortSignal): Promise<void> {
   const { logReplica, clock, random, events } = parts;
@@ -58,6 +60,11 @@ export async function awaitNewEpoch(parts: AbstentionParts, signal: AbortSignal)
   }
 }
 
+/**
+ * Commits one entry without relying on forgotten votes. `isDialled` says that unknown members have
+ * had time to dial this node.
+ * @throws KvError if that is not possible yet
+ */
 async function decideOne(parts: AbstentionParts, isDialled: boolean): Promise<void> {
   const { self, logReplica, liveness, driver } = parts;
   const { voters = [], members = [] } = logReplica.state() ?? {};
@@ -76,7 +83,8 @@ async function decideOne(parts: AbstentionParts, isDialled: boolean): Promise<vo
       'KV_NOT_READY',
       `${newer} has later metadata, but this node cannot fetch it: check that it can dial ${newer}`,
     );
-  // One unanimous ballot ends every abstention, so hundreds of nodes need not compete for it.
+  // Only voters propose. One unanimous ballot ends the abstention of every participant, so hundreds
+  // of nodes need not compete for it.
   if (!isDialled || down.length > 0 || !voters.includes(self))
     throw new KvError(
       'KV_NO_VOTER_MAJORITY',

@@ -135,12 +135,13 @@ export class ChangeDriver {
       if (logReplica.hasApplied(attempt.ids)) return view;
       const entry = await this.#entryFor(attempt, view);
       if (entry === undefined) return view;
-      // An entry that voters may have accepted cannot be withdrawn.
+      // Check the format only until accepts are sent. After that the entry cannot be withdrawn.
       if (!attempt.exposed) await this.#admitFormat(attempt, view, entry);
-      // After a pause, the caller may have made this change elsewhere, and later ones too.
+      // Give up if the deadline is long past, as after a pause of the process. The caller may have
+      // made this change through another node since, and proposing it now could undo later ones.
       if (this.#leftMs(attempt) < -LIMITS.metadataBallotMs)
         throw contentionTimeout(attempt.exposed);
-      await this.#settle(attempt, await this.#ballot(attempt, view, entry));
+      await this.#settle(attempt, await this.#runBallot(attempt, view, entry));
     }
   }
 
@@ -152,7 +153,8 @@ export class ChangeDriver {
     const epoch = view.metadata.epoch + 1;
     if (attempt.entry?.epoch === epoch) return attempt.entry;
     const { by, decide } = attempt;
-    // If another entry takes the epoch meanwhile, the ballot finds that out.
+    // `decide` may take several turns. If another entry takes the epoch meanwhile, the ballot finds
+    // that out and the entry is built again.
     const change = by?.refusalAt(view.metadata) === undefined ? await decide(view) : undefined;
     const entry = newEntry(this.#options, view.metadata, { by, decide: () => change });
     if (entry === undefined) return undefined;
@@ -177,7 +179,7 @@ export class ChangeDriver {
       log.warn(notice, { code: 'KV_NO_WAY_BACK', change: change.kind });
   }
 
-  async #ballot(attempt: Attempt, view: ClusterView, entry: MetadataEntry): Promise<RoundEnd> {
+  async #runBallot(attempt: Attempt, view: ClusterView, entry: MetadataEntry): Promise<RoundEnd> {
     const { self, logReplica, caller, buggify } = this.#options;
     attempt.round = Math.max(attempt.round, logReplica.promisedRound()) + 1;
     // Increase the timeout with each ballot. Otherwise voters with slow disks could make every

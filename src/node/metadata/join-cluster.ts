@@ -42,7 +42,7 @@ export async function joinCluster(
     const leftMs = deadlineMs - clock.monotonicMs();
     try {
       await requestJoin(request, Math.max(1, leftMs));
-      return await takeOver(service, request, Math.max(1, deadlineMs - clock.monotonicMs()));
+      return await pullUntilListed(service, request, Math.max(1, deadlineMs - clock.monotonicMs()));
     } catch (error) {
       if (!(error instanceof KvError) || !error.row.retryable) throw error;
       request.onRetry?.(error);
@@ -66,7 +66,7 @@ async function requestJoin(request: JoinRequest, remainingMs: number): Promise<v
     );
 }
 
-async function takeOver(
+async function pullUntilListed(
   service: LogService,
   { link, descriptor }: JoinRequest,
   remainingMs: number,

@@ -118,7 +118,7 @@ export async function decideUnanimously(
         return unreachable(phase);
     }
     const delayMs = Math.min(backoff.nextMs(), leftMs());
-    if (delayMs <= 0) throw notAll(end, parts.peers);
+    if (delayMs <= 0) throw notUnanimousError(end, parts.peers);
     await pause(clock, delayMs);
   }
 }
@@ -141,7 +141,7 @@ async function ballot(
   return await runBallot(proposal, (voter, request) => caller.call(voter, request, timeoutMs));
 }
 
-function notAll({ proposal, sentAccepts }: RoundEnd, peers: PeerDirectory): KvError {
+function notUnanimousError({ proposal, sentAccepts }: RoundEnd, peers: PeerDirectory): KvError {
   const silent = explainVoters(proposal).filter(({ responds }) => !responds);
   const list = silent.map(({ nodeId, state }) => `${peers.nameOf(nodeId)} ${state}`);
   return new KvError(

@@ -158,14 +158,16 @@ export class LogReplica {
    * @throws KvError KV_STORE_FAILED, KV_NOT_READY, or any error from `vote`
    */
   async vote(request: VoteRequest): Promise<MetaReply> {
-    // "All members" would be only those that this log lists, and their decision would fork it.
+    // Refuse a unanimous ballot while an unknown member has a later epoch. The ballot would include
+    // only the members that this outdated log lists, and its entry would fork the log.
     const newer = request.recovery === true ? this.#options.newerPeer?.() : undefined;
     if (newer !== undefined)
       throw new KvError('KV_NOT_READY', `this node must first learn the later epochs of ${newer}`);
     if (this.abstains()) {
       if (request.recovery !== true)
         throw new KvError('KV_NOT_READY', 'this node does not vote yet after its rollback or copy');
-      // Every participant has promised, so none of them knew of a later epoch.
+      // An accept means that every participant has promised, so none knew of a later epoch. The
+      // forgotten votes no longer matter once this epoch is applied.
       if (request.kind === 'accept') this.#abstainsUntil = request.epoch;
     }
     return await this.#journal.update((before) => {
@@ -252,7 +254,10 @@ export class LogReplica {
     this.#waiters.stop();
   }
 
-  /** Runs in the journal's turn, so epochs cannot overtake each other. Requests use the old view. */
+  /**
+   * Prepares the view of the new state before that state is persisted. It runs in the journal's
+   * turn, so epochs cannot overtake each other. Requests use the old view meanwhile.
+   */
   *#withView(change: Advance): Advance {
     const step = yield* change;
     const { state } = step.state.log;

@@ -46,7 +46,10 @@ export class LogUpkeep {
   /** A group of its own, because the upkeep also ends when the node is removed. */
   readonly #tasks: TaskGroup;
   #descriptor: NodeDescriptor | undefined;
-  /** This node's setting, until the log has agreed with it once. Later nodes may change it. */
+  /**
+   * This node's `--initial-nodes`. It is cleared once the log needs no change for it, so that this
+   * node does not undo the setting of a node that starts later.
+   */
   #initialNodes: number | undefined;
   #timer: Timer | undefined;
   #running = false;
@@ -85,7 +88,7 @@ export class LogUpkeep {
     if (this.#options.readiness.refusesToVote() !== undefined) return;
     this.#timer?.cancel();
     this.#timer = undefined;
-    const own = this.waitChange(view.metadata) ?? this.#ownUpdate(view.metadata);
+    const own = this.waitChange(view.metadata) ?? this.#changedDescriptor(view.metadata);
     if (own !== undefined) this.#proposeAfter(0);
     else if (nextVoters(view.metadata) !== undefined)
       this.#proposeAfter(this.#turnMs(view.metadata));
@@ -131,7 +134,7 @@ export class LogUpkeep {
   }
 
   #decide({ metadata }: ClusterView): MetadataChange | undefined {
-    const member = this.#ownUpdate(metadata);
+    const member = this.#changedDescriptor(metadata);
     if (member !== undefined) return { kind: 'update', member };
     const voters = this.#nextLiveVoters(metadata);
     return voters === undefined ? this.waitChange(metadata) : { kind: 'voters', voters };
@@ -150,6 +153,7 @@ export class LogUpkeep {
     );
   }
 
+  /** Whether the voters should change, but the nodes that the change needs cannot vote yet. */
   #isUnfinished(): boolean {
     const state = this.#options.logReplica.state();
     return (
@@ -161,9 +165,9 @@ export class LogUpkeep {
 
   /**
    * Returns this node's new descriptor if the one in the log is out of date. Once the cluster holds
-   * data, settings no longer change its location.
+   * data, the node keeps the host, rack and data centre in the log, whatever its settings say.
    */
-  #ownUpdate(metadata: ClusterMetadata): NodeDescriptor | undefined {
+  #changedDescriptor(metadata: ClusterMetadata): NodeDescriptor | undefined {
     const { self } = this.#options;
     const member = memberOf(metadata, self);
     if (member === undefined || this.#descriptor === undefined) return undefined;

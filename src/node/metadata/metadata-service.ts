@@ -40,7 +40,7 @@ export interface LogServiceOptions extends ContextParts<'liveness' | 'peers' | '
   readonly storage: Storage;
   /** The result of `loadMetadata`. */
   readonly stored: VoterState;
-  /** The node was rolled back, and does not vote until `regainVote` resolves. */
+  /** The node runs from a disk image or a copy, and does not vote until `regainVote` resolves. */
   readonly abstains?: boolean | undefined;
   readonly newerPeer?: LogReplicaOptions['newerPeer'];
   readonly readiness: Pick<Readiness, 'fail' | 'refusesToVote'>;
@@ -262,7 +262,7 @@ export class LogService implements MetadataService {
 
   async #openOnce(): Promise<ClusterView> {
     try {
-      // This node's own setting must be in the log before it opens the cluster.
+      // This node's `--initial-nodes` must be in the log before it opens the cluster.
       const wait = ({ metadata }: ClusterView) => this.#upkeep.waitChange(metadata);
       const view = this.#logReplica.view();
       if (view && wait(view)) await this.#driver.change(wait, LIMITS.requestMs);

@@ -11,12 +11,12 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { PeerDirectory } from '../services.js';
 
-/** A waiting node repeats its request every two seconds. */
+/** How long a claim lasts unless it is renewed. A waiting node renews it every two seconds. */
 const CLAIM_MS = 6_000;
 
 /**
- * The new nodes that wait for the name of a silent member, at most one for each. The log records
- * nothing until an operator decides, because the member's volume may only be unmounted.
+ * Tracks new nodes that ask for the name of a silent member, at most one for each name. The log
+ * records nothing until an operator decides, because the member's volume may only be unmounted.
  */
 export class NameClaims {
   readonly #clock: Clock;

@@ -49,8 +49,9 @@ export async function olderThan(
 }
 
 /**
- * Checks that the log may move to a format, and returns which way back that ends, if any.
- * @throws KvError KV_PLAN_REFUSED; KV_NO_WAY_BACK if the requester wants to know first
+ * Checks that the log may move to a format, and returns the notice if the move rules out a
+ * downgrade to an earlier release.
+ * @throws KvError KV_PLAN_REFUSED; KV_NO_WAY_BACK if the requester must confirm that notice first
  */
 export async function admitFormat(
   parts: LiveMembers,

@@ -13,14 +13,19 @@ type PullEnv = Pick<NodeEnv, 'clock' | 'log' | 'transport'> & { readonly tasks: 
 
 /** A peer that is silent for this long has stopped, at any gossip interval. */
 const FORGET_MS = 30_000;
-/** The log of this node says nothing about the size of the snapshot that it may get. */
+/**
+ * The timeout of a pull. It is long, because this node's outdated log says nothing about the size
+ * of the snapshot that it may get.
+ */
 const PULL_MS = 16 * LIMITS.metadataPullMs;
-/** One peer that replies is enough. A second keeps a silent one from delaying it. */
+/**
+ * One peer that replies is enough. The second pull keeps a silent peer from blocking the others.
+ */
 const PULLS_AT_ONCE = 2;
 
 /**
  * Learns the log from members that joined while this node was down, or after its disk image was
- * taken. Every member that it knows may be gone, or as far behind as it is.
+ * taken. `LogPuller` asks only known members, which may all be gone or equally far behind.
  */
 export class UnknownPeers {
   readonly #env: PullEnv;
@@ -34,8 +39,9 @@ export class UnknownPeers {
   }
 
   /**
-   * Dials back an unknown member that has contacted this node. Even one that this node refuses may
-   * be the only witness that this node runs from an old disk image.
+   * Pulls from an unknown member that has contacted this node with a later epoch. It also dials a
+   * member that this node has refused, which may be the only one that can tell that this node runs
+   * from an old disk image.
    */
   note({ clusterId, nodeId, name, history, address }: Hello, isAdmitted: boolean): void {
     if (clusterId !== this.#log.current()?.metadata.clusterId || !this.#isUnknown(nodeId)) return;

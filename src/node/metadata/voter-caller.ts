@@ -39,7 +39,7 @@ export class VoterCaller {
       return toVoterReply(await link.meta(message, timeoutMs));
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      return { kind: 'silent', reason: this.#reason(voter, error) };
+      return { kind: 'silent', reason: this.#describeFailure(voter, error) };
     }
   }
 
@@ -70,7 +70,7 @@ export class VoterCaller {
   }
 
   /** Describes a failure for the operator: `down 14 s`, `no answer`, or an error code. */
-  #reason(voter: NodeId, error: KvError): string {
+  #describeFailure(voter: NodeId, error: KvError): string {
     const liveness = this.#options.liveness.livenessOf(voter);
     if (liveness?.liveness === 'down') return `down ${formatDuration(liveness.forMs)}`;
     const isSilent = error.code === 'KV_UNREACHABLE' || error.code.endsWith('_TIMEOUT');

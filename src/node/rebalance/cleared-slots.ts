@@ -18,13 +18,17 @@ export interface ClearedSlotsParts {
 export interface GainedSlots {
   readonly namespace: number;
   readonly runs: readonly SlotRun[];
-  /** The id that a plan shares with the plans that interrupt it. Undefined to keep nothing. */
+  /**
+   * The id that a plan shares with the plans that interrupt it. If it is undefined, the slots are
+   * always cleared.
+   */
   readonly origin: number | undefined;
 }
 
 /**
- * Clears gained slots once for a plan and its interruptions, so that they keep what was streamed to
- * them. A lost or damaged note only costs another copy.
+ * Clears gained slots, but only once for a plan and the plans that interrupt it, so that the slots
+ * keep the data already streamed to them. A note in the store lists the cleared slots. If it is
+ * lost or damaged, they are cleared and streamed again.
  * @throws KvError KV_STORE_FAILED, KV_OVERLOADED, or any error from `clear`
  */
 export async function clearOnce(

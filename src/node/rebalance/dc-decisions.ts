@@ -23,7 +23,7 @@ import {
 } from './namespace-effects.js';
 
 /** The planned changes that an operator decides on. */
-interface Decided {
+interface DecisionInputs {
   readonly state: ClusterMetadata;
   readonly after: ClusterMetadata;
   /** The data centres that the plan or the command adds. */
@@ -99,13 +99,14 @@ function alreadyThere(name: string, dc: string): KvError {
 }
 
 function editOf(
-  decided: Decided,
+  decided: DecisionInputs,
   effect: NamespaceEffect,
   choice: DcChoice,
 ): Omit<NamespaceEdit, 'id'> {
   const { before, after } = effect;
   const planned = wantedReplication(decided.after, after);
-  const replication = choice === 'keep' ? kept(decided, effect) : copied(decided, effect);
+  const replication =
+    choice === 'keep' ? keptReplication(decided, effect) : copiedReplication(decided, effect);
   const isLocal = choice === 'copy-local';
   const needsHome = isLocal && after.mode === 'serial' && dcsIn(replication).length > 1;
   const home = after.home ?? (needsHome ? homeOf(before.copies, decided.added) : undefined);
@@ -122,8 +123,15 @@ function editOf(
   };
 }
 
-/** Leaves out new data centres. If the level would still need the link, no count may grow. */
-function kept({ state, after, added }: Decided, effect: NamespaceEffect): ReplicaCounts {
+/**
+ * Returns the replication for `--keep`: the planned one without the new data centres. If the
+ * default level would still begin to need the link between data centres, it returns the current
+ * counts.
+ */
+function keptReplication(
+  { state, after, added }: DecisionInputs,
+  effect: NamespaceEffect,
+): ReplicaCounts {
   const { before } = effect;
   const isKept = (dc: string): boolean =>
     countIn(before.copies, dc) > 0 && (state.opened || !added.includes(dc));
@@ -133,8 +141,15 @@ function kept({ state, after, added }: Decided, effect: NamespaceEffect): Replic
   return dcsBeginningToNeedLink(before, placed).length === 0 ? replication : before.copies;
 }
 
-/** A data centre that the replication does not name gets as many replicas as the largest, or the default. */
-function copied({ after, added, replicas }: Decided, effect: NamespaceEffect): ReplicaCounts {
+/**
+ * Returns the replication for `--copy`. An added data centre gets the count that the operator gave,
+ * or else the one that the replication names. Failing both, it gets the cluster's default if the
+ * namespace follows the cluster, and otherwise the largest count of any data centre.
+ */
+function copiedReplication(
+  { after, added, replicas }: DecisionInputs,
+  effect: NamespaceEffect,
+): ReplicaCounts {
   const wanted = wantedReplication(after, effect.after);
   const max = followsCluster(effect.after)
     ? after.settings.defaultReplicationFactor

@@ -34,7 +34,7 @@ import { deadCheck } from './plan-checks.js';
 import type { PlanInputs } from './plan-preview.js';
 import { textsOf } from './request-refusals.js';
 
-type Repeated = NonNullable<TopologyView['repeats']>;
+type RepeatStatus = NonNullable<TopologyView['repeats']>;
 type Removal = Exclude<DcChange, { action: 'add-dc' }>;
 
 /**
@@ -45,7 +45,7 @@ export function dcEntryOf(
   state: ClusterMetadata,
   change: DcChange,
   decisions: DcDecisions | undefined,
-): MetadataChange | Repeated {
+): MetadataChange | RepeatStatus {
   return change.action === 'add-dc'
     ? addEntry(state, change.dc, decisions)
     : removalEntry(state, change);
@@ -55,7 +55,7 @@ function addEntry(
   state: ClusterMetadata,
   dc: string,
   decisions: DcDecisions | undefined,
-): MetadataChange | Repeated {
+): MetadataChange | RepeatStatus {
   const { plan, staged = [] } = state;
   const ids = new Set(membersIn(state, dc).map(({ nodeId }) => nodeId));
   if (ids.size === 0)
@@ -86,7 +86,7 @@ function addEntry(
   return namespaces.length === 0 ? { kind: 'begin-plan' } : { kind: 'alter-and-begin', namespaces };
 }
 
-function removalEntry(before: ClusterMetadata, change: Removal): MetadataChange | Repeated {
+function removalEntry(before: ClusterMetadata, change: Removal): MetadataChange | RepeatStatus {
   const { dc } = change;
   const isForgotten = change.action === 'abandon-dc';
   const own = membersIn(before, dc);
@@ -188,7 +188,8 @@ function refuseUndecided(
         hints: remaining.map((one) => `--to ${one}`),
       },
     );
-  // Its new owners would have to clear their ranges, and the plan cannot return to `prepare`.
+  // The new owners of a stranded namespace must first clear their ranges in `prepare`, and the
+  // running plan cannot return to that step.
   if (plan !== undefined && !isCancellable(state, plan))
     throw new KvError(
       'KV_PLAN_REFUSED',
@@ -203,7 +204,7 @@ export function needsNewVoters(state: ClusterMetadata, dc: string): boolean {
   return total - votersIn(state, dc) < majority(total);
 }
 
-/** Says what a retirement copies, although no node may gain a range. */
+/** Tells the operator that a retirement copies data, even if no node gains a range. */
 export function handOverCheck(dc: string): PlanCheck {
   const message = `writes and hints that only ${dc} has are handed over before it leaves`;
   return { name: 'copies', passed: true, message };

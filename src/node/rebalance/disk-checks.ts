@@ -97,7 +97,10 @@ interface Gainer {
   readonly reserve: number;
 }
 
-/** Nodes on one machine may each report the same free space. They do not say whether they do. */
+/**
+ * Warns if the nodes of one machine would together receive more than one disk can hold. Their
+ * reports do not say whether they share a disk, so this never blocks the plan.
+ */
 function sharedDiskChecks(gainers: readonly Gainer[]): readonly PlanCheck[] {
   const byHost = new Map<string, Gainer[]>();
   for (const gainer of gainers)
@@ -126,10 +129,11 @@ interface Gain {
  * data. Sorted largest first.
  */
 function gainsOf(view: ClusterView, moves: readonly Move[], reports: DiskReports): readonly Gain[] {
-  // Values that are still compressed after it was switched off arrive at their full size.
+  // Once compression is off in every namespace, values that are still stored compressed arrive at
+  // their full size.
   const expands = compressedIds(view.metadata.namespaces).size === 0;
   const gained = moves.flatMap(({ namespaces, gains }) => {
-    // The others have equal gains. `default` comes first if it is among them.
+    // All namespaces of a move have equal gains, so take the first. That is `default` if present.
     const namespace = namespaces[0]!;
     const { holds } = view.placementOf(namespace).shares();
     const kept = [...reports].map(([nodeId, { loadBytes, diskBytes, log }]) => ({

@@ -28,7 +28,7 @@ export interface HealFacts {
   readonly downMs: number;
   /** For how long `down`, their maintenance marks and the setting have been the same. */
   readonly steadyMs: number;
-  /** Only for the lease of a rolling restart. */
+  /** The wall time, used only to check the lease of a rolling restart. */
   readonly wallMs: number;
   /** Whether a node is up, with a working disk. */
   readonly works: (nodeId: NodeId) => boolean;
@@ -78,7 +78,8 @@ export function decideHealing(facts: HealFacts): HealDecision {
     return { shown: { ...idle, state: 'blocked', message, reason, dueInMs }, entry };
   }
   const downMs = reports === undefined ? facts.downMs : agreedDownMs(facts, reports);
-  // When a rack returns, its slowest machine is briefly the only one that is down, and long overdue.
+  // Also wait until the set of down nodes has been steady. When a rack returns, its slowest machine
+  // is briefly the only one that is down, and would be overdue for removal at once.
   const settleMs = Math.min(afterMs, LIMITS.healSettleMs) - facts.steadyMs;
   const dueInMs = Math.max(0, afterMs - downMs, settleMs);
   const when = dueInMs === 0 ? 'now' : `in ${formatDuration(Math.ceil(dueInMs / 1000) * 1000)}`;
@@ -105,8 +106,10 @@ export function downMsOf(peer: PeerLivenessView | undefined): number {
 }
 
 /**
- * Returns the length of outage that most live machines have witnessed, and that no node
- * contradicts. A node that started during the outage knows only a part of it, which is no contradiction.
+ * Returns for how long the nodes agree that the machine has been down. A majority of the reporting
+ * machines must have seen an outage that long, and no node may have seen the machine alive since. A
+ * node that started during the outage has seen only a part of it, which does not count as having
+ * seen the machine alive.
  */
 function agreedDownMs({ view, down }: HealFacts, reports: PlanInputs['reports']): number {
   const seen = [...reports].map(([reporter, { sightings, uptimeMs }]) => {
@@ -154,7 +157,7 @@ function outageObstacle({ view: { metadata }, down, refuses }: HealFacts): Obsta
     : undefined;
 }
 
-/** Finds what an operator has begun or decided. */
+/** Finds an operator's action that takes precedence: a restart, a plan or a cancelled removal. */
 function operatorObstacle({ view, down, wallMs }: HealFacts): Obstacle | undefined {
   const { plan, staged, healing } = view.metadata;
   if (down.some((one) => restartOf(view.metadata, one, wallMs) !== undefined))
@@ -191,15 +194,19 @@ function lacksData({ recovery, damage }: NodeReport): boolean {
   return recovery !== undefined || damage.unhealed + damage.unreadable > 0;
 }
 
-/** Placing a large ring is costly, so the result lasts as long as the epoch. */
+/**
+ * Returns the view in which a member's machine is being removed. Placing a large ring is costly, so
+ * the result is cached for the epoch.
+ */
 const viewWithout = memoizePair((view: ClusterView, { dc, host }: Member) => {
   const nodes = ringMembers(view.metadata).filter((one) => one.dc === dc && one.host === host);
   return clusterViewOf(changeHealing(view.metadata, removalOf(nodes)), view);
 });
 
 /**
- * Runs the checks of an operator's removal. Nobody reads a warning, so each one blocks. Releases may
- * be mixed, because an upgrade cannot finish while the machine is down.
+ * Runs the checks that an operator's removal would get. Even a warning blocks healing, because
+ * nobody is there to read it. Only the release check is ignored, because an upgrade cannot finish
+ * while the machine is down.
  */
 function* planObstacle(
   facts: HealFacts,

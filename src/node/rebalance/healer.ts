@@ -88,7 +88,11 @@ export class Healer {
     });
   }
 
-  /** Also notes when the outage changes. A node that reaches no voter explains that itself. */
+  /**
+   * Returns the input of `decideHealing`, or undefined if healing is off or another node drives. It
+   * also restarts `#outage` when the down nodes, their maintenance marks or the setting change. A
+   * node that reaches no voter acts as the driver, so that it can report why nothing is healed.
+   */
   #gatherFacts(): HealFacts | undefined {
     const { clock, metadata, liveness, ownId } = this.#parts;
     const view = metadata.current();

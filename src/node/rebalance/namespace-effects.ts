@@ -21,15 +21,18 @@ import type {
 } from '../../core/rebalance/topology-views.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 
-type Placed = Namespace & PlacedLevel;
+type PlacedNamespace = Namespace & PlacedLevel;
 
 /** What a plan does to one namespace. */
 export interface NamespaceEffect {
-  readonly before: Placed;
-  readonly after: Placed;
+  readonly before: PlacedNamespace;
+  readonly after: PlacedNamespace;
   /** The data centres that receive its data for the first time. */
   readonly newDcs: readonly string[];
-  /** The data centres that get it, or could if it is derived, although the plan does not say so. */
+  /**
+   * The data centres for which the operator must decide: those that would get the data although no
+   * replication change asks for it. For a derived replication, these are all added ones.
+   */
   readonly undecidedDcs: readonly string[];
   /** The data centres in which its default level begins to need the link. */
   readonly linkDcs: readonly string[];
@@ -80,7 +83,7 @@ export function dcsOf(state: ClusterMetadata): readonly string[] {
 }
 
 /** Adds the replica counts of the data centres that have any. */
-export function placedOf(state: ClusterMetadata, namespace: Namespace): Placed {
+export function placedOf(state: ClusterMetadata, namespace: Namespace): PlacedNamespace {
   const copies = Object.entries(effectiveReplication(state, namespace));
   return { ...namespace, copies: Object.fromEntries(copies.filter(([, count]) => count > 0)) };
 }
@@ -102,7 +105,10 @@ export function effectView(effect: NamespaceEffect): PlanNamespaceView {
   };
 }
 
-/** Any level may be asked for, so only a serial namespace can be sure to lose nothing. */
+/**
+ * Returns what a namespace may lose with the forgotten data centres. A client may write at any
+ * level, so only a serial namespace can be sure to lose nothing.
+ */
 function lossOf({ before, lostDcs }: NamespaceEffect): PlanNamespaceView['mayLose'] {
   const { mode, home, copies } = before;
   const lost = lostDcs.reduce((sum, dc) => sum + countIn(copies, dc), 0);
@@ -145,11 +151,11 @@ export function decisionChecks(
     dc && linkReason(after, dc);
   const unaccepted = effects.filter((one) => !isAccepted(one));
   return [
-    ...grouped(undecided.filter(isUndecided), targetOf).map(([dcs, names]) =>
+    ...groupByText(undecided.filter(isUndecided), targetOf).map(([dcs, names]) =>
       open(`${names} would be copied to ${dcs}: decide with --keep, --copy or --copy-local`),
     ),
     // Leaving a namespace where it is moves no data, and scripts of release 0.3.0 rely on it.
-    ...grouped(
+    ...groupByText(
       undecided.filter((one) => !isUndecided(one)),
       targetOf,
     ).map(([dcs, names]) => ({
@@ -158,10 +164,10 @@ export function decisionChecks(
       ),
       code: 'KV_UNDECIDED',
     })),
-    ...grouped(unaccepted.filter(isUndecided), linkOf).map(([why, names]) =>
+    ...groupByText(unaccepted.filter(isUndecided), linkOf).map(([why, names]) =>
       open(`${names} would depend on the link between data centres: ${why}`),
     ),
-    ...grouped(
+    ...groupByText(
       unaccepted.filter((one) => !isUndecided(one)),
       linkOf,
     ).map(([why, names]) =>
@@ -169,13 +175,16 @@ export function decisionChecks(
         `${names} would depend on the link between data centres: ${why}; use a local default level, or pass --accept-link`,
       ),
     ),
-    ...grouped(effects.filter(isAccepted), linkOf).map(([why, names]) =>
+    ...groupByText(effects.filter(isAccepted), linkOf).map(([why, names]) =>
       warning(`${names} will depend on the link between data centres: ${why}`),
     ),
   ];
 }
 
-/** Names the namespaces that are left in one of several data centres by a plan that concerns them. */
+/**
+ * Warns of namespaces that will be stored in only one of several data centres. It applies only to a
+ * plan that changes the data centres of the cluster or of a namespace.
+ */
 export function oneDcChecks(
   effects: readonly NamespaceEffect[],
   { before, begun, changes }: StartedPlan,
@@ -187,7 +196,7 @@ export function oneDcChecks(
   if (dcs.length < 2 || !isAboutDcs) return [];
   const onlyDc = ({ after }: NamespaceEffect): string | undefined =>
     dcsIn(after.copies).length === 1 ? dcsIn(after.copies)[0] : undefined;
-  return grouped(effects, onlyDc).map(([dc, names]) => ({
+  return groupByText(effects, onlyDc).map(([dc, names]) => ({
     ...warning(
       `${names} will stay only in ${dc}, and would be lost with it: to copy a namespace, name it with --copy or --copy-local when you add a data centre`,
     ),
@@ -207,7 +216,7 @@ export function levelChecks(effects: readonly NamespaceEffect[]): readonly PlanC
     const movesWhole = newDcs.length === dcsIn(copies).length;
     return isLocal && movesWhole ? `${level} fails while all replicas move` : undefined;
   };
-  return grouped(effects, problemOf).map(([problem, names]) =>
+  return groupByText(effects, problemOf).map(([problem, names]) =>
     warning(`${problem}: change the default level of ${names}`),
   );
 }
@@ -221,7 +230,7 @@ export function warning(message: string): PlanCheck {
 }
 
 /** Returns each text with the names of the namespaces that it applies to. */
-function grouped(
+function groupByText(
   effects: readonly NamespaceEffect[],
   textOf: (effect: NamespaceEffect) => string | undefined,
 ): readonly (readonly [string, string])[] {

@@ -39,7 +39,10 @@ export interface PlanDriverParts extends ContextParts<
   /** The newest epoch that a node is known to have applied. */
   readonly epochOf: (nodeId: NodeId) => number;
   readonly fetch: FetchReports;
-  /** Whether this node has finished the driver's share of the current step, and that of `absent`. */
+  /**
+   * Whether this node has finished the driver's share of the current step. With `absent`, whether
+   * it has also done the share of that absent node.
+   */
   readonly hasDriven: (plan: TopologyPlan, absent?: NodeId) => boolean;
 }
 
@@ -297,7 +300,10 @@ export class PlanDriver {
       : `${held}, which are paused: resume the hints for ${peers.nameOf(paused.target)}`;
   }
 
-  /** A leaving node has failed its health check since this step began. Balancers need time to notice. */
+  /**
+   * Holds a leaving node back while it has Redis clients, for at most `balancerNoticeMs`. Its
+   * health check has failed since this step began, but load balancers need time to notice.
+   */
   #findWaitForRedis(epoch: number, reports: ReadonlyMap<NodeId, DriverReport>): string | undefined {
     const { clock, peers } = this.#parts;
     if (this.#notice?.epoch !== epoch)

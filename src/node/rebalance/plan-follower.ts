@@ -85,7 +85,10 @@ export class PlanFollower {
     };
   }
 
-  /** Whether this node has finished the driver's share of the current step, and that of `absent`. */
+  /**
+   * Whether this node has finished the driver's share of the current step. With `absent`, whether
+   * it has also done the share of that absent node.
+   */
   hasDriven({ id, stepEpoch, step }: TopologyPlan, absent?: NodeId): boolean {
     const state = this.#state;
     if (state?.plan !== id || state.stepEpoch !== stepEpoch || !state.isDone) return false;
@@ -169,8 +172,8 @@ export class PlanFollower {
   }
 
   /**
-   * Tries each group once. One group can take hours, so those that fail meanwhile are tried again
-   * until it ends. The next turn takes the rest.
+   * Moves the groups, several at a time. One group can take hours, so failed groups are retried for
+   * as long as any other is still moving. Those that remain wait for the follower's next turn.
    */
   async #moveAll(
     view: ClusterView,
@@ -194,7 +197,8 @@ export class PlanFollower {
           const why = await this.#moveGroup(view, group, state).catch(expected);
           moving.delete(group);
           note(group, why);
-          // Until the owners have applied the step, thousands of groups fail without any I/O.
+          // Yield to the event loop. Until the owners have applied the step, thousands of groups
+          // fail without any I/O.
           if (why !== undefined && groups.length > 256) await nextTurn(this.#parts.clock);
         } else if (moving.size === 0) finished.abort();
         else await retryLater();
@@ -237,7 +241,8 @@ export class PlanFollower {
 
   /**
    * Returns the groups that this node moves: its share of those it gains, and of those that no node
-   * gains. The driver takes the latter unless the plan shares them with a node that is present.
+   * gains. A group that no node gains goes to one of its staying owners if the plan is shared. The
+   * driver takes it if there is no such owner, or if that owner is absent.
    */
   *#listOwnGroups(
     view: ClusterView,

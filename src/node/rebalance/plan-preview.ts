@@ -175,7 +175,8 @@ export function* gainedBytes(
       for (const [nodeId, share] of shares)
         gains.set(nodeId, (gains.get(nodeId) ?? 0) + size * share);
     }
-  // The loads grow by what the owners gain. An unopened cluster has only store overhead.
+  // Subtract what the plan has already moved, or the estimate would grow as the plan runs. An
+  // unopened cluster has only store overhead.
   const load = owners.reduce(
     (sum, [, { loadBytes, planReport }]) => sum + loadBytes - (planReport?.movedBytes ?? 0),
     0,

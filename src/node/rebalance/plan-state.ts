@@ -15,12 +15,15 @@ export class PlanState {
   hasRoom = false;
   /** Whether this node finished the step as the driver, including the ranges that no node gains. */
   isDriven = false;
-  /** The absent nodes whose share of those ranges it has repaired too. */
+  /** The absent nodes whose share of the ranges without a gainer this node has also repaired. */
   standsInFor: ReadonlySet<NodeId> = new Set();
   ranges: number;
   rangesDone: number;
   waitsFor = '';
-  /** Why groups wait for corrupt records. A retry takes seconds to find that out again. */
+  /**
+   * The error of each group that waits for corrupt records. It stays here during a retry, which
+   * takes seconds to fail again, so that the reported reason does not come and go.
+   */
   readonly corrupt = new Map<string, string>();
   /** Active streams, with their monotonic start times. */
   readonly #streams = new Map<string, Omit<PlanStream, 'forMs'> & { readonly sinceMs: number }>();

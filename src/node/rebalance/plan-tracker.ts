@@ -22,10 +22,11 @@ export interface PlanTrackerParts extends ContextParts<
 
 /** What a node knows of one plan. */
 interface Tally {
-  /** The bytes that this node has moved, and those that it has stored and therefore reports. */
+  /** The bytes that this node has moved. */
   ownBytes: number;
+  /** The stored value of `ownBytes`. Reports use it, so that a restart cannot lower them. */
   savedBytes: number;
-  /** The same in the last turns, oldest first. */
+  /** `savedBytes` in each of the last three turns, oldest first. */
   recentBytes: readonly number[];
   progress: PlanProgress;
   readonly byNode: Map<NodeId, number>;
@@ -35,9 +36,12 @@ interface Tally {
 
 type SavedTallies = readonly (readonly [plan: number, ownBytes: number, progress: PlanProgress])[];
 
-/** The nodes that follow a plan while nobody watches it. */
+/** How many nodes poll a plan's progress, so that it is recorded while no operator watches. */
 const WITNESSES = 2;
-/** The total is an estimate, so only the next step shows that all data has moved. */
+/**
+ * The highest share before `read-new`. The total is an estimate, so only that step shows that all
+ * data has moved.
+ */
 const MAX_SHARE = 0.99;
 
 /**
@@ -81,7 +85,8 @@ export class PlanTracker {
       tally.byNode.set(nodeId, Math.max(tally.byNode.get(nodeId) ?? 0, planReport.movedBytes));
       tally.progress = furthest(tally.progress, planReport.progress);
     }
-    // This node's last bytes count once a witness can know of them, in case it dies first.
+    // Count this node's own bytes a few turns late, when a polling node has had time to learn of
+    // them. Otherwise the progress would fall if this node died first.
     tally.byNode.set(this.#parts.ownId, tally.recentBytes[0] ?? 0);
     const movedBytes = Math.max(sumOf(tally.byNode), tally.progress.movedBytes);
     const totalBytes = plan.step === 'read-new' ? 0 : sumOf(tally.gains);
@@ -111,12 +116,12 @@ export class PlanTracker {
     const live = ringMembers(state).filter(({ nodeId }) => liveness.stateOf(nodeId) === 'up');
     const isWitness = live.slice(0, WITNESSES).some(({ nodeId }) => nodeId === ownId);
     if (isWitness && turn % Math.ceil(live.length / LIMITS.planReportsAtOnce) === 0)
-      await this.#witness(state.plan, live);
+      await this.#pollProgress(state.plan, live);
     await this.#save();
   }
 
   /** Asks all owners once, for the estimate, and then only the nodes that gain data. */
-  async #witness(plan: TopologyPlan, owners: readonly Member[]): Promise<void> {
+  async #pollProgress(plan: TopologyPlan, owners: readonly Member[]): Promise<void> {
     const { fetch } = this.#parts;
     const { gains } = this.#tallyOf(plan.id);
     if (gains === undefined) this.observe(await fetch(owners.map(({ nodeId }) => nodeId)));
@@ -169,7 +174,7 @@ export class PlanTracker {
   }
 }
 
-/** Takes the estimate of the total from the first. */
+/** Returns the greater progress. The estimate of the total comes from `one`. */
 function furthest(one: PlanProgress, other = one): PlanProgress {
   const movedBytes = Math.max(one.movedBytes, other.movedBytes);
   const totalBytes = Math.max(one.totalBytes, movedBytes);

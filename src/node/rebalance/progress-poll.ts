@@ -19,8 +19,8 @@ export class ProgressPoll {
   #due: NodeId[] = [];
 
   /**
-   * Returns each node's last report on the step. If all are done, all have said so in this call,
-   * because a node may have restarted since an earlier one.
+   * Returns each node's last report on the step. It shows all nodes as done only if each has
+   * confirmed that in this call, because a node that was done earlier may have restarted since.
    */
   async reports(
     { stepEpoch }: Pick<TopologyPlan, 'stepEpoch'>,

@@ -140,7 +140,7 @@ function joinBeside(
   };
 }
 
-/** Returns the member that a replacement takes out, also once it has given up its name. */
+/** Returns the member that is being replaced, even after it has passed its name to the new node. */
 export function replacedMember(state: ClusterMetadata, change: Replacement): Member {
   return (
     (isInPlace(change) ? namesakeOf(state, change.by) : undefined) ??

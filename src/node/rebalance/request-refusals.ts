@@ -22,7 +22,10 @@ import { memberNamed, replacedMember, stagedFor } from './request-entries.js';
  * Refuses to resume a plan whose joining node is not up, because it would pause again immediately.
  * @throws KvError KV_PLAN_REFUSED
  */
-export function refuseWithout({ plan, members }: ClusterMetadata, { stateOf }: PlanInputs): void {
+export function refuseEarlyResume(
+  { plan, members }: ClusterMetadata,
+  { stateOf }: PlanInputs,
+): void {
   if (plan?.pausedFor === undefined || stateOf(plan.pausedFor) === 'up') return;
   const name = members.find(({ nodeId }) => nodeId === plan.pausedFor)?.name ?? plan.pausedFor;
   throw new KvError(
@@ -80,7 +83,7 @@ export function* refuseOutage(
   );
 }
 
-/** Says of each member that no quorum can count on why that is, beginning with its name. */
+/** Maps each member that no quorum can count on to the reason, which begins with its name. */
 function faultsOf(
   metadata: ClusterMetadata,
   { stateOf, reports, wallMs }: PlanInputs & { readonly wallMs: number },
@@ -108,7 +111,7 @@ function faultsOf(
  * Refuses an immediate commit that would also start staged changes that the caller has not seen.
  * @throws KvError KV_PLAN_REFUSED
  */
-export function refuseBesides(state: ClusterMetadata, change: TopologyChange): void {
+export function refuseOtherStaged(state: ClusterMetadata, change: TopologyChange): void {
   if (change.action === 'commit') return;
   // A replacement overrides what is staged for its new node, and with `--forget` for its old one.
   const isReplace = change.action === 'replace';

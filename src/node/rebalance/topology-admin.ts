@@ -64,11 +64,11 @@ import type { PlanTracker } from './plan-tracker.js';
 import { plannedViews } from './planned-views.js';
 import { entriesOf, namesIn, startEntryOf, tryOut, type LoggedChange } from './request-entries.js';
 import {
-  refuseBesides,
+  refuseOtherStaged,
   refuseOutage,
   refuseUnseen,
   refuseUnseenDiscard,
-  refuseWithout,
+  refuseEarlyResume,
   textsOf,
 } from './request-refusals.js';
 
@@ -123,7 +123,7 @@ export class TopologyAdmin {
 
   /** @throws KvError KV_NOT_READY if the node has not joined a cluster */
   async view(): Promise<TopologyView> {
-    const inputs = await this.#inputs();
+    const inputs = await this.#collectInputs();
     return await this.#viewOf(this.#current().metadata, inputs);
   }
 
@@ -148,8 +148,8 @@ export class TopologyAdmin {
     // result before its deadline.
     const leftMs = (): number => Math.max(1, endMs - clock.monotonicMs());
     const { change: wanted, commit, decisions } = request;
-    const inputs = { ...(await this.#inputs()), decisions };
-    const readable = await this.#readable(wanted);
+    const inputs = { ...(await this.#collectInputs()), decisions };
+    const readable = await this.#chooseAdapter(wanted);
     if (inputs.reports.size > VIEW_LIMITS.rowsAtOnce) await nextTurn(clock);
     const context = { request, inputs, leftMs, by, readable };
     const before = this.#current().metadata;
@@ -167,8 +167,8 @@ export class TopologyAdmin {
       return await this.#forget(entry, context);
     }
     const logged: LoggedRequest = { change: wanted, commit, claimants: inputs.claimants };
-    if (request.commit) refuseBesides(before, request.change);
-    if (request.change.action === 'resume') refuseWithout(before, inputs);
+    if (request.commit) refuseOtherStaged(before, request.change);
+    if (request.change.action === 'resume') refuseEarlyResume(before, inputs);
     const isChecked = wanted.action === 'maintain' && request.checks !== 'skip';
     const out = isChecked ? namesIn(before, wanted) : [];
     const checkOutage = (view: ClusterView): Steps<void> =>
@@ -219,12 +219,15 @@ export class TopologyAdmin {
         await this.#parts.metadata.change((view) => decide(view, change), leftMs(), by);
       } catch (error) {
         if (at === 0 || !(error instanceof KvError)) throw error;
-        throw halfDone(error, entries.slice(0, at), request.change);
+        throw halfDoneError(error, entries.slice(0, at), request.change);
       }
   }
 
-  /** A plan does not wait for an upgrade only to mark a replication as derived. */
-  async #readable(change: TopologyChange): Promise<RequestContext['readable']> {
+  /**
+   * Returns the function that adapts an entry to the oldest live member. If one is too old for the
+   * `isDerived` mark, the mark is dropped, so that the plan need not wait for an upgrade.
+   */
+  async #chooseAdapter(change: TopologyChange): Promise<RequestContext['readable']> {
     const mayMark = 'dc' in change || PLANS.has(change.action);
     const older = mayMark
       ? await olderThan(this.#parts, this.#current().metadata, DERIVED_SINCE)
@@ -298,7 +301,7 @@ export class TopologyAdmin {
     return commit && change.action !== 'commit' ? [...entries, startEntryOf(state)] : entries;
   }
 
-  async #inputs(): Promise<Required<PlanInputs>> {
+  async #collectInputs(): Promise<Required<PlanInputs>> {
     const { liveness, fetch } = this.#parts;
     const reports = await fetch();
     const claimants = claimantsIn(this.#current().metadata, reports.values());
@@ -373,7 +376,7 @@ function refuseBlocked(
   { change, checks, dryRun, decisions }: TopologyChangeRequest,
 ): void {
   const found = preview?.checks ?? [];
-  // A program that is older than the decisions sends none.
+  // A program written before decisions existed sends none, and must not be blocked for that.
   const asks = decisions !== undefined || change.action === 'add-dc';
   const blockers = blockersOf(asks ? found : undecidedAsWarnings(found), checks);
   if (blockers.length === 0 || dryRun) return;
@@ -449,7 +452,7 @@ function isDone(state: ClusterMetadata, change: MetadataChange): boolean {
  * describes their effect, because a plain retry would conflict with the change that is already
  * staged.
  */
-function halfDone(
+function halfDoneError(
   failure: KvError,
   done: readonly MetadataChange[],
   change: TopologyChange,
@@ -478,8 +481,9 @@ function halfDone(
 }
 
 /**
- * A node that refuses a connection is running, so to continue without it would fork the cluster.
- * That is allowed if the fault is its own, such as a revoked certificate, or if it has forked already.
+ * Refuses to continue without a node that rejects this node's connections. Such a node is running,
+ * so the cluster would fork. The exceptions are a node whose own fault breaks the link, such as a
+ * revoked certificate, and one that has already forked.
  */
 function refuseShutOut(nodeIds: readonly NodeId[], { peers, name }: TopologyAdminParts): void {
   for (const nodeId of nodeIds) {

@@ -52,7 +52,9 @@ export function* upCheck(plan: CheckedPlan, inputs: PlanInputs): Steps<PlanCheck
   return { name: 'up', passed: reasons.length === 0, message };
 }
 
-/** Returns each needed node's id, followed by the reason. */
+/**
+ * Returns why the plan needs absent nodes. Each item is a node id followed by a text of `NEEDS`.
+ */
 function* needsOf(
   { view, changes }: CheckedPlan,
   absent: ReadonlySet<NodeId>,

@@ -10,7 +10,7 @@ import { joinedView } from '../joined-view.js';
 import type { ContextParts, HandleAdminCall } from '../services.js';
 
 /** The result of forwarding an admin call to a specific node. */
-export type Forwarded =
+export type ForwardResult =
   | { readonly kind: 'response'; readonly response: Uint8Array }
   /** The target node returned an error or was unreachable. */
   | { readonly kind: 'failed'; readonly error: KvError }
@@ -39,8 +39,8 @@ export class AdminForwarder {
    * @throws KvError KV_USAGE for an unknown member, KV_NOT_READY, KV_OVERLOADED; in each case
    * nothing was sent
    */
-  async forward(node: string, call: AdminCall, remainingMs: number): Promise<Forwarded> {
-    const member = this.#memberCalled(node);
+  async forward(node: string, call: AdminCall, remainingMs: number): Promise<ForwardResult> {
+    const member = this.#findMember(node);
     if (this.#running >= LIMITS.adminForwards)
       throw new KvError('KV_OVERLOADED', 'the node is forwarding too many admin calls');
     this.#running += 1;
@@ -56,7 +56,11 @@ export class AdminForwarder {
     }
   }
 
-  async #send({ nodeId, name }: Member, call: AdminCall, remainingMs: number): Promise<Forwarded> {
+  async #send(
+    { nodeId, name }: Member,
+    call: AdminCall,
+    remainingMs: number,
+  ): Promise<ForwardResult> {
     const link = this.#parts.peers.linkTo(nodeId);
     if (link === undefined) throw new KvError('KV_UNREACHABLE', `${name} has no known address`);
     try {
@@ -68,12 +72,12 @@ export class AdminForwarder {
       if (reply.kind === 'admin') return { kind: 'response', response: reply.response };
       throw new KvError('KV_INTERNAL', `${name} sent an unexpected reply: ${reply.kind}`);
     } catch (error) {
-      throw error instanceof KvError ? this.#named(error, { nodeId, name }) : error;
+      throw error instanceof KvError ? this.#addNodeName(error, { nodeId, name }) : error;
     }
   }
 
   /** Adds the node's name to errors that contain only its address. */
-  #named(error: KvError, { nodeId, name }: Pick<Member, 'nodeId' | 'name'>): KvError {
+  #addNodeName(error: KvError, { nodeId, name }: Pick<Member, 'nodeId' | 'name'>): KvError {
     const { code, message, outcome } = error;
     if (code === 'KV_ANSWER_LOST')
       return new KvError(code, `${name}: ${message}`, { outcome, cause: error });
@@ -86,7 +90,7 @@ export class AdminForwarder {
     });
   }
 
-  #memberCalled(node: string): Member {
+  #findMember(node: string): Member {
     const { metadata } = joinedView(this.#parts.metadata);
     const present = metadata.members.filter(({ state }) => state !== 'removed');
     const found =

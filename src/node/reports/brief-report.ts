@@ -35,7 +35,8 @@ export function reportReply(parts: ReportReplyParts, brief: BriefRequest | undef
   const inState = (state: string): readonly NodeId[] =>
     members.filter((_, at) => states[at] === state).map(({ nodeId }) => nodeId);
   const notUp = [...inState('suspect'), ...inState('down')];
-  // Positions mean nothing to a node with other members, so it gets every peer that is not up.
+  // The packed liveness lists members by position. A requester with another member list cannot
+  // decode it, so it gets every peer that is not up by id.
   const isSameList = membersHash(members) === brief.membersHash;
   const listed = isSameList ? notUp.slice(0, VIEW_LIMITS.briefPeersNotUp) : notUp;
   const report = parts.report([...new Set([...brief.about, ...listed])]);
@@ -44,12 +45,12 @@ export function reportReply(parts: ReportReplyParts, brief: BriefRequest | undef
     report: withFewHints(report, brief.about),
     liveness: isSameList ? packLiveness(states) : undefined,
     brokenLinks: linksOf(parts, members).map((links) =>
-      isSameList ? packed(links, members) : links,
+      isSameList ? packLinks(links, members) : links,
     ),
   };
 }
 
-/** Groups the peers that run but cannot be dialled by the cause. */
+/** Returns the peers that are running but cannot be dialled, grouped by the cause. */
 export function linksOf(
   { liveness }: ReportReplyParts,
   members: readonly Member[],
@@ -67,7 +68,7 @@ export function linksOf(
   return [...byCause.values()];
 }
 
-function packed(links: ReportedLinks, members: readonly Member[]): ReportedLinks {
+function packLinks(links: ReportedLinks, members: readonly Member[]): ReportedLinks {
   const failing = new Set(links.nodeIds);
   const states = members.map(({ nodeId }) => (failing.has(nodeId) ? 'down' : 'up'));
   return { ...links, nodeIds: [], members: packLiveness(states) };

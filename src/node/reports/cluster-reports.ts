@@ -94,7 +94,7 @@ export class ClusterReports {
     } = isLarge ? query : {};
     const brief = isLarge && !complete ? { membersHash: membersHash(members), about } : undefined;
     const key = `${brief?.about.join() ?? 'complete'} ${String(skipsDown)} ${ids.join()}`;
-    const state = isLarge ? this.#state(members) : '';
+    const state = isLarge ? this.#stateKeyOf(members) : '';
     const watchMs = isWatch ? (1000 * ids.length) / VIEW_LIMITS.watchReportsPerSecond : 0;
     for (;;) {
       const round = this.#rounds.get(key);
@@ -112,7 +112,7 @@ export class ClusterReports {
     return await results;
   }
 
-  #state(members: readonly Member[]): string {
+  #stateKeyOf(members: readonly Member[]): string {
     const { metadata, liveness } = this.#options;
     const states = members.map(({ nodeId }) =>
       liveness.stateOf(nodeId) === 'down' ? 'down' : 'up',

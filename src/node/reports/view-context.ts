@@ -93,15 +93,17 @@ export function isServing(context: ViewContext, nodeId: NodeId): boolean {
   if (context.stateOf(nodeId) === 'down' || disks?.hasFailed(nodeId) === true) return false;
   const report = context.results.get(nodeId)?.report;
   const failure = context.linkFailure(nodeId);
-  // A report shows that a node has just returned, and that its link is about to reconnect.
+  // A link failure that is not lasting counts only if the node's report is missing too. A node that
+  // has reported has just returned, and its link is about to reconnect.
   const isSilent = report === undefined && disks === undefined;
   if (failure !== undefined && (failure.isLasting || isSilent)) return false;
   return report?.ready !== false && !lacksRanges(report?.recovery);
 }
 
 /**
- * A report does not say which ranges a node has yet to recover, so it counts for none until it has
- * them all. A dropped frame usually affects too few keys for that.
+ * Whether a recovering node must not count as a replica. Its report does not say which ranges it
+ * lacks, so it counts for none until it has them all. A dropped frame usually affects few keys, so
+ * such a node counts again once its first range is back.
  */
 function lacksRanges(recovery: RecoveryReport | undefined): boolean {
   if (recovery === undefined || recovery.back === recovery.ranges) return false;

@@ -36,11 +36,11 @@ export class PeerSecurity {
     this.#parts = parts;
     this.#rules = peerRules(parts.metadata, () => this.#stage());
     this.#isMember = parts.isMember;
-    this.transport = tls === undefined ? transport : this.#switching(tls);
+    this.transport = tls === undefined ? transport : this.#createTransport(tls);
   }
 
   /** Call when the node has entered its cluster, and after each later entry of the log. */
-  applied(): void {
+  followMetadata(): void {
     this.#isMember = true;
     const names = new Set(this.#seen.size === 0 ? [] : this.#memberNames());
     for (const name of this.#seen.keys()) if (!names.has(name)) this.#seen.delete(name);
@@ -57,7 +57,10 @@ export class PeerSecurity {
     return { stage: this.#stage(), certificateFault: this.#fault(), revokedPeers, ...tls.report() };
   }
 
-  /** The fault of this node's certificate, if its peers or all its clients depend on that. */
+  /**
+   * Returns the fault of this node's certificate if it keeps the node from serving: when TLS is
+   * required, or when it is optional and the node has peers.
+   */
   blockingFault(): CertificateFault | undefined {
     const [stage, fault] = [this.#stage(), this.#fault()];
     if (fault === undefined || stage === 'off') return undefined;
@@ -69,7 +72,10 @@ export class PeerSecurity {
     return own && (this.#isRevoked(own) ? 'revoked' : own.fault);
   }
 
-  /** A removal also revokes, but is reported as a removal. */
+  /**
+   * Whether a current member's certificate is revoked. Removing a node revokes its certificate too,
+   * but that is reported as a removal.
+   */
   #isRevoked(certificate: NodeCertificate): boolean {
     return !this.#rules.allows(certificate) && this.#memberNames().includes(certificate.name);
   }
@@ -90,7 +96,7 @@ export class PeerSecurity {
     for (const link of this.#links) link.follow();
   }
 
-  #switching(tls: NodeTls): Transport {
+  #createTransport(tls: NodeTls): Transport {
     const { clock, transport } = this.#parts.env;
     return {
       start: (handler, hello) => {

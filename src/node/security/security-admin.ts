@@ -40,7 +40,10 @@ interface Problem {
   readonly detail: string;
 }
 
-/** Longer than a dial, so that a failed dial gives its own reason. */
+/**
+ * The timeout of a test dial's probe. It exceeds that of the dial, so a failed dial gives its
+ * reason.
+ */
 const PROBE_MS = LIMITS.dialMs + 500;
 const CHECK_MS = 2 * PROBE_MS;
 /** How long plain links get to drain after the change to `optional`, and how often to poll. */
@@ -180,16 +183,19 @@ export class SecurityAdmin {
       );
     // The first round dials nobody. It makes every node load files that were only just installed.
     for (const targets of [[], up.map(({ nodeId }) => nodeId)])
-      refuseIfAny(stage, await this.#problems(up, targets, ({ failures }) => failures));
+      refuseIfAny(stage, await this.#collectProblems(up, targets, ({ failures }) => failures));
     if (up.length > VIEW_LIMITS.completeMembers)
-      refuseIfAny(stage, await this.#untrusted(state, up));
+      refuseIfAny(stage, await this.#findMissingTrust(state, up));
     if (stage === 'required')
-      refuseIfAny(stage, await this.#plainLinks(up, down, Math.min(DRAIN_MS, remainingMs / 2)));
+      refuseIfAny(
+        stage,
+        await this.#awaitPlainLinks(up, down, Math.min(DRAIN_MS, remainingMs / 2)),
+      );
     return down;
   }
 
   /** Waits for plain peer connections to close, and returns those that remain. */
-  async #plainLinks(
+  async #awaitPlainLinks(
     up: readonly Member[],
     down: readonly string[],
     withinMs: number,
@@ -197,7 +203,7 @@ export class SecurityAdmin {
     const { clock, stopping } = this.#parts;
     const endMs = clock.monotonicMs() + withinMs;
     for (;;) {
-      const problems = await this.#problems(up, [], ({ failures, plainPeers }) => [
+      const problems = await this.#collectProblems(up, [], ({ failures, plainPeers }) => [
         ...failures,
         ...plainPeers
           .filter((name) => !down.includes(name))
@@ -208,12 +214,12 @@ export class SecurityAdmin {
     }
   }
 
-  async #problems(
+  async #collectProblems(
     members: readonly Member[],
     targets: readonly NodeId[],
     pick: (check: TlsCheck) => readonly string[],
   ): Promise<Problem[]> {
-    const found = await this.#each(members, async ({ nodeId, name }, at) =>
+    const found = await this.#callEach(members, async ({ nodeId, name }, at) =>
       pick(await this.#requestCheck(nodeId, dialTargets(targets, at))).map((detail) => ({
         node: name,
         detail,
@@ -223,11 +229,11 @@ export class SecurityAdmin {
   }
 
   /** Compares the authorities in the nodes' reports. */
-  async #untrusted(state: ClusterMetadata, up: readonly Member[]): Promise<Problem[]> {
+  async #findMissingTrust(state: ClusterMetadata, up: readonly Member[]): Promise<Problem[]> {
     const { ownId, peers, tls } = this.#parts;
     const brief = { membersHash: membersHash(state.members), about: [] };
     const silent: Problem[] = [];
-    const found = await this.#each(up, async ({ nodeId, name: node }): Promise<NodeTrust[]> => {
+    const found = await this.#callEach(up, async ({ nodeId, name: node }): Promise<NodeTrust[]> => {
       try {
         const reply =
           nodeId === ownId
@@ -247,7 +253,7 @@ export class SecurityAdmin {
     return [...silent, ...missingTrust(found.flat())];
   }
 
-  #each<R>(
+  #callEach<R>(
     members: readonly Member[],
     call: (member: Member, at: number) => Promise<R>,
   ): Promise<R[]> {

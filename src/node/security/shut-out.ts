@@ -9,7 +9,10 @@ import type { LivenessService } from '../services.js';
 
 export interface ShutOutParts {
   readonly tls: Pick<NodeTls, 'generation'> | undefined;
-  /** What the node knows without its peers. They prove nothing if their certificates fail too. */
+  /**
+   * The fault that the node finds in its own certificate. It takes precedence, because link
+   * failures prove nothing if the peers' certificates have failed too.
+   */
   readonly fault: () => CertificateFault | undefined;
   readonly liveness: Pick<LivenessService, 'stateOf' | 'linkFailure'>;
 }
@@ -19,7 +22,10 @@ const ENDS = { from: 'this node', to: 'its peers' };
 /** Detects that the peers refuse this node because of its own certificate. */
 export class ShutOut {
   readonly #parts: ShutOutParts;
-  /** A revocation holds for these files even while the peers that reported it are away. */
+  /**
+   * A revocation that a peer reported, and the generation of the certificate files that it
+   * concerns. It holds even while that peer is away, until the files change or a link works.
+   */
   #revoked: { readonly generation: number; readonly reason: string } | undefined;
 
   constructor(parts: ShutOutParts) {
@@ -33,7 +39,7 @@ export class ShutOut {
 
   /**
    * Returns why the node is shut out, if it is. One peer proves a revocation, because it has
-   * applied the entry. For any other cause, no link may work.
+   * applied the entry. Any other cause counts only while no link works.
    */
   reason(peers: readonly NodeId[]): string | undefined {
     const { tls, liveness } = this.#parts;

@@ -27,7 +27,7 @@ export interface SwitchingParts {
 }
 
 /** A link and the generation of the certificate that it presents. */
-interface Dialled {
+interface DialledLink {
   readonly link: ReplaceableLink;
   readonly generation: number;
 }
@@ -45,8 +45,8 @@ export class SwitchingLink implements PeerLink {
   readonly address: PeerAddress;
   readonly #parts: SwitchingParts;
   readonly #draining = new Set<ReplaceableLink>();
-  #current: Dialled;
-  #next: Dialled | undefined;
+  #current: DialledLink;
+  #next: DialledLink | undefined;
   #timer: Timer | undefined;
   /** The peer requires TLS, so one of the two nodes has missed a change of stage. */
   #wasRefused = false;
@@ -106,7 +106,7 @@ export class SwitchingLink implements PeerLink {
   follow(): void {
     if (this.#closed) return;
     if (this.#parts.stage() !== 'off') this.#wasRefused = false;
-    const wanted = this.#wanted();
+    const wanted = this.#wantedGeneration();
     if (this.#next?.generation !== wanted || !this.#next.link.isTrusted()) {
       this.#next?.link.close();
       this.#next = undefined;
@@ -125,13 +125,13 @@ export class SwitchingLink implements PeerLink {
     this.#parts.closed(this);
   }
 
-  #wanted(): number {
+  #wantedGeneration(): number {
     const { stage, tls } = this.#parts;
     return stage() === 'off' && !this.#wasRefused ? PLAIN : tls.generation();
   }
 
-  #dial(): Dialled {
-    const generation = this.#wanted();
+  #dial(): DialledLink {
+    const generation = this.#wantedGeneration();
     const link = this.#parts.tls.link(this.address, {
       tls: generation !== PLAIN,
       onTlsRequired: () => {
@@ -164,8 +164,8 @@ export class SwitchingLink implements PeerLink {
   #takesOver(next: ReplaceableLink): boolean {
     const { link, generation } = this.#current;
     if (next.state() === 'ready' || link.state() === 'broken' || !link.isTrusted()) return true;
-    // A working TLS link outlives a new certificate that the peer rejects. A plain link does not
-    // outlive a failed handshake, or blocking TLS would keep the traffic readable.
+    // Keep a working TLS link if the peer rejects the new certificate. Give up a plain link even if
+    // the handshake fails, or an attacker could keep the traffic readable by blocking TLS.
     return generation === PLAIN && (this.#wasRefused || next.state() === 'broken');
   }
 }

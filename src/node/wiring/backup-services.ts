@@ -50,7 +50,10 @@ export function requireBackups(backups: BackupService | undefined): BackupServic
   return backups;
 }
 
-/** A wrong clock would misdate a backup, and start extra runs that expire good backups. */
+/**
+ * Returns an error if this node's clock is too far off to drive a backup. It would misdate the
+ * backup, and start extra runs that expire good ones.
+ */
 function clockSkewError({ name, liveness, metadata }: NodeContext): KvError | undefined {
   const maxMs = metadata.current()?.metadata.settings.clockSkewMaxMs ?? Infinity;
   if (Math.abs(liveness.clockOffsetMs() ?? 0) < maxMs) return undefined;

@@ -74,8 +74,9 @@ async function createCluster({
 }
 
 /**
- * Joins the cluster. It waits without a limit while older releases run a plan, because they stage
- * no join meanwhile, while a silent member has its name, and while the voters have no majority.
+ * Joins the cluster. It retries without a time limit in three cases: older releases are running a
+ * plan and stage no join meanwhile, a silent member has this node's name, or the voters have no
+ * majority.
  */
 async function joinWhenAdmitted(parts: EnterParts): Promise<string> {
   const { clock, log } = parts.env;
@@ -89,7 +90,8 @@ async function joinWhenAdmitted(parts: EnterParts): Promise<string> {
   let logged = '';
   let remindAtMs = -Infinity;
   for (;;) {
-    // Each call ends with the last seed's error, which is often a mere timeout.
+    // Note whether any seed lacked a voter majority. A round throws only the last seed's error,
+    // which is often a mere timeout.
     const round = { lacksVoters: false };
     const onRetry = ({ code, message }: KvError): void => {
       if (code !== 'KV_NO_VOTER_MAJORITY') return;

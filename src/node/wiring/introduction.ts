@@ -32,9 +32,10 @@ interface IntroductionParts extends NodeContext {
 }
 
 /**
- * Lets peers judge a start before it has any effect. Its first hellos are tentative: peers check
- * them but record nothing, and the node does not gossip. A copy that one peer refuses therefore
- * cannot turn the others against the original.
+ * Lets peers check a restarted node before it has any effect on the cluster. The node's first
+ * hellos are tentative: peers check them but do not record the boot, and the node does not gossip.
+ * Otherwise a copy that one peer refuses could make the others record its boot, and then refuse the
+ * original.
  */
 export class Introduction {
   readonly #parts: IntroductionParts;
@@ -50,8 +51,9 @@ export class Introduction {
   }
 
   /**
-   * Greets a few members, and this node's previous address, where the original may still run. Learns
-   * the log from the seeds that it does not know. A link reports a refusal to the node by itself.
+   * Greets a few members, and this node's previous address, where the original may still run. It
+   * also pulls the log from seeds that this node does not know. A refusal arrives through
+   * `onRefused`, which fails the node's readiness.
    * @throws KvError if one of them refuses this node, or has different metadata
    */
   async run(seeds: readonly PeerAddress[]): Promise<void> {
@@ -62,7 +64,7 @@ export class Introduction {
     const self = present.filter(({ nodeId }) => nodeId === directory.nodeId);
     const rank = ({ nodeId }: Member): number => (voters.includes(nodeId) ? 0 : 1);
     const others = present.filter((one) => one !== self[0]).sort((a, b) => rank(a) - rank(b));
-    // A copy of a whole cluster of one node disturbs nobody.
+    // A node without peers greets nobody: its copy is a separate cluster, and cannot disturb it.
     const greeted = (others.length > 0 ? [...self, ...acrossHosts(others, self[0])] : [])
       .slice(0, LIMITS.metadataPullPeers + 1)
       .map(({ nodeId, addresses: { host, peerPort: port } }) => ({
@@ -82,8 +84,9 @@ export class Introduction {
   }
 
   /**
-   * Checks a control request while either side is tentative. A fresh copy of a running node looks
-   * like its next boot, so only a reply from the original gives it away.
+   * Checks a control request while either side is tentative. Only probes are allowed then. A fresh
+   * copy of a running node looks like that node's next boot, so this node probes the sender's known
+   * address. A reply with the same id and another nonce shows that the original still runs.
    * @throws KvError KV_CLONE, KV_NOT_READY
    */
   async check(from: Hello, { kind }: ControlRequest): Promise<void> {
@@ -111,14 +114,19 @@ export class Introduction {
     const { end, endRefused } = this.#parts.owner;
     if (!refusesIdentity(error.code)) return;
     if (this.#isTentative || error.code !== 'KV_CLONE') endRefused(error);
-    // A process with the same identity may turn away only one that is still starting.
+    // A twin with this node's id may stop it only while it is starting. Otherwise a copy could stop
+    // the running original.
     else if (by?.nodeId === directory.nodeId) return;
-    // Release 0.3.0 refuses the original along with its copy, and admits its next boot.
+    // Release 0.3.0 refuses the original along with its copy, and admits its next boot. Its refusal
+    // is therefore not recorded on disk.
     else if (by?.lineage === undefined) end(error);
     else endRefused(error);
   }
 
-  /** Old images that ran without a witness may have decided an epoch for a second time. */
+  /**
+   * Refuses to start an abstaining node that has met a fork of its log. Old images that ran without
+   * meeting a newer member may have decided an epoch for a second time.
+   */
   #refuseFork(): KvError | undefined {
     const { directory } = this.#parts;
     const fork = this.#parts.others.all().find((one) => one.clusterId === directory.clusterId);

@@ -14,7 +14,10 @@ import type { SerialReplica } from '../serial/serial-replica.js';
 import type { ReportParts } from '../views/node-report.js';
 import type { Introduction } from './introduction.js';
 
-/** The services that something built before them calls, each with its earlier callers. */
+/**
+ * The services that are called by others built before them. The comment on each names those earlier
+ * callers, and why the service cannot be built first.
+ */
 interface LateServices {
   readonly cluster: {
     /** The store, the clocks and the transport read its metadata. Gossip tells it of new epochs. */

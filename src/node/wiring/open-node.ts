@@ -64,7 +64,7 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
   const reserveBytes = options.diskReserveBytes ?? STORE_LIMITS.diskReserveBytes;
   const tasks = new TaskGroup(env.clock);
   const reserve = new DiskReserve({ env, events, tasks, reserveBytes });
-  // A stall must still be reported while the node waits for its tasks to end.
+  // The stall watch has its own group, so that it still runs while the node waits for its tasks.
   const stallTasks = new TaskGroup(env.clock);
   new StallWatch(env, readiness, stallTasks).start();
   try {
@@ -124,8 +124,9 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
 }
 
 /**
- * A copy cannot tell what its original has acknowledged since, and the peers that saw it may be
- * down. It therefore compares its data and metadata with theirs before it counts towards a quorum.
+ * Detects that the data directory is a copy. A copy cannot tell what its original has acknowledged
+ * since, and the peers that saw it may be down. It therefore compares its data and metadata with
+ * theirs before it counts towards a quorum.
  */
 async function checkCopy(
   options: NodeOptions,

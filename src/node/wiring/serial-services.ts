@@ -153,7 +153,10 @@ function wirePaxosState(
   return { state, lanes, gate, filter, acceptor, isOwned };
 }
 
-/** Gossip reports a sequence only every second, which would hide a rollback of the last votes. */
+/**
+ * Records the store sequence that a peer sends when it accepts a serial proposal. Gossip carries it
+ * only every second, so a rollback that loses just the latest votes would go unnoticed.
+ */
 function sequenceRecorder(
   { ownId, peers }: NodeContext,
   peerMemory: PeerMemory,

@@ -6,7 +6,7 @@ import { KvError } from '../../../src/core/errors.js';
 import type { AdminCall } from '../../../src/core/messages.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import { AdminService } from '../../../src/generated/kv/v1/admin.js';
-import type { Forwarded } from '../../../src/node/reports/admin-forwarder.js';
+import type { ForwardResult } from '../../../src/node/reports/admin-forwarder.js';
 import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
 import { assert } from '../../../src/stdx/assert.js';
 import {
@@ -47,7 +47,7 @@ describe('forwarded admin calls', () => {
     far: ClientPort,
   ): Promise<ClientPort & { readonly passed: AdminCall[] }> {
     const passed: AdminCall[] = [];
-    const forward = async (_: string, call: AdminCall, ms: number): Promise<Forwarded> => {
+    const forward = async (_: string, call: AdminCall, ms: number): Promise<ForwardResult> => {
       passed.push(call);
       try {
         return { kind: 'response', response: await far.server.handleAdmin(call, ms) };

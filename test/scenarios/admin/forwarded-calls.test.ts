@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { AdminCall } from '../../../src/core/messages.js';
-import type { Forwarded } from '../../../src/node/reports/admin-forwarder.js';
+import type { ForwardResult } from '../../../src/node/reports/admin-forwarder.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { olderNodes, VERSION_1 } from '../../support/cluster/older-node.js';
@@ -21,7 +21,7 @@ async function join(name: string): Promise<void> {
   await cluster.join(name);
 }
 
-function forward(to: string): Promise<Forwarded> {
+function forward(to: string): Promise<ForwardResult> {
   return cluster.at('n1').node.forwarder.forward(to, CALL, 5_000);
 }
 

@@ -36,7 +36,10 @@ export async function copySegment(copy: Copy, transfer: Transfer): Promise<void>
   await rename(temporary, copy.target);
 }
 
-/** Returns the whole chunks that an interrupted copy left in a file with no other name. */
+/**
+ * Returns how many bytes of an interrupted copy can be kept, in whole chunks. A file with other
+ * hard links counts as empty, because writing to it would change them too.
+ */
 async function resumableBytes({ target, bytes }: Copy): Promise<number> {
   const found = await unlessMissing(lstat(target));
   if (found?.isFile() !== true || found.nlink > 1 || found.size > bytes) return 0;
@@ -53,7 +56,7 @@ async function copyFrom(
     position === 0 ? 'wx' : constants.O_WRONLY | constants.O_NOFOLLOW | constants.O_APPEND;
   const file = await open(target, flags, PRIVATE_FILE);
   let original: number;
-  let reading: Reading;
+  let reading: ReadOptions;
   try {
     const isDataDisk = (await file.stat()).dev === (await stat(source)).dev;
     reading = { bytes, transfer, isDataDisk, newFrom: bytes };
@@ -63,7 +66,8 @@ async function copyFrom(
     original = await checksumOf(source, { ...reading, newFrom: position }, async (chunk, end) => {
       await file.writeFile(chunk);
       transfer.count('copiedBytes', chunk.length);
-      // A client's sync waits for all that another sync on its file system is writing.
+      // On the data disk, sync after each chunk while clients are served. A client's sync waits for
+      // all the data that another sync on the same file system is writing.
       const isShared = isDataDisk && transfer.pacer?.isYielding === true;
       if (!isShared && end - synced < SYNC_BYTES) return;
       await file.datasync();
@@ -76,7 +80,7 @@ async function copyFrom(
   return (await checksumOf(target, reading)) === original;
 }
 
-interface Reading {
+interface ReadOptions {
   readonly bytes: number;
   /** The position from which chunks are written, and count towards the rate. */
   readonly newFrom: number;
@@ -85,12 +89,12 @@ interface Reading {
 }
 
 /**
- * Checksums a file as its disk has it. The polynomial differs from that of the frames, whose own
- * checksums would cancel out.
+ * Checksums a file as its disk has it. It uses CRC-32, whereas the frames in the file use CRC-32C.
+ * With the same polynomial, each frame and its checksum would cancel out.
  */
 async function checksumOf(
   path: string,
-  { bytes, newFrom, transfer, isDataDisk }: Reading,
+  { bytes, newFrom, transfer, isDataDisk }: ReadOptions,
   write?: (chunk: Uint8Array, end: number) => Promise<void>,
 ): Promise<number> {
   let [at, checksum] = [0, 0];

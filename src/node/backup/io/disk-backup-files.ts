@@ -74,7 +74,10 @@ interface DiskParts extends BackupAccess, Pick<NodeEnv, 'clock' | 'random'> {
 /** Backup directories and buckets. */
 export class DiskBackupFiles implements BackupFiles {
   readonly #parts: DiskParts;
-  /** Each backup has its own places, so it reads the key file again. */
+  /**
+   * The opened target of each place. Every backup has new place objects, so each one reads the key
+   * file again.
+   */
   readonly #targets = new WeakMap<BackupPlace, BackupTarget>();
 
   constructor(parts: DiskParts) {
@@ -94,10 +97,11 @@ export class DiskBackupFiles implements BackupFiles {
   }
 
   async prepare(place: BackupPlace): Promise<void> {
-    await this.#writing(place, async (folder, target) => {
+    await this.#withFolder(place, async (folder, target) => {
       if (folder.isDirectory) await this.#prepareDirectory(place.dir, folder.path);
       else {
-        // Missing rights must not show only after hours of copying.
+        // Write and remove an empty object, so that missing rights fail the backup before it
+        // copies.
         await writeBytes(folder, draftPath(folder.name), new Uint8Array(0));
         await folder.store.remove([draftPath(folder.name)]);
       }
@@ -106,7 +110,7 @@ export class DiskBackupFiles implements BackupFiles {
   }
 
   async store(place: BackupPlace, manifest: Manifest, transfer: Transfer): Promise<void> {
-    await this.#writing(place, async (folder, target) => {
+    await this.#withFolder(place, async (folder, target) => {
       await writeManifest(folder, manifest, 'pending');
       for (const own of await target.folders([place]))
         if (own.locked === undefined)
@@ -115,7 +119,7 @@ export class DiskBackupFiles implements BackupFiles {
   }
 
   async load(place: BackupPlace, id: string): Promise<Manifest> {
-    const folder = await this.#writing(place, async (own) => own);
+    const folder = await this.#withFolder(place, async (own) => own);
     for (const stage of ['pending', 'manifest'] as const) {
       const summary = await readSummary({ folder, id, stage });
       const segments = await readSegmentList({ folder, id, stage });
@@ -132,7 +136,7 @@ export class DiskBackupFiles implements BackupFiles {
     segments: readonly BackupSegment[],
     transfer: Transfer,
   ): Promise<readonly BackupSegment[]> {
-    return this.#writing(place, async (folder) => {
+    return this.#withFolder(place, async (folder) => {
       const present = await listPool(folder);
       const missing: BackupSegment[] = [];
       const mayLink =
@@ -165,7 +169,7 @@ export class DiskBackupFiles implements BackupFiles {
     await stat(source).catch((error: unknown) => {
       throw fileFailure(`read ${source}`, error);
     });
-    await this.#writing(place, async (folder) => {
+    await this.#withFolder(place, async (folder) => {
       const isOnDataDisk = await this.#isOnDataDisk(folder);
       if (isOnDataDisk) await this.#checkReserve(folder.path, bytes);
       const weight = isOnDataDisk ? PACE.backup.dataDiskWeight : 1;
@@ -178,7 +182,7 @@ export class DiskBackupFiles implements BackupFiles {
 
   async commit(place: BackupPlace, manifest: Manifest): Promise<void> {
     const { id, parts } = manifest.summary;
-    await this.#writing(place, async (folder) => {
+    await this.#withFolder(place, async (folder) => {
       await checkNotDeleted(folder, manifest);
       const gone = deletedConcurrently(manifestPath(folder.path, id, 'pending'));
       const own = (await readManifests(folder)).filter((file) => file.id === id);
@@ -197,7 +201,7 @@ export class DiskBackupFiles implements BackupFiles {
     id: string,
     { mayLink }: Pick<Transfer, 'mayLink'>,
   ): Promise<void> {
-    await this.#writing(place, async (folder) => {
+    await this.#withFolder(place, async (folder) => {
       await moveManifest({ folder, id, stage: 'manifest' }, 'pending');
       if (!(await this.#isWorthKeeping(folder, id, mayLink && hasPlainFiles(folder))))
         await deleteParts(folder, [id]);
@@ -207,12 +211,12 @@ export class DiskBackupFiles implements BackupFiles {
 
   prune(place: BackupPlace, retention: Retention, scope: RetentionScope): Promise<Pruned> {
     const nowMs = this.#parts.clock.wallMs();
-    return this.#writing(place, (_, target) =>
+    return this.#withFolder(place, (_, target) =>
       pruneBackups({ place, target, nowMs }, retention, scope),
     );
   }
 
-  async #writing<T>(
+  async #withFolder<T>(
     place: BackupPlace,
     write: (folder: BackupFolder, target: BackupTarget) => Promise<T>,
   ): Promise<T> {
@@ -227,7 +231,10 @@ export class DiskBackupFiles implements BackupFiles {
     }
   }
 
-  /** The caller's endpoint is only compared: requests go to the node's own. */
+  /**
+   * Opens a target through this node's own S3 endpoint. The caller's endpoint must match it, so a
+   * command cannot send the node's requests elsewhere.
+   */
   async #open({ dir, s3Endpoint }: Pick<BackupPlace, 'dir' | 's3Endpoint'>): Promise<BackupTarget> {
     const own = this.#parts.s3Endpoint;
     if ((s3Endpoint ?? own) === own) return await openTarget(dir, this.#parts);
@@ -237,7 +244,10 @@ export class DiskBackupFiles implements BackupFiles {
     );
   }
 
-  /** A setting that some or all nodes have lost must not end the encryption. */
+  /**
+   * Refuses an unencrypted backup if this node has a key file, or if the target holds encrypted
+   * backups. Otherwise a lost `--backup-key-file` setting would end the encryption unnoticed.
+   */
   async #refusePlain(place: BackupPlace, target: BackupTarget): Promise<void> {
     const refusal = (why: string): KvError =>
       new KvError('KV_CONFIG_INVALID', `${why}: start every node with --backup-key-file`);
@@ -284,6 +294,7 @@ export class DiskBackupFiles implements BackupFiles {
         if (size === pool.size) break;
         pool = { size, seenMs: clock.monotonicMs() };
       }
+      // Counting nothing still shows the driver that this node has not hung.
       transfer.count('reusedBytes', 0);
       await pause(clock, DELETION_POLL_MS, transfer.signal);
       transfer.signal.throwIfAborted();
@@ -305,7 +316,10 @@ export class DiskBackupFiles implements BackupFiles {
     return (await stat(path)).dev === (await stat(join(this.#parts.dataDir, LOG_FOLDER))).dev;
   }
 
-  /** Links are quick to make again, and neither they nor copies may keep the data disk full. */
+  /**
+   * Whether an aborted part keeps its segments for the next backup. On the data disk, links are not
+   * kept because they are quick to make again, and copies are kept only while the disk has room.
+   */
   async #isWorthKeeping(folder: BackupFolder, id: string, mayLink: boolean): Promise<boolean> {
     if (await this.#isOnDataDisk(folder)) {
       const spareBytes = (await volumeOf(folder.path)).freeBytes - this.#parts.diskReserveBytes;
@@ -326,7 +340,10 @@ export class DiskBackupFiles implements BackupFiles {
   }
 }
 
-/** A deletion keeps its mark until the segments are gone, so one of the two checks finds it. */
+/**
+ * Fails if a deletion has touched this backup. A deletion keeps its `deleting` manifest until the
+ * segments are gone, so either that manifest or a missing segment reveals it.
+ */
 async function checkNotDeleted(
   folder: BackupFolder,
   { summary, segments }: Manifest,

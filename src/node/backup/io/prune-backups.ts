@@ -57,9 +57,9 @@ export async function pruneBackups(
 }
 
 /**
- * Returns the holds that count, and brings their files up to date. The node's own cluster knows
- * better than a file whether a restore into it is unfinished: such a hold has no time limit, and it
- * ends when the restore is abandoned or its namespaces are dropped.
+ * Returns the holds that count, and brings their files up to date. A hold normally ends at its
+ * `untilMs`. For a restore into this node's own cluster, the metadata decides instead: the hold has
+ * no time limit, and it ends when the restore is abandoned or its namespaces are dropped.
  */
 async function currentHolds(
   { target: { root }, nowMs }: Site,
@@ -88,13 +88,16 @@ async function currentHolds(
   return holds;
 }
 
-/** Notes and holds only explain what retention does, and a full disk needs the deletion most. */
+/**
+ * Ignores a full disk or missing rights when a note or a hold is written. Retention does not depend
+ * on these writes, and a full disk is when the deletion is needed most.
+ */
 function unlessUnwritable(error: unknown): void {
   if (!['ENOSPC', 'EDQUOT', 'EACCES', 'EPERM'].includes(errorCode(asError(error).cause)))
     throw error;
 }
 
-type Scheduled = ManifestHead & { readonly isFinished: boolean };
+type ScheduledBackup = ManifestHead & { readonly isFinished: boolean };
 
 interface Rule {
   readonly keptFromMs: number;
@@ -104,7 +107,7 @@ interface Rule {
 }
 
 function ruleOf(
-  scheduled: readonly Scheduled[],
+  scheduled: readonly ScheduledBackup[],
   { keep, kept, holds = [] }: Retention & { readonly holds?: readonly RestoreHold[] },
   scope: RetentionScope,
 ): Rule {
@@ -120,7 +123,10 @@ function ruleOf(
   return { keptFromMs, isExpired, expired: own.filter(isExpired).map(({ id }) => id) };
 }
 
-/** On a shared mount several nodes may do this at once, so the folder may vanish at any step. */
+/**
+ * Deletes expired backups from the folder of an earlier key or a departed node. On a shared mount
+ * several nodes may do this at once, so the folder may vanish at any step.
+ */
 async function pruneLeft(
   folder: BackupFolder,
   isExpired: Rule['isExpired'],
@@ -150,7 +156,7 @@ async function removeIfEmpty(path: string): Promise<void> {
 async function scheduledIn(
   folders: readonly BackupFolder[],
   checksAll = false,
-): Promise<readonly Scheduled[]> {
+): Promise<readonly ScheduledBackup[]> {
   const files = await Promise.all(folders.map((folder) => readManifests(folder, checksAll)));
   return files
     .flat()

@@ -16,8 +16,8 @@ interface Upload {
 }
 
 /**
- * Streams a segment into a bucket, which checks what it gets, or into an encrypted file. That is read
- * back, which authenticates every byte.
+ * Streams a segment into a bucket or into an encrypted file. A bucket checks what it receives. A
+ * file is read back, which authenticates every byte.
  */
 export async function uploadSegment(
   { source, folder, segment, weight }: Upload,

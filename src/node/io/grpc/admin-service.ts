@@ -17,7 +17,7 @@ import { prepareResponse, withPreparedResponses } from '../../../server/grpc/lar
 import { HANDLER_SHARE, unary } from '../../../server/grpc/unary-handler.js';
 import { Watches } from '../../../server/grpc/watch-serving.js';
 import { unreachable } from '../../../stdx/unreachable.js';
-import type { Forwarded } from '../../reports/admin-forwarder.js';
+import type { ForwardResult } from '../../reports/admin-forwarder.js';
 import type { ClientServiceEnv } from './client-facade.js';
 
 /** Serves kv.v1.Admin on the listener. */
@@ -87,7 +87,7 @@ async function serve(
   return await prepareResponse(method.definition, await method.serve(request, context));
 }
 
-function bodyOf(forwarded: Forwarded): ForwardResponse['body'] {
+function bodyOf(forwarded: ForwardResult): ForwardResponse['body'] {
   switch (forwarded.kind) {
     case 'response':
       return { $case: 'response', value: forwarded.response };

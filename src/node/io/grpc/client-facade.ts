@@ -3,7 +3,7 @@ import type { AdminCall } from '../../../core/messages.js';
 import type { DataFacade } from '../../../server/grpc/data-facade.js';
 import type { DataServiceEnv } from '../../../server/grpc/data-service-env.js';
 import type { UserAdmin } from '../../changes/user-admin.js';
-import type { Forwarded } from '../../reports/admin-forwarder.js';
+import type { ForwardResult } from '../../reports/admin-forwarder.js';
 import type { SecurityAdmin } from '../../security/security-admin.js';
 
 /** The node's interface to its client port: the coordinator and the admin API. */
@@ -17,7 +17,7 @@ export interface ClientFacade extends DataFacade {
   /** Checks that every member accepts routers' certificates. @throws KvError KV_PLAN_REFUSED */
   readonly checkRouterSupport?: () => Promise<void>;
   /** Forwards a call to the node with this name or id. @throws KvError if the call was not sent */
-  readonly forward: (node: string, call: AdminCall, remainingMs: number) => Promise<Forwarded>;
+  readonly forward: (node: string, call: AdminCall, remainingMs: number) => Promise<ForwardResult>;
 }
 
 /** Dependencies of the services on a node's client port. */

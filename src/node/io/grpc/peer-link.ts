@@ -91,11 +91,11 @@ export class GrpcPeerLink implements ReplaceableLink {
     this.address = address;
     this.#env = env;
     this.#closed = closed;
-    this.#controlConnection = this.#connection(LIMITS.peerReceiveBytes);
-    this.#repairConnection = this.#connection(LIMITS.peerReceiveBytes);
-    this.#adminConnection = this.#connection(LIMITS.adminReceiveBytes);
-    this.#data = this.#stream(this.#connection(), DATA, address);
-    this.#control = this.#stream(this.#controlConnection, CONTROL);
+    this.#controlConnection = this.#createConnection(LIMITS.peerReceiveBytes);
+    this.#repairConnection = this.#createConnection(LIMITS.peerReceiveBytes);
+    this.#adminConnection = this.#createConnection(LIMITS.adminReceiveBytes);
+    this.#data = this.#createStream(this.#createConnection(), DATA, address);
+    this.#control = this.#createStream(this.#controlConnection, CONTROL);
   }
 
   connect(): void {
@@ -172,32 +172,32 @@ export class GrpcPeerLink implements ReplaceableLink {
   }
 
   async meta(request: MetaRequest, remainingMs: number): Promise<MetaReply> {
-    const message = { ...this.#about(remainingMs), body: metaRequestBody(request) };
+    const message = { ...this.#commonFields(remainingMs), body: metaRequestBody(request) };
     const isAdmin = request.kind === 'admin';
     // A mutation must not even reach another node.
     const refusal = isAdmin ? refuseOtherNode(this.address, this.remote()) : undefined;
     if (refusal !== undefined) throw refusal;
     const connection = isAdmin ? this.#adminConnection : this.#controlConnection;
     if (!isAdmin) this.#control.verify();
-    const response = await this.#counted(
+    const response = await this.#trackCall(
       connection,
       isAdmin && request.call.order
         ? connection.mutate(PeerService.meta, message, remainingMs)
         : connection.unary(PeerService.meta, message, remainingMs),
     );
-    return this.#parsed(connection, () => metaReplyOf(this.#bodyOf(connection, response)));
+    return this.#parseReply(connection, () => metaReplyOf(this.#bodyOf(connection, response)));
   }
 
   async repair(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
     const { epoch, namespace, body: query } = request;
     const body = repairRequestBody(query);
-    const message = { ...this.#about(remainingMs), epoch, namespace, body };
+    const message = { ...this.#commonFields(remainingMs), epoch, namespace, body };
     const connection = this.#repairConnection;
-    const response = await this.#counted(
+    const response = await this.#trackCall(
       connection,
       connection.unary(PeerService.repair, message, remainingMs),
     );
-    return this.#parsed(connection, () => repairReplyOf(this.#bodyOf(connection, response)));
+    return this.#parseReply(connection, () => repairReplyOf(this.#bodyOf(connection, response)));
   }
 
   close(): void {
@@ -228,7 +228,7 @@ export class GrpcPeerLink implements ReplaceableLink {
     return { error, sinceMs: silence.firstMs };
   }
 
-  #connection(receiveBytes?: number): Connection {
+  #createConnection(receiveBytes?: number): Connection {
     const dial = this.#env.dial();
     const bounds = { receiveBytes, security: dial?.security, onSocket: this.#env.onSocket };
     const connection = new Connection(this.address, this.#env.clock, bounds);
@@ -236,7 +236,7 @@ export class GrpcPeerLink implements ReplaceableLink {
     return connection;
   }
 
-  #stream<Q, R, F>(
+  #createStream<Q, R, F>(
     connection: Connection,
     kind: PeerStreamKind<Q, R, F>,
     expected?: PeerAddress,
@@ -254,7 +254,7 @@ export class GrpcPeerLink implements ReplaceableLink {
       aheadBytes: (sentBytes: number) => Math.min(sentBytes, LIMITS.sessionMessageBytes),
       probe: () => void responds(connection),
       dialTrial: () => {
-        const trial = this.#connection();
+        const trial = this.#createConnection();
         this.#dials.delete(trial);
         return { responds: responds(trial), close: () => trial.discard() };
       },
@@ -268,7 +268,7 @@ export class GrpcPeerLink implements ReplaceableLink {
     return this.#dials.get(connection)?.refuse(remote) ?? this.#env.admit(remote);
   }
 
-  async #counted<R>(connection: Connection, call: Promise<R>): Promise<R> {
+  async #trackCall<R>(connection: Connection, call: Promise<R>): Promise<R> {
     this.#calling.push(connection);
     try {
       return await call;
@@ -281,11 +281,11 @@ export class GrpcPeerLink implements ReplaceableLink {
    * Fields common to all unary requests: the sender's hello and the remaining time, rounded down
    * for the integer field.
    */
-  #about(remainingMs: number): { readonly hello: Hello; readonly remainingMs: number } {
+  #commonFields(remainingMs: number): { readonly hello: Hello; readonly remainingMs: number } {
     return { hello: this.#env.hello(), remainingMs: Math.max(1, Math.floor(remainingMs)) };
   }
 
-  #parsed<R>(connection: Connection, parse: () => R): R {
+  #parseReply<R>(connection: Connection, parse: () => R): R {
     try {
       return parse();
     } catch (cause) {
@@ -303,7 +303,7 @@ export class GrpcPeerLink implements ReplaceableLink {
   #bodyOf<B extends { readonly $case: string }>(
     connection: Connection,
     { hello, body }: UnaryReply<B>,
-  ): Exclude<B, Refused> | undefined {
+  ): Exclude<B, RefusalBody> | undefined {
     if (isRefused(body)) {
       const error = errorFromMessage(body.value);
       this.#env.refused(error, hello);
@@ -313,7 +313,7 @@ export class GrpcPeerLink implements ReplaceableLink {
       this.#admit(connection, required(hello)) ?? refuseOtherNode(this.address, hello);
     if (refusal !== undefined) throw refusal;
     // The refusal case was excluded above.
-    return body as Exclude<B, Refused> | undefined;
+    return body as Exclude<B, RefusalBody> | undefined;
   }
 }
 
@@ -323,13 +323,13 @@ async function responds(connection: Connection): Promise<boolean> {
   return !isNoResponse(reply);
 }
 
-type Refused = Extract<NonNullable<MetaResponse['body']>, { $case: 'refused' }>;
+type RefusalBody = Extract<NonNullable<MetaResponse['body']>, { $case: 'refused' }>;
 
 interface UnaryReply<B> {
   readonly hello?: MetaResponse['hello'];
-  readonly body?: B | Refused | undefined;
+  readonly body?: B | RefusalBody | undefined;
 }
 
-function isRefused(body: { readonly $case: string } | undefined): body is Refused {
+function isRefused(body: { readonly $case: string } | undefined): body is RefusalBody {
   return body?.$case === 'refused';
 }

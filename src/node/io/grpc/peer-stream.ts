@@ -83,7 +83,7 @@ class PendingRequest<Q, R, F> implements Awaited {
 }
 
 /** A request for the peer, and for the replicas that it forwards to. */
-interface Forwarded<Q, Reply> {
+interface ForwardedRequest<Q, Reply> {
   readonly request: Q;
   readonly remainingMs: number;
   readonly targets: readonly (ForwardTarget & { readonly done: (reply: Reply) => void })[];
@@ -118,7 +118,7 @@ export class PeerStream<Q, R, F> {
         this.#write(writer, pending);
       },
     });
-    this.#link = new StreamLink(connection, this.#owner(), env);
+    this.#link = new StreamLink(connection, this.#createOwner(), env);
   }
 
   state(): LinkState {
@@ -164,7 +164,7 @@ export class PeerStream<Q, R, F> {
 
   /** Like `send`, with a further reply for each target. */
   forward(
-    { request, remainingMs, targets }: Forwarded<Q, R | F>,
+    { request, remainingMs, targets }: ForwardedRequest<Q, R | F>,
     done: (reply: R | F) => void,
   ): void {
     const kind = this.#kind;
@@ -219,7 +219,7 @@ export class PeerStream<Q, R, F> {
     this.#kind.codec.writeRequest(writer, { id, remainingMs, request, targets });
   }
 
-  #owner(): StreamOwner {
+  #createOwner(): StreamOwner {
     return {
       path: this.#kind.path,
       opened: (call: FrameCall) => {
@@ -229,7 +229,7 @@ export class PeerStream<Q, R, F> {
       },
       onHeaders: () => undefined,
       frame: (bytes) => {
-        this.#frame(bytes);
+        this.#handleFrame(bytes);
       },
       broken: (error) => {
         this.#sender.reset();
@@ -243,10 +243,10 @@ export class PeerStream<Q, R, F> {
     };
   }
 
-  #frame(bytes: Buffer): void {
+  #handleFrame(bytes: Buffer): void {
     const frame = decodePeerFrame(bytes, this.#kind.codec);
     if (this.#remote === undefined) {
-      if (frame.refused !== undefined) this.#refused(frame.refused, frame.hello);
+      if (frame.refused !== undefined) this.#handleRefusal(frame.refused, frame.hello);
       else this.#greet(frame.hello);
       return;
     }
@@ -255,7 +255,7 @@ export class PeerStream<Q, R, F> {
     if (whole !== undefined) this.#settle(decodePeerFrame(whole, this.#kind.codec).replies);
   }
 
-  #refused(error: KvError, by: Hello | undefined): void {
+  #handleRefusal(error: KvError, by: Hello | undefined): void {
     this.#link.fail(error);
     this.#env.refused(error, by);
   }

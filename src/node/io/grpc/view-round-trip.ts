@@ -5,18 +5,18 @@ import { tickFromMessage, tickToMessage } from '../../../rpc/wire/gossip-message
 import { statusFromMessage } from '../../../rpc/wire/status-message.js';
 
 /** A view as a client decodes it, and the size of its message. */
-interface Received<T> {
+interface ReceivedView<T> {
   readonly view: T;
   readonly bytes: number;
 }
 
 /** Encodes and decodes the responses to `kv status` and the dashboard. @throws BadFrame */
 export const VIEW_ROUND_TRIP = {
-  status(view: StatusView): Received<StatusView> {
+  status(view: StatusView): ReceivedView<StatusView> {
     const encoded = StatusResponse.encode(view).finish();
     return { view: statusFromMessage(StatusResponse.decode(encoded)), bytes: encoded.length };
   },
-  tick(view: WatchTick): Received<WatchTick> {
+  tick(view: WatchTick): ReceivedView<WatchTick> {
     const encoded = TickMessage.encode(tickToMessage(view)).finish();
     return { view: tickFromMessage(TickMessage.decode(encoded)), bytes: encoded.length };
   },

@@ -37,18 +37,18 @@ export class ListenerGossip implements OtherListeners {
 
   peers(): ListenerPeers {
     void this.#node.peers.announce(FACT.redisCluster, 'used', ANNOUNCE_MS);
-    return { own: this.#own, ready: this.#ready() };
+    return { own: this.#own, ready: this.#listReady() };
   }
 
   hasStandIn(): boolean {
-    return this.#isClusterModeUsed() && this.#ready().length > 0;
+    return this.#isClusterModeUsed() && this.#listReady().length > 0;
   }
 
   #isClusterModeUsed(): boolean {
     return this.#node.peers.liveFacts(FACT.redisCluster).length > 0;
   }
 
-  #ready(): readonly HostPort[] {
+  #listReady(): readonly HostPort[] {
     return this.#node.peers
       .liveFacts(FACT.redis)
       .filter((fact) => fact.startsWith(this.#prefix))

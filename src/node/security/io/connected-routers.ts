@@ -1,7 +1,10 @@
 import type { AnonymousClient, RouterCertificate } from '../../../core/security/security-views.js';
 import type { Inbound } from '../../../server/tls/tls-inbound.js';
 
-/** A router's worker rechecks its logins every second, with one node at a time. */
+/**
+ * A connection without a recheck for this long no longer counts as a router's. A router's worker
+ * rechecks its logins every second, with one node at a time.
+ */
 const FORGET_MS = 3_000;
 const HOSTS_MAX = 32;
 const HOST_LENGTH_MAX = 72;

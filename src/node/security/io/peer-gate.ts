@@ -52,7 +52,7 @@ export class PeerGate {
     const problem =
       certificate === undefined
         ? (certificateError?.message ?? 'it sent no certificate')
-        : this.#notPeer(certificate);
+        : this.#explainNotPeer(certificate);
     if (problem !== undefined) this.#parts.refusals.add('peer', host, problem);
     return problem === undefined;
   }
@@ -89,7 +89,7 @@ export class PeerGate {
       const authority = authorityOf(certificate, this.#parts.directory.current()?.ca ?? '');
       if (authority === undefined)
         return { message: 'the certificate is from another authority', reason: 'untrusted' };
-      const message = this.#notPeer(holder);
+      const message = this.#explainNotPeer(holder);
       if (message !== undefined) return { message, reason: 'wrong-name' };
       if (this.#parts.rules()?.allows(holder) === false) return revoked(holder.name);
       server = { authority, ...holder };
@@ -128,7 +128,7 @@ export class PeerGate {
     return rules.refuse(sender, certificate);
   }
 
-  #notPeer({ cluster, kind, name }: Holder): string | undefined {
+  #explainNotPeer({ cluster, kind, name }: Holder): string | undefined {
     if (cluster !== this.#parts.directory.current()?.own.cluster)
       return `the certificate is for another cluster, ${JSON.stringify(cluster)}`;
     if (kind === 'node' && isName(name)) return undefined;

@@ -129,11 +129,11 @@ export class PortSecurity implements NodeTls {
 
   link(address: PeerAddress, options: LinkOptions): ReplaceableLink {
     assert(!options.tls || this.generation() > 0, 'a TLS link has a certificate');
-    return this.#started().peers.link(address, options);
+    return this.#requirePorts().peers.link(address, options);
   }
 
   closeUntrusted(): void {
-    const { client, peers, http } = this.#started();
+    const { client, peers, http } = this.#requirePorts();
     for (const inbound of peers.connections())
       if (!this.gate.trusts(inbound.certificate)) inbound.end();
     for (const inbound of [...client.connections(), ...http.connections()])
@@ -141,7 +141,7 @@ export class PortSecurity implements NodeTls {
   }
 
   report(): TlsReport {
-    const { client, peers, http, bound } = this.#started();
+    const { client, peers, http, bound } = this.#requirePorts();
     const files = this.directory.current();
     const clients = client.connections();
     const all = [...clients, ...peers.connections(), ...http.connections()];
@@ -168,19 +168,25 @@ export class PortSecurity implements NodeTls {
     };
   }
 
-  /** An operator who has just installed the first certificate need not wait for the next reload. */
+  /**
+   * Returns the TLS files for a client's handshake. A node without a certificate reloads them
+   * first, so that an operator who has just installed one need not wait for the next reload.
+   */
   #filesForClient(): TlsFiles | undefined {
     if (this.generation() === 0 && this.directory.loadError() === '') this.directory.reload();
     return this.directory.current();
   }
 
-  #started(): Ports {
+  #requirePorts(): Ports {
     assert(this.#ports !== undefined, 'the ports open before the node starts');
     return this.#ports;
   }
 }
 
-/** A certificate ends with its intermediate authorities. The root is reported separately. */
+/**
+ * Returns the earliest expiry among the certificate and its intermediate authorities, because each
+ * of them ends its validity. The root is reported separately.
+ */
 function firstToExpire({ validities }: NodeFiles): Validity {
   return validities
     .slice(0, Math.max(1, validities.length - 1))

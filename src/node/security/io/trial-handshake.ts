@@ -25,7 +25,7 @@ export async function trialHandshake(
     once(client, 'secureConnect', { signal }),
   ]);
   server.emit('connection', Duplex.from({ readable: up, writable: down }));
-  // Neither end holds anything of the system, so neither needs to be closed.
+  // Both ends are in memory and hold no socket, so neither needs to be closed.
   const [[accepted]] = await ends;
   const verifiers = kind === 'user' ? [accepted] : [accepted, client];
   const rejection = verifiers.find(({ authorized }) => !authorized)?.authorizationError;

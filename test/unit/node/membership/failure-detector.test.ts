@@ -158,6 +158,6 @@ describe('the failure detector', () => {
       silentMs: 0,
     });
     expect(recorder.detector.probeSucceeded('a', recorder.nowMs)).toBeUndefined();
-    expect(recorder.detector.left('a', 'stops', recorder.nowMs)).toBeUndefined();
+    expect(recorder.detector.markLeft('a', 'stops', recorder.nowMs)).toBeUndefined();
   });
 });
