@@ -47,7 +47,8 @@ export class RepairJobs {
   resume(): void {
     this.#loadOnce().catch((error: unknown) => {
       if (!(error instanceof KvError)) throw error;
-      this.#parts.log.warn('could not read the stored repair jobs', { error });
+      if (!this.#parts.tasks.isStopping())
+        this.#parts.log.warn('could not read the stored repair jobs', { error });
     });
   }
 
@@ -98,7 +99,7 @@ export class RepairJobs {
 
   /**
    * Loads the stored jobs once.
-   * @throws KvError KV_STORE_FAILED, after which the next call retries
+   * @throws KvError KV_STORE_FAILED, after which the next call retries; KV_NOT_READY during a stop
    */
   async #loadOnce(): Promise<void> {
     this.#recovered ??= this.#parts.tasks.track('repair job list', this.#recover());
@@ -112,7 +113,9 @@ export class RepairJobs {
 
   async #recover(): Promise<void> {
     const all = await this.#parts.kept.read();
-    if (this.#parts.tasks.isStopping()) return;
+    // Without the stored jobs, a new one would take the number of one of them, and overwrite it.
+    if (this.#parts.tasks.isStopping())
+      throw new KvError('KV_NOT_READY', 'this node is stopping; retry after its restart');
     for (const one of all)
       if (one.record.state === 'running') this.#resumeJob(one);
       else this.#add(one);

@@ -1,10 +1,12 @@
 import { describe, expect, it } from 'vitest';
+import { TaskGroup } from '../../../../src/env/task-group.js';
 import {
   decodeRepairJob,
   encodeRepairJob,
   type RepairJobRecord,
 } from '../../../../src/node/repair/repair-job-record.js';
 import { RepairJobStore } from '../../../../src/node/repair/repair-job-store.js';
+import { RepairJobs, type RepairJobsParts } from '../../../../src/node/repair/repair-jobs.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { REPAIR_JOBS, repairJobKey } from '../../../../src/store/system-keys.js';
@@ -73,4 +75,17 @@ it('a corrupt repair job is deleted when the jobs are read', async () => {
   disk.damage(SHARD_FOLDER, repairJobKey(1), (value) => value.subarray(1));
   expect(await jobs.read()).toEqual([{ number: 2, record: JOB }]);
   expect(disk.keys(SHARD_FOLDER, REPAIR_JOBS)).toEqual([repairJobKey(2)]);
+});
+
+it('a node that stops while it reads its repair jobs does not take them to be none', async () => {
+  const { store, clock, log } = await StoreUnderTest.open();
+  const parts = { store, clock, log: log.logger('repair'), tasks: new TaskGroup(clock) };
+  const kept = new RepairJobStore(parts);
+  await kept.put({ number: 1, record: JOB });
+  const jobs = new RepairJobs({ ...parts, kept } as unknown as RepairJobsParts);
+  const calls = [jobs.cancel(JOB.id), jobs.list(undefined), jobs.start({})];
+  parts.tasks.abort();
+  const refused = { status: 'rejected', reason: { code: 'KV_NOT_READY' } };
+  expect(await Promise.allSettled(calls)).toMatchObject([refused, refused, refused]);
+  expect(await kept.read()).toEqual([{ number: 1, record: JOB }]);
 });
