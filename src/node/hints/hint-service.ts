@@ -151,7 +151,7 @@ export class HintService implements HintSink {
 
   /**
    * Drops the hints for a target and marks their slots for repair. Returns the number dropped.
-   * @throws KvError KV_NOT_READY just after startup, KV_OVERLOADED during a replay
+   * @throws KvError KV_NOT_READY just after startup, KV_OVERLOADED during a replay, or as `TargetReplay.purge`
    */
   async purge(target: NodeId): Promise<number> {
     // A hint removed during the recovery scan would stay in the tallies forever.

@@ -1,3 +1,4 @@
+import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { PACE } from '../../core/pace-limits.js';
@@ -156,26 +157,39 @@ export class TargetReplay {
 
   /** Drops expired hints and marks their slots dirty. */
   async expire(): Promise<void> {
-    this.#parts.metrics.expired.inc(await this.#discard((one) => this.#isExpired(one)));
+    const { gone } = await this.#discard((one) => this.#isExpired(one));
+    this.#parts.metrics.expired.inc(gone);
   }
 
-  /** Drops all hints and marks their slots dirty. Returns the number dropped. */
+  /**
+   * Drops all hints and marks their slots dirty. Returns the number dropped.
+   * @throws KvError KV_NOT_READY during a stop, KV_OVERLOADED if the store refuses a delete
+   */
   async purge(): Promise<number> {
-    return await this.#discard(() => true);
+    if (this.#parts.stopping.aborted)
+      throw new KvError('KV_NOT_READY', 'this node is stopping; retry after its restart');
+    const { gone, isRefused } = await this.#discard(() => true);
+    if (!isRefused) return gone;
+    const message = `the store refused to delete more hints after ${gone}; check the disk, and retry`;
+    throw new KvError('KV_OVERLOADED', message);
   }
 
-  async #discard(shouldDiscard: (hint: StoredHint) => boolean): Promise<number> {
-    let gone = 0;
+  async #discard(
+    shouldDiscard: (hint: StoredHint) => boolean,
+  ): Promise<{ readonly gone: number; readonly isRefused: boolean }> {
+    const end = { gone: 0, isRefused: false };
     await this.#runExclusively(async () => {
       for (;;) {
         const page = await this.#readPage(undefined, LIMITS.streamMessageBytes);
         const discarded = page.filter(shouldDiscard);
-        if (discarded.length === 0 || !(await this.#giveUp(discarded))) return;
-        gone += discarded.length;
+        if (discarded.length === 0) return;
+        end.isRefused = !(await this.#giveUp(discarded));
+        if (end.isRefused) return;
+        end.gone += discarded.length;
         if (discarded.length < page.length) return;
       }
     });
-    return gone;
+    return end;
   }
 
   /**

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { DataReply, DataRequest } from '../../../../src/core/messages.js';
 import type { ClusterSettings } from '../../../../src/core/settings.js';
 import { encodeDataKey } from '../../../../src/core/version/data-key.js';
@@ -211,6 +211,27 @@ describe('dropped hints', () => {
     await cluster.scheduler.advance(2_000);
     expect(await cluster.scheduler.settle(hints.purge(n3.id), 60_000)).toBe(2);
     expect(hints.marks.from(0, 10).map(({ namespace }) => namespace)).toEqual([1]);
+  });
+});
+
+describe('a purge that leaves the hints in place', () => {
+  let hints: HintService;
+
+  beforeEach(async () => {
+    hints = begin();
+    await keep(hints, 'a');
+    await cluster.scheduler.until(() => hints.recovered, 10_000);
+  });
+
+  it('fails on a node that is stopping', async () => {
+    hints.stop();
+    await expect(hints.purge(n3.id)).rejects.toMatchObject({ code: 'KV_NOT_READY' });
+  });
+
+  it('fails if the store refuses the deletes', async () => {
+    vi.spyOn(n1.store, 'writeSystem').mockImplementation((_, done) => done({ kind: 'overloaded' }));
+    const purged = hints.purge(n3.id).catch((error: unknown) => error);
+    expect(await cluster.scheduler.settle(purged, 60_000)).toMatchObject({ code: 'KV_OVERLOADED' });
   });
 });
 
