@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DescribeView, EndpointCluster } from '../../core/views/describe-views.js';
+import { machineOf } from '../../core/views/locations.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { ClientConnection } from '../transport.js';
@@ -8,11 +9,16 @@ import type { ClientConnection } from '../transport.js';
 /** What one endpoint says about its cluster. */
 export interface Vote extends EndpointCluster {
   readonly nodeId: string;
+  /** Identifies the node's machine. */
+  readonly machine: string;
   /** Whether the cluster has accepted a write. */
   readonly opened: boolean;
   /** The advertised client addresses of the cluster's members. */
   readonly members: readonly string[];
 }
+
+/** What has one vote. */
+type Unit = 'machine' | 'nodeId';
 
 /**
  * Asks endpoints at once which cluster they belong to. Replies count in the order of the endpoints,
@@ -94,13 +100,15 @@ export class EndpointPoll {
     const [votes, pending] = [this.votes(), this.pending()];
     const leader = majorityOf(votes);
     if (leader === undefined) return 'decisive';
-    const own = nodesIn(votes, leader.clusterId);
     // Members are left out: if one has changed its cluster, this one is still the original.
     const unknown = pending.filter((address) => !leader.members.includes(address)).length;
     if (unknown > 0 && isNew(leader, this.addresses.length)) return 'decisive';
-    const others = nodesIn(votes) - own + unknown;
-    if (own === others) return 'tie';
-    return own > others ? 'none' : 'decisive';
+    const leadBy = (unit: Unit): number =>
+      2 * countIn(votes, unit, leader.clusterId) - countIn(votes, unit) - unknown;
+    // A lead in nodes is enough, or a cluster on one machine would wait for every silent endpoint.
+    const lead = Math.max(leadBy('machine'), leadBy('nodeId'));
+    if (lead === 0) return 'tie';
+    return lead > 0 ? 'none' : 'decisive';
   }
 
   async #query(
@@ -118,12 +126,17 @@ export class EndpointPoll {
 }
 
 /**
- * Returns a vote for the cluster of most nodes that replied, if there is one. A cluster without
- * data does not outvote one with data.
+ * Returns a vote for the cluster of most machines that replied, or else of most nodes, if there is
+ * one. Machines come first, because the nodes of one lose their disks together, and can then form a
+ * cluster of their own. A cluster without data does not outvote one with data.
  */
 export function majorityOf(votes: readonly Vote[]): Vote | undefined {
+  return majorityBy(votes, 'machine') ?? majorityBy(votes, 'nodeId');
+}
+
+function majorityBy(votes: readonly Vote[], unit: Unit): Vote | undefined {
   const ids = [...new Set(votes.map(({ clusterId }) => clusterId))];
-  const leaders = ids.filter((id) => nodesIn(votes, id) * 2 > nodesIn(votes));
+  const leaders = ids.filter((id) => countIn(votes, unit, id) * 2 > countIn(votes, unit));
   const majority = votes.filter(({ clusterId }) => leaders.includes(clusterId));
   const [first] = majority;
   return (
@@ -153,10 +166,10 @@ export async function describe(
   }
 }
 
-/** Counts the nodes that replied, optionally of one cluster. A node with two addresses counts once. */
-function nodesIn(votes: readonly Vote[], clusterId?: string): number {
+/** Counts the machines or nodes that replied, optionally of one cluster. Each counts once. */
+function countIn(votes: readonly Vote[], unit: Unit, clusterId?: string): number {
   const counted = votes.filter((vote) => clusterId === undefined || vote.clusterId === clusterId);
-  return new Set(counted.map((vote) => `${vote.clusterId} ${vote.nodeId}`)).size;
+  return new Set(counted.map((vote) => `${vote.clusterId} ${vote[unit]}`)).size;
 }
 
 function voteOf(address: string, view: DescribeView): Vote {
@@ -164,5 +177,7 @@ function voteOf(address: string, view: DescribeView): Vote {
   const members = view.nodes
     .filter(({ membership }) => membership !== 'removed')
     .map(({ addressHost: host, clientPort: port }) => formatAddress({ host, port }));
-  return { address, clusterId, cluster, nodeId, opened, members };
+  const self = view.nodes.find((node) => node.nodeId === nodeId);
+  const machine = self === undefined ? nodeId : machineOf(self);
+  return { address, clusterId, cluster, nodeId, machine, opened, members };
 }
