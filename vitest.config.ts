@@ -12,6 +12,8 @@ const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 /** Short tests end before V8 has earned back the time that it spends on inlining and on a small heap. */
 const SHORT: Options = {
   ...WAITING,
+  // Ink reads the environment when it loads, and test files import components in any order.
+  setupFiles: ['src/tui/terminal/load-ink.ts'],
   execArgv: [
     '--no-turbo-inlining',
     '--no-flush-bytecode',

@@ -1,132 +1,168 @@
 /**
- * Measures the dashboard's CPU use and terminal output for 300 nodes at one tick per second.
+ * Measures the built dashboard with 300 nodes at 160x48: its share of a core at one tick a second,
+ * the time to answer a key, and its heap over many frames in which all figures change.
  *
- *     node --import tsx bench/dashboard.ts [seconds per view]
+ *     npm run bench -- dashboard [--seconds 20] [--frames 20000] [--views overview,gossip]
  */
-import { EventEmitter } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import type { ReadStream, WriteStream } from 'node:tty';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import type { WatchTick } from '../src/core/views/event-views.js';
-import type { TickSource } from '../src/tui/source.js';
+import { packLiveness } from '../src/core/views/packed-liveness.js';
+import type { runDashboard } from '../src/tui/main.js';
 import type { ViewName } from '../src/tui/state/state.js';
+import { fakeTick } from '../test/support/tui/fake-cluster.js';
+import { LivingSource } from '../test/support/tui/fake-source.js';
 
-process.env['NODE_ENV'] = 'production';
-
-const { runDashboard } = await import('../src/tui/main.js');
-const { fakeTick } = await import('../test/support/tui/fake-cluster.js');
-const { fakeOwners } = await import('../test/support/tui/fake-source.js');
-
-const secondsPerView = Number(process.argv[2] ?? 20);
-const NODES = 300;
-const SIZES = [
-  [80, 24],
-  [120, 40],
-] as const;
-const VIEWS: readonly ViewName[] = ['overview', 'ring', 'gossip', 'jobs', 'events'];
-
-// Build the ticks in advance so that only rendering is measured.
-const ticks = Array.from({ length: 10 }, (_, second) => fakeTick({ nodes: NODES, second }));
-
-/** Emits one tick per second, like a node's watch stream. */
-const source: TickSource = {
-  async *watch({ intervalMs }, signal) {
-    for (let i = 0; !signal.aborted; i++) {
-      yield ticks[i % ticks.length] as WatchTick;
-      await new Promise((resolve) => setTimeout(resolve, intervalMs));
-    }
+const { values } = parseArgs({
+  options: {
+    seconds: { type: 'string', default: '20' },
+    frames: { type: 'string', default: '20000' },
+    views: { type: 'string', default: 'overview,ring,gossip,node' },
   },
-  owners: (key) => Promise.resolve(fakeOwners(key)),
-  hints: (_action, _target, { name: node }) => Promise.resolve({ node, hints: 0 }),
-  hot: () => Promise.reject(new Error('unexpected request for hot keys')),
-  topology: () => Promise.reject(new Error('unexpected topology request')),
-  changePlan: () => Promise.reject(new Error('unexpected plan change')),
-  namespaces: () => Promise.resolve([]),
-  scan: () => Promise.reject(new Error('unexpected scan')),
-  values: () => Promise.resolve([]),
-  requireOperator: () => Promise.resolve(),
-  command: () => Promise.reject(new Error('unexpected command')),
-  repairs: () => Promise.resolve([]),
-  cancelRepair: () => Promise.resolve(undefined),
-  events: () => Promise.resolve([]),
-};
+});
+const KEYS = 20;
+const bundle = new URL('../dist/tui/main.mjs', import.meta.url).href;
+const built = (await import(bundle)) as { readonly runDashboard: typeof runDashboard };
+setFlagsFromString('--expose-gc');
+const collect = runInNewContext('gc') as () => void;
 
-class Keyboard extends EventEmitter {
+/** Returns a tick as a large cluster sends it: with grouped views, and only the peers not up. */
+function tickAt(second: number): WatchTick {
+  const tick = fakeTick({ nodes: 300, second, states: { n17: ['down', 20 + second] } });
+  const { nodes } = tick.gossip;
+  const sightings = nodes.filter(({ liveness }) => liveness !== 'up');
+  for (const { report } of tick.status.nodes)
+    if (report !== undefined) Object.defineProperty(report, 'sightings', { value: sightings });
+  const observers = nodes.filter(({ liveness }) => liveness === 'up').map(({ name }) => name);
+  const groups = [{ observers, liveness: packLiveness(nodes.map(({ liveness }) => liveness)) }];
+  return { ...tick, gossip: { ...tick.gossip, groups } };
+}
+
+/** Sends the ticks that it is given, when it is given them. */
+class FedSource extends LivingSource {
+  readonly #ticks = new EventEmitter();
+
+  override async *watch(): AsyncIterable<WatchTick> {
+    yield tickAt(0);
+    for (;;) yield ((await once(this.#ticks, 'tick')) as [WatchTick])[0];
+  }
+
+  send(tick: WatchTick): void {
+    this.#ticks.emit('tick', tick);
+  }
+}
+
+/** Both ends of a terminal that only counts its output. */
+class Counter extends EventEmitter {
   readonly isTTY = true;
-  read = (): null => null;
+  readonly columns = 160;
+  readonly rows = 48;
+  readonly counts = { bytes: 0, frames: 0, repaints: 0 };
+  readonly #typed: string[] = [];
+  read = (): string | null => this.#typed.shift() ?? null;
   setRawMode = (): this => this;
   setEncoding = (): this => this;
   ref = (): this => this;
   unref = (): this => this;
-}
-
-/** A fake terminal that counts output. */
-class Counter extends EventEmitter {
-  readonly isTTY = true;
-  readonly columns: number;
-  readonly rows: number;
-  bytes = 0;
-  frames = 0;
-  repaints = 0;
-
-  constructor(columns: number, rows: number) {
-    super();
-    this.columns = columns;
-    this.rows = rows;
-  }
 
   write(text: string): boolean {
-    this.bytes += Buffer.byteLength(text);
-    this.frames += 1;
-    if (text.includes('\x1b[2J')) this.repaints += 1;
+    this.counts.bytes += Buffer.byteLength(text);
+    this.counts.frames += 1;
+    if (text.includes('\x1b[2J')) this.counts.repaints += 1;
+    this.emit('frame');
     return true;
+  }
+
+  /** Resolves when the next frame is written. */
+  async type(key: string): Promise<void> {
+    const drawn = once(this, 'frame');
+    this.#typed.push(key);
+    this.emit('readable');
+    await drawn;
   }
 }
 
-interface Measured {
-  readonly view: string;
-  readonly size: string;
-  readonly 'core %': number;
-  readonly 'bytes/s': number;
-  readonly 'writes/s': number;
-  /** Full-screen repaints after the first. Each one would flicker. */
-  readonly repaints: number;
-}
-
-async function measure(
-  view: ViewName,
-  [columns, rows]: readonly [number, number],
-): Promise<Measured> {
-  const stdout = new Counter(columns, rows);
-  const closing = new AbortController();
-  const done = runDashboard(source, {
-    stdin: new Keyboard() as unknown as ReadStream,
-    stdout: stdout as unknown as WriteStream,
+async function withDashboard<T>(
+  initialView: ViewName,
+  use: (terminal: Counter, source: FedSource) => Promise<T>,
+): Promise<T> {
+  const [terminal, closing] = [new Counter(), new AbortController()];
+  const source = new FedSource(() => ({ nodes: 300, second: 0 }));
+  const done = built.runDashboard(source, {
+    stdin: terminal as unknown as ReadStream,
+    stdout: terminal as unknown as WriteStream,
     stderr: process.stderr,
-    env: { LANG: 'C.UTF-8' },
-    intervalMs: 1000,
-    initialView: view,
-    signal: closing.signal,
+    ...{ env: { LANG: 'C.UTF-8' }, intervalMs: 1000, initialView, signal: closing.signal },
   });
-  // Exclude start-up.
-  await new Promise((resolve) => setTimeout(resolve, 1500));
-  const { bytes, frames, repaints } = stdout;
-  const startMs = performance.now();
-  const before = process.cpuUsage();
-  await new Promise((resolve) => setTimeout(resolve, secondsPerView * 1000));
-  const used = process.cpuUsage(before);
-  const elapsedS = (performance.now() - startMs) / 1000;
-  const measured = {
-    view,
-    size: `${columns}x${rows}`,
-    'core %': Number(((used.user + used.system) / 1e4 / elapsedS).toFixed(1)),
-    'bytes/s': Math.round((stdout.bytes - bytes) / elapsedS),
-    'writes/s': Number(((stdout.frames - frames) / elapsedS).toFixed(1)),
-    repaints: stdout.repaints - repaints,
-  };
+  // Fill the charts first.
+  for (let second = 1; second <= 60; second++) {
+    await sleep(20);
+    source.send(tickAt(second));
+  }
+  const result = await use(terminal, source);
   closing.abort();
   await done;
-  return measured;
+  return result;
 }
 
-const table: Measured[] = [];
-for (const size of SIZES) for (const view of VIEWS) table.push(await measure(view, size));
+const cpuMs = (): number => (process.cpuUsage().user + process.cpuUsage().system) / 1000;
+const rounded = (value: number): number => Number(value.toFixed(1));
+
+async function measureView(terminal: Counter, source: FedSource): Promise<object> {
+  const seconds = Number(values.seconds);
+  // Build the ticks in advance so that only the dashboard is measured.
+  const ticks = Array.from({ length: seconds }, (_, second) => tickAt(61 + second));
+  await sleep(300);
+  const [before, startCpuMs] = [{ ...terminal.counts }, cpuMs()];
+  for (const tick of ticks) {
+    source.send(tick);
+    await sleep(1000);
+  }
+  const [after, usedMs] = [{ ...terminal.counts }, cpuMs() - startCpuMs];
+  const keyMs: number[] = [];
+  const keyStartCpuMs = cpuMs();
+  for (let key = 0; key < KEYS; key++) {
+    if (key % 4 === 0) source.send(ticks[key % seconds]!);
+    await sleep(150);
+    const startMs = performance.now();
+    // Each page replaces every row of the table.
+    await terminal.type(key % 2 === 0 ? 'G' : '\x1b[H');
+    keyMs.push(performance.now() - startMs);
+  }
+  return {
+    'core %': rounded(usedMs / seconds / 10),
+    'frames/s': rounded((after.frames - before.frames) / seconds),
+    'bytes/s': Math.round((after.bytes - before.bytes) / seconds),
+    // Each one would flicker.
+    repaints: after.repaints - before.repaints,
+    'key ms, median': rounded(keyMs.sort((a, b) => a - b)[KEYS / 2]!),
+    'key ms, max': rounded(Math.max(...keyMs)),
+    'CPU ms/frame': rounded((cpuMs() - keyStartCpuMs) / (terminal.counts.frames - after.frames)),
+  };
+}
+
+/** Shows the heap at each tenth of the frames. A key forces each frame, and changes the view. */
+async function measureHeap(terminal: Counter, source: FedSource): Promise<void> {
+  const frames = Number(values.frames);
+  for (let frame = 1; frame <= frames; frame++) {
+    source.send(tickAt(60 + frame));
+    await sleep(0);
+    await terminal.type(frame % 50 === 0 ? String(1 + ((frame / 50) % 4)) : 'j');
+    if (frame % Math.ceil(frames / 10) !== 0) continue;
+    collect();
+    const { heapUsed, rss } = process.memoryUsage();
+    const [heap, all] = [heapUsed, rss].map((bytes) => (bytes / 1024 ** 2).toFixed(1));
+    console.log(`after ${frame} frames: heap ${heap} MiB, resident ${all} MiB`);
+  }
+}
+
+const table: Record<string, object> = {};
+for (const view of values.views.split(',').filter(Boolean))
+  table[view] = await withDashboard(view as ViewName, measureView);
 console.table(table);
+console.log('targets: under 8 % of a core, a key within 100 ms, and a flat heap');
+if (Number(values.frames) > 0) await withDashboard('overview', measureHeap);

@@ -11,6 +11,8 @@ const BOXES = {
   ...Object.fromEntries([...'▁▂▃▄▅▆▇█'].map((glyph, i) => [glyph, [14 - 2 * i, 2 + 2 * i]])),
   ...{ '─': [8, 1], '┼': [8, 1], '━': [7, 3], '┿': [7, 3] },
 };
+/** The glyphs of a line chart: the top and height of the upright stroke, and the left of the level one. */
+const BENDS = { '│': [0, 16], '╯': [0, 9, 0], '╰': [0, 9, 4], '╮': [8, 8, 0], '╭': [8, 8, 4] };
 
 const escaped = (text) => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
 const box = (style, [x, y, width, height]) => `${style} M${x} ${y}h${width}v${height}h-${width}z`;
@@ -30,6 +32,7 @@ export function shapesOf(lines) {
       const [x, y, width] = [column * WIDTH, row * HEIGHT, text.length * WIDTH];
       const shapes = isInverse ? [box('i', [x, y, width, HEIGHT])] : [];
       const [top, height] = BOXES[text[0]] ?? [];
+      if (text in BENDS) return [...shapes, ...bendShapes(BENDS[text], style, [x, y])];
       if ('┼┿'.includes(text)) shapes.push(box(style, [x + 4, y + 3, 1, 11]));
       if (top !== undefined) return [...shapes, box(style, [x, y + top, width, height])];
       for (const { 0: words, index } of text.matchAll(/\S+( \S+)*/g))
@@ -39,6 +42,11 @@ export function shapesOf(lines) {
   );
 }
 
+function bendShapes([top, height, left], style, [x, y]) {
+  const upright = box(style, [x + 4, y + top, 1, height]);
+  return left === undefined ? [upright] : [upright, box(style, [x + left, y + 8, 4, 1])];
+}
+
 function runsOf(line) {
   const runs = [];
   for (let column = 0; column < line.length; column++) {
@@ -46,7 +54,7 @@ function runsOf(line) {
     const text = cell.getChars() || ' ';
     const style = cell.isFgDefault() ? (cell.isDim() ? 'd' : 'p') : `c${cell.getFgColor() % 8}`;
     const isInverse = cell.isInverse() !== 0;
-    const kind = [style, isInverse, text in BOXES && text].join();
+    const kind = [style, isInverse, text in BOXES && text, text in BENDS && column].join();
     if (runs.at(-1)?.kind === kind) runs.at(-1).text += text;
     else runs.push({ kind, text, style, column, isInverse });
   }

@@ -1,3 +1,5 @@
+// This must be the first import, because it loads Ink.
+import './terminal/load-ink.js';
 import type { ReadStream, WriteStream } from 'node:tty';
 import { render, type Instance } from 'ink';
 import { Deferred } from '../stdx/deferred.js';
@@ -53,14 +55,17 @@ type End =
  * listener is raised again, so it terminates the process as usual.
  */
 export async function runDashboard(source: TickSource, options: DashboardOptions): Promise<void> {
-  const terminal = new Terminal(options);
+  const theme = themeOf(options);
+  const isSpoken = options.env['INK_SCREEN_READER'] === 'true';
+  const terminal = new Terminal({ stdin: options.stdin, stdout: options.stdout, theme, isSpoken });
   const store = makeStore(terminal, options);
+  terminal.onDrain(() => store.dispatch({ type: 'time' }));
   const ending = new Deferred<End>();
   const dashboard = new Dashboard({
     source,
     store,
     terminal,
-    theme: themeOf(options),
+    theme,
     traffic: options.traffic,
     folder: options.folder ?? process.cwd(),
     quit: () => ending.resolve({ kind: 'closed' }),
@@ -70,7 +75,19 @@ export async function runDashboard(source: TickSource, options: DashboardOptions
   let instance: Instance | undefined;
   let end: End;
   try {
-    instance = draw(terminal, { store, dashboard, options });
+    const app = (
+      <App store={store} theme={theme} terminal={terminal} onKeystrokes={dashboard.keystrokes} />
+    );
+    instance = render(app, {
+      stdin: options.stdin,
+      stdout: terminal.output,
+      stderr: options.stderr,
+      incrementalRendering: true,
+      isScreenReaderEnabled: isSpoken,
+      onRender: terminal.rendered,
+      exitOnCtrlC: false,
+      patchConsole: false,
+    });
     store.start();
     const drawing = instance.waitUntilExit();
     // These settle early only if there is a bug.
@@ -101,31 +118,7 @@ function makeStore(terminal: Terminal, options: DashboardOptions): Store {
     size: terminal.size(),
     view: options.initialView ?? 'overview',
   });
-  return new Store({ ...state, isTrafficOn: options.traffic?.isOn }, read);
-}
-
-function draw(
-  terminal: Terminal,
-  parts: {
-    readonly store: Store;
-    readonly dashboard: Dashboard;
-    readonly options: DashboardOptions;
-  },
-): Instance {
-  const { store, dashboard, options } = parts;
-  const onKeystrokes = dashboard.keystrokes;
-  const onFrame = (lines: readonly string[]): void => terminal.writer.show(lines);
-  const theme = themeOf(options);
-  return render(<App store={store} theme={theme} onKeystrokes={onKeystrokes} onFrame={onFrame} />, {
-    stdin: options.stdin,
-    stdout: inkOutput(() => terminal.size().columns),
-    stderr: options.stderr,
-    // Disable Ink's throttling and diffing, because the store decides when to render.
-    debug: true,
-    exitOnCtrlC: false,
-    patchConsole: false,
-    isScreenReaderEnabled: false,
-  });
+  return new Store({ ...state, isTrafficOn: options.traffic?.isOn }, read, () => terminal.isBusy);
 }
 
 /**
@@ -158,23 +151,4 @@ function listen(
     process.off('SIGCONT', continued);
     options.signal?.removeEventListener('abort', close);
   };
-}
-
-/**
- * Returns a stream that gives Ink the width and discards its output, because `FrameWriter` draws
- * the frames.
- */
-function inkOutput(columns: () => number): NodeJS.WriteStream {
-  const output = {
-    // Prevents Ink from using terminal features.
-    isTTY: false,
-    get columns() {
-      return columns();
-    },
-    write: () => true,
-    on: () => output,
-    off: () => output,
-  };
-  // Ink requires a stream type but uses only these members.
-  return output as unknown as NodeJS.WriteStream;
 }

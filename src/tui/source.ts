@@ -7,6 +7,7 @@ import type { RepairJobView } from '../core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
 import type { OwnersView } from '../core/views/ring-views.js';
+import type { StorageView } from '../core/views/storage-views.js';
 
 /** A node to query, taken from the latest cluster view. */
 export interface SourceNode {
@@ -75,6 +76,8 @@ export interface TickSource {
   command(call: CommandCall, node: SourceNode | undefined): Promise<boolean>;
   /** Returns the busiest keys of the cluster. */
   hot(query: HotQuery, node: SourceNode | undefined): Promise<HotView>;
+  /** Returns a node's report on its store. */
+  storage(node: SourceNode): Promise<StorageView>;
   /** Applies an action to the hints that `node` stores for `target`. */
   hints(action: HintsAction, target: string, node: SourceNode): Promise<HintsDone>;
   /** Returns the running or staged topology change and each node's part in it. */

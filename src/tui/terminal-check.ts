@@ -18,6 +18,5 @@ export function terminalProblem(streams: Streams, env: Environment): string | un
   if (streams.stdin.isTTY !== true) return 'standard input is not a terminal';
   if (streams.stdout.isTTY !== true) return 'standard output is not a terminal';
   if (env['TERM'] === 'dumb') return 'TERM is dumb: this terminal cannot move the cursor';
-  if (env['INK_SCREEN_READER'] === 'true') return 'INK_SCREEN_READER requires plain text';
   return undefined;
 }

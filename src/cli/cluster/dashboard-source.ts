@@ -14,6 +14,7 @@ import type { RepairResult, RepairCall, RepairJobView } from '../../core/repair/
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../../core/views/hint-views.js';
 import type { OwnersView } from '../../core/views/ring-views.js';
+import type { StorageView } from '../../core/views/storage-views.js';
 import { parseAddress } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { assert } from '../../stdx/assert.js';
@@ -151,6 +152,10 @@ export class DashboardSource implements TickSource {
 
   async hot(query: HotQuery, node: SourceNode | undefined): Promise<HotView> {
     return await fetchHot(() => this.#query(node, (one, ms) => one.hot(query, ms)));
+  }
+
+  async storage(node: SourceNode): Promise<StorageView> {
+    return await this.#query(node, (one, ms) => one.storage(ms));
   }
 
   async hints(action: HintsAction, target: string, node: SourceNode): Promise<HintsDone> {

@@ -6,14 +6,14 @@ import { ActionRunner } from '../operations/action-runner.js';
 import type { Action, Command, Effect } from '../state/actions.js';
 import { messageOf, withDeadline } from './deadline.js';
 import { Follower } from './follower.js';
-import { frame } from '../screen/Screen.js';
+import { screenText } from '../screen/Screen.js';
 import { HotWatch } from './hot-watch.js';
 import { JobWatch } from './job-watch.js';
 import { KeyBrowser } from './key-browser.js';
 import { commandsFor } from '../input/keymap.js';
 import type { Keystroke } from '../input/keystrokes.js';
-import { plain } from '../text/span.js';
 import { saveSnapshot } from './snapshot.js';
+import { StorageWatch } from './storage-watch.js';
 import type { SourceNode, TickSource, TrafficSwitch } from '../source.js';
 import { shownFacts, type State } from '../state/state.js';
 import type { Store } from '../state/store.js';
@@ -42,6 +42,7 @@ export class Dashboard {
   readonly #follower: Follower;
   readonly #jobs: JobWatch;
   readonly #hot: HotWatch;
+  readonly #storage: StorageWatch;
   readonly #keys: KeyBrowser;
   readonly #runner: ActionRunner;
   /** The cluster command that is awaiting a reply. */
@@ -67,6 +68,7 @@ export class Dashboard {
     };
     this.#jobs = new JobWatch(watchParts);
     this.#hot = new HotWatch(watchParts);
+    this.#storage = new StorageWatch(watchParts);
     this.#keys = new KeyBrowser(watchParts);
     this.#runner = new ActionRunner(watchParts);
   }
@@ -84,7 +86,7 @@ export class Dashboard {
     this.#runner.stop();
   }
 
-  /** Applies keystrokes and renders the result before returning. */
+  /** Applies keystrokes, and shows the result without waiting for the next frame. */
   readonly keystrokes = (keystrokes: readonly Keystroke[]): void => {
     // Update the time first, because a key's effect can depend on how long a prompt has been open.
     this.#parts.store.dispatch({ type: 'time' });
@@ -98,6 +100,7 @@ export class Dashboard {
   #refresh(): void {
     this.#jobs.refresh();
     this.#hot.refresh();
+    this.#storage.refresh();
     this.#keys.refresh();
   }
 
@@ -116,7 +119,7 @@ export class Dashboard {
         terminal.suspend();
         break;
       case 'repaint':
-        terminal.writer.repaint();
+        terminal.repaint();
         break;
       case 'refetch':
         this.#follower.refetch();
@@ -231,9 +234,8 @@ export class Dashboard {
   async #save(): Promise<void> {
     const { store, theme, folder } = this.#parts;
     const { state } = store;
-    const text = frame(state, theme).map((line) => plain(line).trimEnd());
     try {
-      const name = await saveSnapshot(state, text, folder);
+      const name = await saveSnapshot(state, screenText(state, theme), folder);
       this.#note(`saved ${name}.json and .txt`);
     } catch (error) {
       this.#note(`not saved: ${messageOf(error)}`, true);

@@ -1,9 +1,10 @@
+import type { Sibling } from '../../core/operations.js';
 import { concatBytes, toHex, utf8Encode } from '../../stdx/bytes.js';
 import { sortedByName } from '../../stdx/compare-names.js';
 import { keyText } from '../../stdx/inert-text.js';
 import { messageOf } from './deadline.js';
-import type { ListedKey } from '../source.js';
-import type { Browse, KeyRow } from '../state/state.js';
+import type { KeyPage, ListedKey } from '../source.js';
+import type { Browse, KeyRow, KeyScan, Moment } from '../state/state.js';
 import { valueLines } from '../text/value-lines.js';
 import { selectedKey } from '../views/Keys.js';
 import type { WatchParts } from './watch-parts.js';
@@ -11,10 +12,13 @@ import type { WatchParts } from './watch-parts.js';
 /** A prefix does not shorten a scan, so one keystroke reads only this much. */
 const BATCH = { keys: 200, pages: 20 };
 const KEPT_KEYS = 2000;
+/** How often the selected value is read, a large one, and a list that takes only one batch. */
+const EVERY_MS = { value: 1900, largeValue: 30_000, list: 4900 };
+const LARGE_BYTES = 64 * 1024;
 
 type Parts = WatchParts<'namespaces' | 'scan' | 'values' | 'owners'>;
 
-/** Fetches what the Keys view shows, one call at a time and only when the user asks. */
+/** Fetches what the Keys view shows, one call at a time, and keeps it current while it is open. */
 export class KeyBrowser {
   readonly #parts: Parts;
   #isFetching = false;
@@ -29,9 +33,15 @@ export class KeyBrowser {
     const { view, browse, link } = state;
     if (view !== 'keys' || link.kind !== 'live' || this.#isFetching || this.#isStopped) return;
     const row = selectedKey(state);
+    const isDue = (at: Moment | undefined, everyMs: number): boolean =>
+      state.frozen === undefined && at !== undefined && state.now.monoMs - at.monoMs >= everyMs;
+    const valueMs = (row?.sizeBytes ?? 0) > LARGE_BYTES ? EVERY_MS.largeValue : EVERY_MS.value;
+    const { detail } = browse;
     if (browse.isLoading) void this.#apply(browse, this.#list(browse));
-    else if (row !== undefined && row.id !== browse.detail?.id)
+    else if (row !== undefined && (row.id !== detail?.id || isDue(detail.readAt, valueMs)))
       void this.#apply(browse, this.#read(browse, row));
+    else if (browse.isWhole === true && isDue(browse.triedAt, EVERY_MS.list))
+      void this.#apply(browse, this.#list(browse));
   }
 
   stop(): void {
@@ -52,51 +62,93 @@ export class KeyBrowser {
     return !this.#isStopped && this.#parts.state().browse === browse;
   }
 
+  /** Continues the unfinished scans, or else lists the keys from the start. */
   async #list(browse: Browse): Promise<Partial<Browse>> {
-    const { source, target } = this.#parts;
-    const { namespace } = browse;
-    const prefix = prefixBytes(browse.prefix);
-    let { cursor, progress, namespaces } = browse;
-    let error: string | undefined;
+    const { source, target, state } = this.#parts;
+    const isFirst = browse.unfinished.length === 0;
+    const scans = isFirst
+      ? prefixesOf(browse.prefix).map((prefix) => ({ prefix }))
+      : browse.unfinished;
     const found: ListedKey[] = [];
+    const unfinished: KeyScan[] = [];
+    let { namespaces } = browse;
+    let progress = 1;
     try {
       namespaces = await source.namespaces(target());
-      for (let pages = 0; pages < BATCH.pages && this.#isWanted(browse); pages++) {
-        const page = await source.scan({ namespace, prefix, cursor, limit: BATCH.keys }, target());
-        found.push(...page.entries);
-        ({ cursor, progress } = page);
-        if (cursor === undefined || found.length >= BATCH.keys) break;
+      for (const scan of scans) {
+        const batch = await this.#scan(browse, scan);
+        found.push(...batch.entries);
+        if (batch.cursor === undefined) continue;
+        unfinished.push({ prefix: scan.prefix, cursor: batch.cursor });
+        progress = Math.min(progress, batch.progress);
       }
-      // Among billions of keys, the scan may never reach the one that was typed in full.
-      if (browse.cursor === undefined && cursor !== undefined && prefix.length > 0)
-        for (const { value, version, expiresAtMs } of await source.values(
-          prefix,
-          target(),
-          namespace,
-        ))
-          found.push({ key: prefix, sizeBytes: value.length, version, expiresAtMs });
-    } catch (thrown) {
-      error = messageOf(thrown);
+    } catch (error) {
+      return { namespaces, error: messageOf(error), isLoading: false, triedAt: state().now };
     }
     const added = found.map((one) => ({ id: toHex(one.key), text: keyText(one.key), ...one }));
-    const all = [...browse.rows, ...sortedByName(added, ({ text }) => text)];
+    const all = [...(isFirst ? [] : browse.rows), ...sortedByName(added, ({ text }) => text)];
     const rows = [...new Map(all.map((row) => [row.id, row])).values()].slice(-KEPT_KEYS);
-    return { rows, cursor, progress, namespaces, error, isLoading: false };
+    const { now } = state();
+    return {
+      ...{ rows, unfinished, progress, namespaces, error: undefined, isLoading: false },
+      ...(isFirst && { listedAt: now, triedAt: now, isWhole: unfinished.length === 0 }),
+    };
   }
 
-  async #read({ namespace }: Browse, { id, key }: KeyRow): Promise<Partial<Browse>> {
+  async #scan(browse: Browse, { prefix, cursor: from }: KeyScan): Promise<KeyPage> {
     const { source, target } = this.#parts;
+    const { namespace } = browse;
+    const entries: ListedKey[] = [];
+    let [cursor, progress] = [from, 0];
+    for (let pages = 0; pages < BATCH.pages && this.#isWanted(browse); pages++) {
+      const page = await source.scan({ namespace, prefix, cursor, limit: BATCH.keys }, target());
+      entries.push(...page.entries);
+      ({ cursor, progress } = page);
+      if (cursor === undefined || entries.length >= BATCH.keys) break;
+    }
+    // Among billions of keys, the scan may never reach the one that was typed in full.
+    if (from === undefined && cursor !== undefined && prefix.length > 0)
+      for (const { value, version, expiresAtMs } of await source.values(
+        prefix,
+        target(),
+        namespace,
+      ))
+        entries.push({ key: prefix, sizeBytes: value.length, version, expiresAtMs });
+    return { entries, cursor, progress };
+  }
+
+  async #read({ namespace, rows }: Browse, row: KeyRow): Promise<Partial<Browse>> {
+    const { source, target, state } = this.#parts;
     // The replicas come first, because reading the value repairs them.
-    const owners = await source.owners(key, target(), namespace).catch(messageOf);
-    const value = await source.values(key, target(), namespace).then(valueLines, messageOf);
-    return { detail: { id, owners, value } };
+    const owners = await source.owners(row.key, target(), namespace).catch(messageOf);
+    const values = await source.values(row.key, target(), namespace).catch(messageOf);
+    const read = { id: row.id, owners, readAt: state().now };
+    if (typeof values === 'string') return { detail: { value: values, ...read } };
+    return {
+      rows: rows.map((one) => (one === row ? withValues(row, values) : one)),
+      detail: { value: valueLines(values), ...read },
+    };
   }
 }
 
-/** Encodes a prefix, in which `\xNN` is one byte. */
-function prefixBytes(text: string): Uint8Array {
+/** Brings a row up to date with what a read has returned. */
+function withValues(row: KeyRow, values: readonly Sibling[]): KeyRow {
+  const [only] = values;
+  if (only === undefined || values.length > 1) return { ...row, isGone: only === undefined };
+  const { value, version, expiresAtMs } = only;
+  return { ...row, sizeBytes: value.length, version, expiresAtMs, isGone: false };
+}
+
+/**
+ * Encodes a prefix, in which `\xNN` is one byte. Lists show a binary key as `0x` and hex, but a
+ * text key can look the same, so such a prefix stands for both.
+ */
+function prefixesOf(text: string): readonly Uint8Array[] {
+  const byte = (hex: string): Uint8Array => Uint8Array.of(parseInt(hex, 16));
   const parts = text.split(/\\x([\da-fA-F]{2})/);
-  return concatBytes(
-    ...parts.map((part, i) => (i % 2 === 0 ? utf8Encode(part) : Uint8Array.of(parseInt(part, 16)))),
+  const typed = concatBytes(
+    ...parts.map((part, i) => (i % 2 === 0 ? utf8Encode(part) : byte(part))),
   );
+  const pairs = /^0x(?:[\da-f]{2})+$/i.test(text) ? text.slice(2).match(/../g) : null;
+  return pairs === null ? [typed] : [concatBytes(...pairs.map(byte)), typed];
 }

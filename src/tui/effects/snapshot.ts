@@ -1,5 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { hotJson } from '../../host/hot-json.js';
 import { formatStamp } from '../text/format.js';
 import { shownFacts, type State } from '../state/state.js';
@@ -9,11 +10,7 @@ import { shownHot } from '../views/Hot.js';
  * Saves the displayed data as JSON and text under a timestamped name, and returns the name. Never
  * overwrites a file.
  */
-export async function saveSnapshot(
-  state: State,
-  text: readonly string[],
-  folder: string,
-): Promise<string> {
+export async function saveSnapshot(state: State, text: string, folder: string): Promise<string> {
   const { tick, events, jobs } = shownFacts(state);
   // Keys are data, so only a snapshot of the Hot view has them.
   const hot = state.view === 'hot' ? shownHot(state) : undefined;
@@ -38,6 +35,6 @@ export async function saveSnapshot(
   };
   const options = { flag: 'wx', mode: 0o600 };
   await writeFile(join(folder, `${name}.json`), `${JSON.stringify(document, null, 2)}\n`, options);
-  await writeFile(join(folder, `${name}.txt`), `${text.join('\n')}\n`, options);
+  await writeFile(join(folder, `${name}.txt`), `${stripVTControlCharacters(text)}\n`, options);
   return name;
 }

@@ -71,7 +71,7 @@ const searching: readonly Binding[] = [
     keystrokes: [':'],
     label: ':',
     text: 'type a command',
-    hint: [7, ': command'],
+    hint: [8, ': command'],
     run: () => act({ type: 'prompt', prompt: { kind: 'command', text: '', before: '' } }),
   },
 ];
@@ -102,7 +102,7 @@ const display: readonly Binding[] = [
       keystrokes: ['p', 'space'],
       label: 'p',
       text: 'pause, resume; also space',
-      hint: [8, 'p pause'],
+      hint: [7, 'p pause'],
     },
     { type: 'freeze' },
   ),

@@ -4,7 +4,7 @@ import { COMMANDS } from './command-list.js';
 import type { Keystroke } from './keystrokes.js';
 import { quitCommand } from './quit.js';
 import { shownFacts, type Prompt, type State } from '../state/state.js';
-import { currentView } from '../views/registry.js';
+import { currentList } from '../views/registry.js';
 
 const LONGEST = 256;
 
@@ -136,7 +136,7 @@ function onNode(
 }
 
 function sortBy(state: State, wanted: string): readonly Command[] {
-  const sorts = currentView(state).sorts(state);
+  const { sorts } = currentList(state);
   const found = sorts.find(({ id, alias }) => id.startsWith(wanted) || alias === wanted);
   if (found !== undefined) return act({ type: 'sort', column: found.id });
   const names = sorts.map(({ id }) => id).join(' ');
@@ -158,7 +158,7 @@ export function completions(state: State, prompt: Prompt): readonly string[] {
   }
   const of = COMMANDS.find(({ name }) => name === word)?.argument;
   const nodes = shownFacts(state).tick?.status.nodes ?? [];
-  const sorts = currentView(state).sorts(state);
+  const { sorts } = currentList(state);
   const names = {
     node: nodes.map(({ name }) => name),
     sort: sorts.map(({ id }) => id),

@@ -29,15 +29,19 @@ export function quitCommand(state: State): Command {
     : { effect: { type: 'quit' } };
 }
 
-/** The watched node counts the dashboard as a client. */
-const OWN_STREAMS = 1;
+/** A node's rates cover 5 seconds, and its report arrives with a later tick. */
+const OWN_RATE_MS = 8000;
 
 /** Whether other clients are connected or sent requests in the last few seconds. */
-function hasClients({ facts }: State): boolean {
-  const reports = facts.tick?.status.nodes.flatMap(({ report }) => report ?? []) ?? [];
-  const streams = reports.reduce((sum, { clientStreams }) => sum + clientStreams, 0);
-  return (
-    streams > OWN_STREAMS ||
-    reports.some(({ reads, writes }) => reads.perSecond > 0 || writes.perSecond > 0)
-  );
+function hasClients({ facts, now, isTrafficOn, ownRequestMs, browse }: State): boolean {
+  const isSending = isTrafficOn === true || now.monoMs - (ownRequestMs ?? -Infinity) < OWN_RATE_MS;
+  // The Keys view and the sample traffic each keep at most one session with a node.
+  const ownSessions = Number(isTrafficOn === true) + Number(browse.namespaces.length > 0);
+  return (facts.tick?.status.nodes ?? []).some(({ report, viewing }) => {
+    if (report === undefined) return false;
+    const { clientStreams, redis, reads, writes } = report;
+    // The viewed node also counts the stream of ticks.
+    if (clientStreams > ownSessions + Number(viewing) || (redis?.connections ?? 0) > 0) return true;
+    return !isSending && reads.perSecond + writes.perSecond > 0;
+  });
 }

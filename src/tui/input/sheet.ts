@@ -3,12 +3,11 @@ import { act, effect } from './binding.js';
 import { refuse, UNREAD_MS } from './confirmation.js';
 import type { Keystroke } from './keystrokes.js';
 import { bodyArea } from '../state/layout.js';
-import { clean, span, type Line, type Role } from '../text/span.js';
-import { NODE_ACTIONS } from '../operations/node-actions.js';
+import { clean, span, type Role, type Span } from '../text/span.js';
+import { offersFor } from '../operations/node-actions.js';
 import type { Sheet, State } from '../state/state.js';
-import type { Drawn } from '../views/view.js';
-import { scrollTo } from '../widgets/scroll.js';
-import { wrapped } from '../text/wrap.js';
+import { scrollTo, type Window } from '../widgets/scroll.js';
+import { wrap } from '../text/wrap.js';
 
 const ROLES: readonly (readonly [RegExp, Role])[] = [
   [/^\$ /, 'accent'],
@@ -22,52 +21,25 @@ const show = (sheet: Sheet | undefined): Command => act({ type: 'sheet', sheet }
 export function openActions(state: State, name: string): Command {
   const status = state.facts.tick?.status;
   const node = status?.nodes.find((one) => one.name === name);
-  const actions = NODE_ACTIONS.filter((one) => status && node && one.appliesTo(node, status));
-  if (actions.length === 0) return refuse(`no action applies to ${name} now`);
-  const lines = actions.map((one) => `${one.key}  ${one.name.padEnd(14)}${one.effect}`);
-  const step = { kind: 'menu', node: name, actions } as const;
-  return show({ title: `actions on ${name}`, lines, top: 0, step });
+  const offers = status && node ? offersFor(node, status) : [];
+  if (offers.length === 0) return refuse(`no action applies to ${name} now`);
+  const step = { kind: 'menu', node: name, offers } as const;
+  return show({ title: `actions on ${name}`, lines: [], top: 0, step });
 }
 
-export function drawSheet(state: State, { title, lines, top, step }: Sheet): Drawn {
+/** Returns the rows of a sheet that are on the screen, and those below it. */
+export function pageOf(
+  state: State,
+  { lines, top, step }: Sheet,
+): { readonly window: Window; readonly shown: readonly Span[]; readonly below: readonly Span[] } {
   const { width, height } = bodyArea(state);
   const rows = lines.flatMap((line) => {
     const role = step.kind === 'reading' ? undefined : ROLES.find(([one]) => one.test(line))?.[1];
-    return wrapped([span(' ')], span(clean(line), role), width);
+    return (line === '' ? [''] : wrap(clean(line), width - 1)).map((text) => span(text, role));
   });
   const window = scrollTo({ top, visible: height - 2, total: rows.length }, undefined);
-  const shown = rows.slice(window.top, window.top + window.visible);
-  const more = rows.slice(window.top + shown.length);
-  const warns = more.flat().some(({ role }) => role === 'warn') ? ', with warnings' : '';
-  const end = more.length > 0 ? [span(` ${more.length} more lines${warns}: PgDn`, 'warn')] : [];
-  return { lines: [[span(` ${clean(title)}`, 'bold')], ...shown, end], window };
-}
-
-/** Renders the footer: what the sheet waits for. */
-export function sheetKeyLine({ step }: Sheet): Line {
-  const back = [span(' esc', 'bold'), span(' back', 'dim')];
-  switch (step.kind) {
-    case 'menu':
-      return [span(' press a letter to see its plan '), ...back];
-    case 'asking':
-      return step.name === undefined
-        ? [span(' y', 'bold'), span(' confirm ', 'dim'), ...back]
-        : [
-            span(` to proceed, type ${clean(step.name)} and enter: `, 'warn'),
-            span(clean(step.typed)),
-            span(' ', 'sel'),
-            ...back,
-          ];
-    case 'running':
-      return [span(' running ...')];
-    case 'planning':
-      return [span(' planning ... '), ...back];
-    case 'done':
-    case 'failed':
-      return [span(` ${step.kind} `, step.kind === 'done' ? 'ok' : 'bad'), ...back];
-    case 'reading':
-      return back;
-  }
+  const end = window.top + window.visible;
+  return { window, shown: rows.slice(window.top, end), below: rows.slice(end) };
 }
 
 /** Handles a keystroke while a sheet is open. */
@@ -75,7 +47,9 @@ export function sheetCommands(state: State, sheet: Sheet, key: Keystroke): reado
   const { step } = sheet;
   // Closing would hide the outcome of a confirmed change.
   if (step.kind === 'running') return key === 'ctrl-c' ? [effect({ type: 'quit' })] : [];
-  if (step.kind === 'asking') {
+  const { window, below } = pageOf(state, sheet);
+  // A plan ends with its checks, and nobody should agree without seeing them.
+  if (step.kind === 'asking' && below.length === 0) {
     const { name, typed } = step;
     const isRead = state.now.monoMs - state.confirmationOpenedMs >= UNREAD_MS;
     const agrees = name === undefined ? key === 'y' && isRead : key === 'enter' && typed === name;
@@ -88,10 +62,10 @@ export function sheetCommands(state: State, sheet: Sheet, key: Keystroke): reado
   if (['esc', 'ctrl-c', 'q', 'n'].includes(key)) return close;
   if (step.kind === 'done' && key === '6') return [...close, act({ type: 'view', view: 'jobs' })];
   if (step.kind === 'menu') {
-    const action = step.actions.find((one) => one.key === key);
+    const action = step.offers.find((one) => one.action.key === key && !one.obstacle)?.action;
     if (action !== undefined) return [effect({ type: 'node-action', action, node: step.node })];
   }
-  const { top, visible, total } = drawSheet(state, sheet).window;
+  const { top, visible, total } = window;
   const by = { j: 1, down: 1, k: -1, up: -1, pgdn: visible, pgup: -visible, G: total, g: -total }[
     key
   ];

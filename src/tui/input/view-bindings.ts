@@ -8,6 +8,7 @@ import { jobRows, type JobRow } from '../state/job-rows.js';
 import { hintRows } from '../state/rows.js';
 import { openActions } from './sheet.js';
 import { shownFacts, type State, type ViewName } from '../state/state.js';
+import { formatClock } from '../text/format.js';
 import { selectedKey } from '../views/Keys.js';
 import { subjectOf } from '../views/node/Node.js';
 
@@ -43,7 +44,7 @@ const viewFrom: Binding = {
 const nodeActions: Binding = {
   keystrokes: ['a'],
   label: 'a',
-  text: 'act on the node: repair, drain and more',
+  text: 'act on the node: repair, maintenance and more',
   hint: [2.5, 'a actions'],
   changes: true,
   run: (state, selected) => {
@@ -61,7 +62,7 @@ const onKeys: readonly Binding[] = [
   {
     keystrokes: ['/'],
     label: '/',
-    text: 'list the keys with a prefix; \\xNN is a byte',
+    text: 'list the keys with a prefix: text, \\xNN or 0xNNNN',
     hint: [2, '/ prefix'],
     run: ({ browse }) =>
       act({ type: 'prompt', prompt: { kind: 'prefix', text: browse.prefix, before: '' } }),
@@ -82,7 +83,8 @@ const onKeys: readonly Binding[] = [
     run: (state, id) => {
       const { detail } = state.browse;
       if (detail === undefined || detail.id !== id) return undefined;
-      const [title, lines] = [selectedKey(state)?.text ?? '', [detail.value].flat()];
+      const title = `read at ${formatClock(detail.readAt.wallMs)}: ${selectedKey(state)?.text ?? ''}`;
+      const lines = [detail.value].flat();
       return act({ type: 'sheet', sheet: { title, lines, top: 0, step: { kind: 'reading' } } });
     },
   },
@@ -91,7 +93,7 @@ const onKeys: readonly Binding[] = [
     label: 'm',
     text: 'scan for more keys',
     run: ({ browse }) =>
-      browse.cursor === undefined || browse.isLoading
+      browse.unfinished.length === 0 || browse.isLoading
         ? undefined
         : act({ type: 'browse', browse: { ...browse, isLoading: true } }),
   },

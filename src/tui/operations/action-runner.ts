@@ -30,13 +30,15 @@ export class ActionRunner {
   async run(action: NodeAction, node: string): Promise<void> {
     const { source, state, target, dispatch } = this.#parts;
     const { signal } = (this.#abandoned = new AbortController());
-    const args = action.args(node, state().facts.tick?.status.staged ?? []);
+    const status = state().facts.tick?.status;
+    if (status === undefined) return;
+    const args = action.args(node, status);
     const command = ['kv', ...action.id.split(':'), ...args.map(shellQuote)].join(' ');
     const head = [`$ ${pasted(command, state())}`, action.effect, ''];
     let output = '';
     const show = (step: Sheet['step']): void => {
       const lines = [...head, ...output.trimEnd().split('\n')];
-      const sheet = { title: `${action.name} ${node}`, lines, top: 0, step };
+      const sheet = { title: `${node}: ${action.name}`, lines, top: 0, step };
       if (!signal.aborted) dispatch({ type: 'sheet', sheet });
     };
     const confirm = async (): Promise<void> => {

@@ -1,108 +1,145 @@
-import { clipText, textWidth } from '../../host/text-width.js';
-import { commandLine, consequence, type PendingAction } from '../operations/act.js';
+import { Box } from 'ink';
+import type { ReactNode } from 'react';
 import type { Binding } from '../input/binding.js';
 import { globalBindings } from '../input/global-bindings.js';
-import { clean, clip, joinFitting, lineWidth, span, justify, type Line } from '../text/span.js';
 import { completions } from '../input/prompt.js';
-import { sheetKeyLine } from '../input/sheet.js';
-import type { Prompt, State } from '../state/state.js';
-import type { Theme } from '../terminal/theme.js';
 import { VIEW_BINDINGS } from '../input/view-bindings.js';
-import { rule } from '../widgets/Rule.js';
+import { commandLine, consequence } from '../operations/act.js';
+import type { Prompt, Sheet } from '../state/state.js';
+import type { StateProps } from '../views/view.js';
+import { Fitting, Line, Stack } from '../widgets/Boxes.js';
+import { Rule } from '../widgets/Rule.js';
 import { position, type Window } from '../widgets/scroll.js';
+import { Text } from '../widgets/Text.js';
 
-/** Renders the two footer lines: the scroll position, then the key hints or the prompt. */
-export function footLines(state: State, window: Window, theme: Theme): readonly Line[] {
-  const { columns } = state.size;
-  return [positionRule(state, window, theme), lastLine(state, columns, theme)];
-}
+type FooterProps = StateProps & { readonly window: Window };
 
-function positionRule(state: State, window: Window, theme: Theme): Line {
-  const title = ruleTitle(state, theme);
-  const shown = `${state.readOnly ? 'actions off' : ''}  ${position(window)}`.trim();
-  const note: Line | undefined = shown === '' ? undefined : [span(shown)];
-  return rule(state.size.columns, theme.glyphs, { title, note });
-}
-
-/** Returns the effect of the operation awaiting confirmation, or else the active filter. */
-function ruleTitle(
-  { confirmation, places, view, size }: State,
-  { glyphs }: Theme,
-): Line | undefined {
-  const shown = confirmation === undefined ? '' : consequence(confirmation);
-  if (shown !== '') return [span(clipText(shown, size.columns - 6, glyphs.cut), 'warn')];
+/** A rule with the filter and the scroll position, then the key hints or the prompt. */
+export function Footer({ state, window }: FooterProps): ReactNode {
+  const { confirmation, places, view, readOnly } = state;
+  const effect = confirmation === undefined ? '' : consequence(confirmation);
   const { filter } = places[view];
-  return filter === '' ? undefined : [span('filter '), span(clean(filter), 'accent')];
+  const filtering = filter !== '' && (
+    <Text>
+      filter <Text role="accent">{filter}</Text>
+    </Text>
+  );
+  return (
+    <Stack>
+      <Rule
+        title={effect === '' ? filtering : <Text role="warn">{effect}</Text>}
+        note={`${readOnly ? 'actions off' : ''}  ${position(window)}`.trim()}
+      />
+      <LastLine state={state} window={window} />
+    </Stack>
+  );
 }
 
-function lastLine(state: State, width: number, theme: Theme): Line {
-  if (state.confirmation !== undefined) return confirmationLine(state.confirmation, width, theme);
-  if (state.prompt !== undefined) return promptLine(state, state.prompt, width);
-  if (state.sheet !== undefined) return sheetKeyLine(state.sheet);
-  const { notice, now } = state;
-  if (notice !== undefined && now.monoMs < notice.untilMs) {
-    return clip(
-      [span(` ${clean(notice.text)}`, notice.bad ? 'bad' : 'ok')],
-      width,
-      theme.glyphs.cut,
+function LastLine({ state, window }: FooterProps): ReactNode {
+  const { confirmation, prompt, sheet, notice, now } = state;
+  if (confirmation !== undefined)
+    return (
+      <Box paddingLeft={1} columnGap={2}>
+        <Text role="accent">{commandLine(confirmation)}</Text>
+        <Hint text="y confirm" />
+        <Hint text="esc back" />
+      </Box>
     );
-  }
-  return keyLine(state, width);
+  if (prompt !== undefined) return <PromptLine state={state} prompt={prompt} />;
+  if (sheet !== undefined)
+    return (
+      <Box paddingLeft={1} columnGap={2}>
+        <SheetStep step={sheet.step} isAtEnd={window.top + window.visible >= window.total} />
+        {sheet.step.kind !== 'running' && <Hint text="esc back" />}
+      </Box>
+    );
+  if (notice !== undefined && now.monoMs < notice.untilMs)
+    return <Line role={notice.bad ? 'bad' : 'ok'}>{notice.text}</Line>;
+  return <KeyHints state={state} />;
 }
 
-/** Renders the command to confirm. The keys stay visible even if the command is truncated. */
-function confirmationLine(confirmation: PendingAction, width: number, theme: Theme): Line {
-  const keys: Line = [
-    span(' y', 'bold'),
-    span(' confirm  ', 'dim'),
-    span('esc', 'bold'),
-    span(' back', 'dim'),
-  ];
-  const room = width - lineWidth(keys) - 2;
-  const text = clip([span(commandLine(confirmation), 'accent')], room, theme.glyphs.cut);
-  return [span(' '), ...text, span(' '), ...keys];
+/** A key, which is the first word of the text, and what it does. It never shrinks. */
+function Hint({ text }: { readonly text: string }): ReactNode {
+  const [key, ...words] = text.split(' ');
+  return (
+    <Box flexShrink={0}>
+      <Text>
+        <Text role="bold">{key}</Text> <Text role="dim">{words.join(' ')}</Text>
+      </Text>
+    </Box>
+  );
+}
+
+/** Says what a sheet waits for. */
+function SheetStep({ step, isAtEnd }: Pick<Sheet, 'step'> & { readonly isAtEnd: boolean }) {
+  switch (step.kind) {
+    case 'menu':
+      return <Text>press a letter to see its plan</Text>;
+    case 'asking':
+      if (!isAtEnd) return <Text role="warn">read to the end before you confirm: PgDn</Text>;
+      if (step.name === undefined) return <Hint text="y confirm" />;
+      return (
+        <Text wrap="truncate-start">
+          <Text role="warn">to proceed, type {step.name} and enter:</Text> {step.typed}
+          <Text role="sel"> </Text>
+        </Text>
+      );
+    case 'running':
+    case 'planning':
+      return <Text>{step.kind} ...</Text>;
+    case 'done':
+    case 'failed':
+      return <Text role={step.kind === 'done' ? 'ok' : 'bad'}>{step.kind}</Text>;
+    case 'reading':
+      return null;
+  }
 }
 
 const SIGNS = { filter: '/', command: ':', key: 'key: ', prefix: 'prefix: ' } as const;
+/** More completions than this never fit. */
+const MAX_COMPLETIONS = 40;
 
-function promptLine(state: State, prompt: Prompt, width: number): Line {
-  const sign = ` ${SIGNS[prompt.kind]}`;
-  const room = width - textWidth(sign) - 2;
-  const text = clean(prompt.text);
-  // Keep the end of a long line visible, because the cursor is there.
-  let shown = text;
-  while (textWidth(shown) > room) shown = shown.slice(1);
-  const typed: Line = [span(sign, 'accent'), span(shown), span(' ', 'sel')];
-  const left = width - lineWidth(typed) - 2;
-  const endings = completions(state, prompt).map((name): Line => [span(name, 'dim')]);
-  return left < 10 ? typed : [...typed, span('  '), ...joinFitting(endings, left, 2)];
+function PromptLine({ state, prompt }: StateProps & { readonly prompt: Prompt }): ReactNode {
+  return (
+    <Box paddingX={1}>
+      <Box flexShrink={0}>
+        <Text role="accent">{SIGNS[prompt.kind]}</Text>
+      </Box>
+      <Text wrap="truncate-start">
+        {prompt.text}
+        <Text role="sel"> </Text>
+      </Text>
+      {prompt.kind === 'command' && prompt.text.length < state.size.columns / 2 && (
+        <Fitting flexGrow={1} flexBasis={0} columnGap={2} paddingLeft={2} paddingRight={0}>
+          {completions(state, prompt)
+            .slice(0, MAX_COMPLETIONS)
+            .map((name) => (
+              <Text key={name} role="dim">
+                {name}
+              </Text>
+            ))}
+        </Fitting>
+      )}
+    </Box>
+  );
 }
 
-/** Renders the key hints for this view, dropping low-priority ones that do not fit. */
-function keyLine(state: State, width: number): Line {
+/** The keys of this view, most useful first. The one that quits is always shown. */
+function KeyHints({ state }: StateProps): ReactNode {
   const own = VIEW_BINDINGS[state.view];
-  const global = globalBindings(state).filter(({ label }) =>
-    own.every((one) => one.label !== label),
+  const isOwn = ({ label }: Binding): boolean => own.some((one) => one.label === label);
+  const hints = [...own, ...globalBindings(state).filter((one) => !isOwn(one))]
+    .flatMap(({ hint, changes }) =>
+      hint === undefined || (state.readOnly && changes) ? [] : [hint],
+    )
+    .sort(([a], [b]) => a - b)
+    .map(([, text]) => <Hint key={text} text={text} />);
+  return (
+    <Box paddingRight={1}>
+      <Fitting flexGrow={1} flexBasis={0} columnGap={2} paddingRight={2}>
+        {hints.slice(0, -1)}
+      </Fitting>
+      {hints.at(-1)}
+    </Box>
   );
-  const bindings = [...own, ...global].filter(
-    ({ hint, changes }) => hint !== undefined && !(state.readOnly && changes === true),
-  );
-  const sorted = bindings.sort((a, b) => rankOf(a) - rankOf(b));
-  const quit = sorted.at(-1);
-  const end = quit === undefined ? [] : [...hintLine(quit), span(' ')];
-  const room = width - lineWidth(end) - 3;
-  return justify(
-    [span(' '), ...joinFitting(sorted.slice(0, -1).map(hintLine), room, 2)],
-    end,
-    width,
-  );
-}
-
-function rankOf({ hint }: Binding): number {
-  return hint?.[0] ?? 0;
-}
-
-function hintLine({ hint }: Binding): Line {
-  const [key = '', ...words] = (hint?.[1] ?? '').split(' ');
-  return [span(key, 'bold'), span(` ${words.join(' ')}`, 'dim')];
 }

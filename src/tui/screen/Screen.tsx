@@ -1,63 +1,69 @@
-import { clipText } from '../../host/text-width.js';
-import { footLines } from './Footer.js';
-import { headLines } from './Header.js';
+import { Box, renderToString } from 'ink';
+import type { ReactNode } from 'react';
+import { pageOf } from '../input/sheet.js';
 import { bodyArea, MIN_SIZE, tooSmall } from '../state/layout.js';
-import { clean, clip, pad, recolour, span, type Line } from '../text/span.js';
-import { drawSheet } from '../input/sheet.js';
 import { isStale, shownFacts, type Size, type State } from '../state/state.js';
-import type { Theme } from '../terminal/theme.js';
-import { nodePane } from '../views/node/NodePane.js';
-import { currentView, selectedId } from '../views/registry.js';
+import { withCutMarks, type Theme } from '../terminal/theme.js';
+import { Help } from '../views/Help.js';
+import { NodePane } from '../views/node/NodePane.js';
+import { currentList, selectedId, VIEWS } from '../views/registry.js';
+import type { StateProps } from '../views/view.js';
+import { Clip, Empty } from '../widgets/Boxes.js';
+import { Text, ThemeContext, Tint } from '../widgets/Text.js';
+import { Footer } from './Footer.js';
+import { Header } from './Header.js';
+import { SheetView } from './SheetView.js';
 
-/** The whole screen: exactly `rows` lines, none wider than `columns`. */
-export function frame(state: State, theme: Theme): readonly Line[] {
-  if (tooSmall(state.size)) return tooSmallLines(state.size);
-  const { columns, rows } = state.size;
-  const head = headLines(state, theme);
-  const { lines, window } = state.sheet
-    ? drawSheet(state, state.sheet)
-    : currentView(state).draw(state, theme);
-  const foot = footLines(state, window, theme);
-  const { height } = bodyArea(state);
-  const body =
-    shownFacts(state).tick === undefined && state.view !== 'help' ? waitingLines(state) : lines;
-  const full = Array.from({ length: height }, (_, i) => body[i] ?? []);
-  const grey = isStale(state) ? full.map((line) => recolour(line, 'dim')) : full;
-  return [...head, ...withPane(state, grey, theme), ...foot]
-    .slice(0, rows)
-    .map((line) => clip(line, columns, theme.glyphs.cut));
+/** The whole screen, which always has the size of the terminal. */
+export function Screen({ state, theme }: StateProps & { readonly theme: Theme }): ReactNode {
+  const { size, sheet } = state;
+  if (tooSmall(size)) return <TooSmall {...size} />;
+  const { window } = sheet === undefined ? currentList(state).table : pageOf(state, sheet);
+  const { width, height, pane } = bodyArea(state);
+  return (
+    <ThemeContext value={theme}>
+      <Box flexDirection="column" width={size.columns} height={size.rows}>
+        <Header state={state} />
+        <Tint value={isStale(state) ? 'dim' : undefined}>
+          <Box height={height} flexShrink={0}>
+            <Clip width={width} flexShrink={0}>
+              <Body state={state} />
+            </Clip>
+            {pane > 0 && <NodePane state={state} name={selectedId(state)} width={pane} />}
+          </Box>
+        </Tint>
+        <Footer state={state} window={window} />
+      </Box>
+    </ThemeContext>
+  );
 }
 
-function withPane(state: State, body: readonly Line[], theme: Theme): readonly Line[] {
-  const { pane, width } = bodyArea(state);
-  if (pane === 0) return body;
-  const name = selectedId(state);
-  const node = shownFacts(state).tick?.status.nodes.find((candidate) => candidate.name === name);
-  const lines = nodePane(state, node, { width: pane, theme });
-  return body.map((line, i) => [
-    ...pad(clip(line, width, theme.glyphs.cut), width),
-    span(theme.glyphs.wall, 'dim'),
-    ...clip(
-      isStale(state) ? recolour(lines[i] ?? [], 'dim') : (lines[i] ?? []),
-      pane,
-      theme.glyphs.cut,
-    ),
-  ]);
+/** Renders the screen outside a terminal. The text has style sequences. */
+export function screenText(state: State, theme: Theme): string {
+  const { columns } = state.size;
+  return withCutMarks(renderToString(<Screen state={state} theme={theme} />, { columns }), theme);
 }
 
-function waitingLines({ link }: State): readonly Line[] {
-  const node = link.kind === 'live' ? undefined : link.node;
-  const who = node === undefined ? 'the cluster' : clean(node);
-  const text = link.kind === 'lost' ? 'no node has replied yet; retrying' : `connecting to ${who}`;
-  return [[], [span(` ${text}`, 'dim')]];
+function Body({ state }: StateProps): ReactNode {
+  const { sheet, view, link } = state;
+  const { tick } = shownFacts(state);
+  const View = VIEWS[view].Body;
+  if (sheet !== undefined) return <SheetView state={state} sheet={sheet} />;
+  if (view === 'help') return <Help state={state} />;
+  if (tick !== undefined) return <View state={state} tick={tick} />;
+  if (link.kind === 'lost') return <Empty>no node has replied yet; retrying</Empty>;
+  return <Empty>connecting to {link.node ?? 'the cluster'}</Empty>;
 }
 
-/** Renders the size warning on one or two lines, clipped to the screen. */
-function tooSmallLines({ columns, rows }: Size): readonly Line[] {
+function TooSmall({ columns, rows }: Size): ReactNode {
   const need = `need ${MIN_SIZE.columns}x${MIN_SIZE.rows}`;
   const have = `have ${columns}x${rows}`;
   const long = `terminal too small: ${need}, ${have}`;
-  const texts = long.length <= columns ? [long] : [need, have];
-  const shown = texts.slice(0, rows).map((text): Line => [span(clipText(text, columns, ''))]);
-  return [...shown, ...Array.from({ length: rows - shown.length }, (): Line => [])];
+  return (
+    <Clip width={columns} height={rows}>
+      {(long.length <= columns ? [long] : [need, have]).map((text) => (
+        <Text key={text}>{text.slice(0, columns)}</Text>
+      ))}
+    </Clip>
+  );
 }

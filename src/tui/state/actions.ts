@@ -12,6 +12,7 @@ import type {
   Prompt,
   Sheet,
   Size,
+  StorageFacts,
   ViewName,
 } from './state.js';
 
@@ -26,6 +27,7 @@ export type Motion =
 export type Action =
   | { readonly type: 'tick'; readonly tick: WatchTick }
   | { readonly type: 'hot'; readonly hot: HotFacts }
+  | { readonly type: 'storage'; readonly storage: StorageFacts }
   | { readonly type: 'events'; readonly events: readonly EventView[] }
   | { readonly type: 'topology'; readonly topology: TopologyView }
   | { readonly type: 'repairs'; readonly results: readonly RepairsResult[] }

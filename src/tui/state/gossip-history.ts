@@ -1,14 +1,14 @@
 import type { WatchTick } from '../../core/views/event-views.js';
-import {
-  observerGroups,
-  type ObserverGroup,
-  type ProbeView,
-} from '../../core/views/gossip-views.js';
-import type { LivenessState } from '../../core/views/node-views.js';
+import { observerGroups, type ObserverGroup } from '../../core/views/gossip-views.js';
+import type { LivenessState, PeerLivenessView } from '../../core/views/node-views.js';
 import { livenessAt } from '../../core/views/packed-liveness.js';
 import type { Sample } from '../widgets/Sparkline.js';
 
+/** The newest samples, which are always kept. */
 export const GOSSIP_SAMPLES = 60;
+/** The samples around a verdict that are kept for as long as its node is down. */
+const AROUND_VERDICT = { before: 12, after: 3 };
+const MAX_SAMPLES = 2 * GOSSIP_SAMPLES;
 
 /** What one tick said about failure detection. */
 export interface GossipSample {
@@ -17,33 +17,71 @@ export interface GossipSample {
   readonly names: readonly string[];
   readonly phis: readonly Sample[];
   readonly groups: readonly ObserverGroup[];
-  /** The probe rounds that ended since the sample before. */
-  readonly probes: readonly ProbeView[];
 }
 
 /** Appends a tick to the samples, which are oldest first. */
 export function withSample(
   samples: readonly GossipSample[],
-  { gossip, activity }: WatchTick,
+  { gossip }: WatchTick,
   atMs: number,
 ): readonly GossipSample[] {
-  const sinceMs = atMs - (samples.at(-1)?.atMs ?? atMs);
   const sample = {
     atMs,
     viewedFrom: gossip.viewedFrom,
     names: gossip.nodes.map(({ name }) => name),
     phis: gossip.nodes.map(({ phi }) => phi),
     groups: observerGroups(gossip),
-    probes: activity?.probes.filter(({ ageMs }) => ageMs < sinceMs) ?? [],
   };
-  return [...samples.slice(1 - GOSSIP_SAMPLES), sample];
+  const all = [...samples, sample];
+  const verdicts = [...new Set(gossip.nodes.map((node) => verdictIndex(all, node)))];
+  const isKept = (_: GossipSample, at: number): boolean =>
+    at >= all.length - GOSSIP_SAMPLES ||
+    verdicts.some(
+      (verdict) =>
+        verdict !== undefined &&
+        at >= verdict - AROUND_VERDICT.before &&
+        at <= verdict + AROUND_VERDICT.after,
+    );
+  return all.filter(isKept).slice(-MAX_SAMPLES);
+}
+
+/** Finds the first sample after a peer was marked down, unless that was before all of them. */
+export function verdictIndex(
+  samples: readonly GossipSample[],
+  { liveness, forMs }: Pick<PeerLivenessView, 'liveness' | 'forMs'>,
+): number | undefined {
+  if (liveness !== 'down') return undefined;
+  const verdictMs = (samples.at(-1)?.atMs ?? 0) - forMs;
+  const at = samples.findIndex(({ atMs }) => atMs >= verdictMs);
+  return at > 0 ? at : undefined;
+}
+
+/**
+ * Chooses at most `count` samples for a chart: the newest, and those around a verdict that would
+ * scroll out of sight. Undefined stands for the samples between them.
+ */
+export function chartedSamples(
+  samples: readonly GossipSample[],
+  count: number,
+  verdict: number | undefined,
+): readonly (GossipSample | undefined)[] {
+  const before = Math.min(AROUND_VERDICT.before, Math.floor(count / 3));
+  const start = Math.max(0, (verdict ?? samples.length) - before);
+  if (verdict === undefined || start >= samples.length - count) return samples.slice(-count);
+  const around = samples.slice(start, verdict + AROUND_VERDICT.after + 1);
+  return [...around, undefined, ...samples.slice(around.length + 1 - count)];
 }
 
 /** Returns a peer's phi over time. Each node has its own, so those of another observer are gaps. */
-export function phisOf(samples: readonly GossipSample[], name: string): readonly Sample[] {
+export function phisOf(
+  samples: readonly (GossipSample | undefined)[],
+  name: string,
+): readonly Sample[] {
   const observer = samples.at(-1)?.viewedFrom;
-  return samples.map(({ viewedFrom, names, phis }) =>
-    viewedFrom === observer ? phis[names.indexOf(name)] : undefined,
+  return samples.map((sample) =>
+    sample !== undefined && sample.viewedFrom === observer
+      ? sample.phis[sample.names.indexOf(name)]
+      : undefined,
   );
 }
 

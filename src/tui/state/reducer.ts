@@ -17,8 +17,8 @@ import {
 import { trackPlan, trackRepairs } from './tracks.js';
 import { matrixSubjects } from '../views/gossip/Matrix.js';
 import { subjectOf } from '../views/node/Node.js';
-import { currentView, tabsOf } from '../views/registry.js';
-import { selectedIndex, windowOf } from '../views/view.js';
+import { currentList, tabsOf } from '../views/registry.js';
+import { windowOf } from '../views/view.js';
 
 const NOTICE_MS = 5000;
 
@@ -29,12 +29,11 @@ export function reduce(before: State, { action, now }: Timed): State {
     case 'tick':
       return { ...state, facts: withTick(state.facts, action.tick, now.monoMs) };
     case 'events':
-      return {
-        ...state,
-        facts: { ...state.facts, events: merge(state.facts.events, action.events) },
-      };
+      return withEvents(state, action.events);
     case 'hot':
       return { ...state, facts: { ...state.facts, hot: action.hot } };
+    case 'storage':
+      return { ...state, facts: { ...state.facts, storage: action.storage } };
     case 'topology':
       return { ...state, facts: withJobs(state.facts, { topology: action.topology }) };
     case 'repairs': {
@@ -58,11 +57,11 @@ export function reduce(before: State, { action, now }: Timed): State {
       return { ...state, sheet: action.sheet, ...(isNew && { confirmationOpenedMs: now.monoMs }) };
     }
     case 'browse':
-      return { ...state, browse: action.browse };
+      return { ...state, browse: action.browse, ownRequestMs: now.monoMs };
     case 'interval':
       return { ...state, intervalMs: action.intervalMs };
     case 'traffic':
-      return { ...state, isTrafficOn: action.isOn };
+      return { ...state, isTrafficOn: action.isOn, ownRequestMs: now.monoMs };
     case 'freeze':
       return freeze(state);
     case 'lookup':
@@ -95,6 +94,7 @@ type Still =
   | 'tick'
   | 'events'
   | 'hot'
+  | 'storage'
   | 'topology'
   | 'repairs'
   | 'link'
@@ -158,8 +158,13 @@ function withTick(facts: Facts, tick: WatchTick, monoMs: number): Facts {
     tracks: trackPlan(facts.tracks, tick.status, monoMs),
     jobs: facts.jobs,
     hot: facts.hot,
+    storage: facts.storage,
     events: merge(facts.events, tick.events),
   };
+}
+
+function withEvents(state: State, events: readonly EventView[]): State {
+  return { ...state, facts: { ...state.facts, events: merge(state.facts.events, events) } };
 }
 
 function withJobs(facts: Facts, change: Partial<JobFacts>): Facts {
@@ -227,12 +232,11 @@ function column({ matrixLeft, ...state }: State, count: 1 | -1): number {
 }
 
 function moved(state: State, motion: Motion): Partial<Place> {
-  const view = currentView(state);
   const place = state.places[state.view];
-  const ids = view.ids(state);
-  const from = selectedIndex(place, ids);
+  const { ids, table } = currentList(state);
+  const from = table.selected;
   if (from === undefined) return {};
-  const visible = view.visible(state);
+  const { visible } = table.window;
   const to = destination(motion, { from, visible, total: ids.length });
   const next: Place = { ...place, selected: ids[to], index: to };
   return { ...next, top: windowOf(next, ids, visible).top };
@@ -264,15 +268,13 @@ function back(state: State, place: Place): State {
 }
 
 function startsLarge(state: State, id: string): boolean {
-  const found = currentView(state)
-    .sorts(state)
-    .find((sort) => sort.id === id);
+  const found = currentList(state).sorts.find((sort) => sort.id === id);
   return found?.descending ?? false;
 }
 
 /** Cycles through the sortable columns, then back to the default order. */
 function nextSort(state: State, { sort }: Place): Partial<Place> {
-  const sorts = currentView(state).sorts(state);
+  const { sorts } = currentList(state);
   const at = sorts.findIndex(({ id }) => id === sort);
   const next = sorts[at + 1];
   return { sort: next?.id, reverse: next?.descending ?? false, top: 0 };

@@ -1,11 +1,12 @@
 import type { HotQuery, HotView } from '../../core/hot/hot-views.js';
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import type { OwnersView } from '../../core/views/ring-views.js';
+import type { StorageView } from '../../core/views/storage-views.js';
 import type { PendingAction } from '../operations/act.js';
 import type { GossipSample } from './gossip-history.js';
 import { NO_HISTORY, type History } from './history.js';
 import { NO_JOBS, type JobFacts } from './job-facts.js';
-import type { NodeAction } from '../operations/node-actions.js';
+import type { Offer } from '../operations/node-actions.js';
 import type { ListedKey } from '../source.js';
 import { NO_TRACKS, type Tracks } from './tracks.js';
 
@@ -47,6 +48,8 @@ export interface Facts {
   readonly jobs: JobFacts;
   /** Absent until the Hot view has been open. */
   readonly hot?: HotFacts | undefined;
+  /** Absent until the Node view has been open. */
+  readonly storage?: StorageFacts | undefined;
   /** Newest last, at most LIMITS.events. */
   readonly events: readonly EventView[];
 }
@@ -56,6 +59,12 @@ export interface HotFacts {
   readonly query: HotQuery;
   readonly view: HotView | undefined;
   readonly error: string | undefined;
+}
+
+/** The latest report on one node's store. A string is an error. */
+export interface StorageFacts {
+  readonly node: string;
+  readonly view: StorageView | string;
 }
 
 /** Connection state of the tick stream, shown in the banner. */
@@ -101,6 +110,14 @@ export interface Lookup {
 export interface KeyRow extends ListedKey {
   readonly id: string;
   readonly text: string;
+  /** Whether a read found the key deleted or expired after it was listed. */
+  readonly isGone?: boolean;
+}
+
+/** A scan for one prefix, and where it continues. */
+export interface KeyScan {
+  readonly prefix: Uint8Array;
+  readonly cursor?: string | undefined;
 }
 
 /** What the Keys view has asked for and found. */
@@ -111,18 +128,24 @@ export interface Browse {
   readonly rows: readonly KeyRow[];
   readonly isLoading: boolean;
   readonly progress: number;
-  /** Where the scan continues, if it has stopped early. */
-  readonly cursor?: string | undefined;
+  /** The scans that have stopped early. */
+  readonly unfinished: readonly KeyScan[];
+  /** When the keys were last listed, and when that was last tried. */
+  readonly listedAt?: Moment;
+  readonly triedAt?: Moment;
+  /** Whether one batch listed all keys, which makes listing them again cheap. */
+  readonly isWhole?: boolean;
   readonly error?: string | undefined;
   /** The replicas and the value of one row. A string is an error. */
   readonly detail?: {
     readonly id: string;
     readonly owners: OwnersView | string;
     readonly value: readonly string[] | string;
+    readonly readAt: Moment;
   };
 }
 
-export const NEW_SCAN = { rows: [], isLoading: true, progress: 0 };
+export const NEW_SCAN = { rows: [], isLoading: true, progress: 0, unfinished: [] };
 
 /** A page of text that covers the view and captures all keys. */
 export interface Sheet {
@@ -130,7 +153,7 @@ export interface Sheet {
   readonly lines: readonly string[];
   readonly top: number;
   readonly step:
-    | { readonly kind: 'menu'; readonly node: string; readonly actions: readonly NodeAction[] }
+    | { readonly kind: 'menu'; readonly node: string; readonly offers: readonly Offer[] }
     /** Without a name to type, `y` confirms. */
     | { readonly kind: 'asking'; readonly name: string | undefined; readonly typed: string }
     | { readonly kind: 'planning' | 'running' | 'done' | 'failed' | 'reading' };
@@ -166,6 +189,8 @@ export interface State {
   readonly stopsCluster: boolean;
   /** Undefined if this dashboard cannot send sample traffic. */
   readonly isTrafficOn?: boolean | undefined;
+  /** When the dashboard last read keys or sent sample traffic, as any client does. */
+  readonly ownRequestMs?: number | undefined;
   readonly prompt: Prompt | undefined;
   /** The operation awaiting confirmation. It captures all keys. */
   readonly confirmation: PendingAction | undefined;

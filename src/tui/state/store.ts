@@ -1,24 +1,23 @@
 import type { Action } from './actions.js';
 import { reduce } from './reducer.js';
-import type { Moment, State } from './state.js';
+import { isStale, type Moment, type State } from './state.js';
 
 /** Limits rendering to ten frames per second. */
 const FRAME_MS = 100;
-/**
- * Refresh interval for views that show ages in tenths of a second, slow enough to stay readable.
- */
-const FAST_REFRESH_MS = 250;
-const SLOW_REFRESH_MS = 1000;
+const SECOND_MS = 1000;
+/** While a tick arrives each second, the clock advances with it unless it is this late. */
+const LATE_TICK_MS = 1500;
 
 /** Reads both clocks. */
 export type ReadMoment = () => Moment;
 
 /**
  * Holds the state and notifies listeners at most ten times per second, or immediately after a
- * keystroke.
+ * keystroke. While the terminal is busy, only keystrokes cause a frame.
  */
 export class Store {
   readonly #read: ReadMoment;
+  readonly #isBusy: () => boolean;
   readonly #listeners = new Set<() => void>();
   #state: State;
   #shown: State;
@@ -27,7 +26,8 @@ export class Store {
   #clock: NodeJS.Timeout | undefined;
   #closed = false;
 
-  constructor(state: State, read: ReadMoment) {
+  constructor(state: State, read: ReadMoment, isBusy = (): boolean => false) {
+    this.#isBusy = isBusy;
     this.#read = read;
     this.#state = state;
     this.#shown = state;
@@ -68,7 +68,7 @@ export class Store {
   }
 
   #schedule(): void {
-    if (this.#pending !== undefined) return;
+    if (this.#pending !== undefined || this.#isBusy()) return;
     const waited = this.#read().monoMs - this.#shownAtMs;
     this.#pending = setTimeout(() => this.#show(), Math.max(0, FRAME_MS - waited));
   }
@@ -79,23 +79,17 @@ export class Store {
     if (this.#closed) return;
     this.#shown = this.#state;
     this.#shownAtMs = this.#read().monoMs;
+    this.#wind();
     for (const listener of this.#listeners) listener();
   }
 
-  /**
-   * Schedules the next time update: soon in views with live ages, otherwise at the next full
-   * second.
-   */
+  /** Schedules a frame for the clock alone. One frame a second is enough, so a tick replaces it. */
   #wind(): void {
-    if (this.#closed) return;
-    const isFast =
-      this.#state.frozen === undefined &&
-      (this.#state.view === 'gossip' || this.#state.view === 'node');
-    const { wallMs } = this.#read();
-    const delay = isFast ? FAST_REFRESH_MS : SLOW_REFRESH_MS - (wallMs % SLOW_REFRESH_MS);
-    this.#clock = setTimeout(() => {
-      this.dispatch({ type: 'time' });
-      this.#wind();
-    }, delay);
+    clearTimeout(this.#clock);
+    const state = this.#state;
+    const expectsTick =
+      state.link.kind === 'live' && state.intervalMs <= SECOND_MS && !isStale(state);
+    const delay = expectsTick ? LATE_TICK_MS : SECOND_MS - (this.#read().wallMs % SECOND_MS);
+    this.#clock = setTimeout(() => this.dispatch({ type: 'time' }), delay);
   }
 }

@@ -1,44 +1,104 @@
 import type { ReadStream, WriteStream } from 'node:tty';
-import { FrameWriter } from './frame-writer.js';
+import { textWidth } from '../../host/text-width.js';
 import type { Size } from '../state/state.js';
+import { withCutMarks, type Theme } from './theme.js';
 
 // Alternate screen, no cursor, no wrapping at the margin.
 const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[2J\x1b[H';
 const LEAVE = '\x1b[?2026l\x1b[0m\x1b[?7h\x1b[?25h\x1b[?1049l';
+const ERASE_ALL = '\x1b[2J\x1b[H';
+// The terminal shows everything between these at once.
+const BEGIN = '\x1b[?2026h';
+const END = '\x1b[?2026l';
+/** How Ink replaces a row: it goes to the first column, writes, and erases the rest. */
+const REPLACED_ROW = /(\x1b\[1G[^\n]*)\x1b\[K/g;
 
-/** The parts of the terminal streams that the dashboard uses. */
-export interface TerminalStreams {
+export interface TerminalParts {
   readonly stdin: Pick<ReadStream, 'isRaw' | 'setRawMode'>;
   readonly stdout: Pick<WriteStream, 'columns' | 'rows' | 'write' | 'once' | 'on' | 'off'>;
+  readonly theme: Theme;
+  /** A screen reader gets running text on the main screen. */
+  readonly isSpoken: boolean;
 }
 
-/** Takes over the terminal and restores it however the process exits. */
+/** Lends the whole terminal to Ink, and restores it however the process exits. */
 export class Terminal {
-  readonly writer: FrameWriter;
-  readonly #streams: TerminalStreams;
+  /** The stream that Ink writes to. */
+  readonly output: NodeJS.WriteStream;
+  readonly #parts: TerminalParts;
   #entered = false;
+  /** Whether the screen differs from what Ink last wrote, so that its changes would not fit. */
+  #isGarbled = false;
+  #isBusy = false;
+  #onDrain: (() => void) | undefined;
+  #inkWrite: ((text: string) => void) | undefined;
+  /** Collects the writes of a repaint. */
+  #batch: string[] | undefined;
   #releaseWarnings: (() => void) | undefined;
   readonly #giveBack = (): void => this.leave();
 
-  constructor(streams: TerminalStreams) {
-    this.#streams = streams;
-    const { stdout } = streams;
+  constructor(parts: TerminalParts) {
+    this.#parts = parts;
     const size = (): Size => this.size();
-    this.writer = new FrameWriter({
+    // The stream has no `rows`, because Ink 6 clears the terminal for each frame that fills them.
+    const output = {
       get columns() {
         return size().columns;
       },
-      get rows() {
-        return size().rows;
-      },
-      write: (text) => stdout.write(text),
-      once: (event, listener) => stdout.once(event, listener),
+      write: (text: string) => this.#write(text),
+      on: () => output,
+      off: () => output,
+    };
+    // Ink requires a stream type but uses only these members.
+    this.output = output as unknown as NodeJS.WriteStream;
+  }
+
+  /** Whether the terminal has yet to take the last frame. */
+  get isBusy(): boolean {
+    return this.#isBusy;
+  }
+
+  /** Calls the listener whenever a busy terminal has caught up. */
+  onDrain(listener: () => void): void {
+    this.#onDrain = listener;
+  }
+
+  /** Takes the `write` of Ink's `useStdout`, which prints text and then the whole frame again. */
+  repaintWith(write: (text: string) => void): void {
+    this.#inkWrite = write;
+  }
+
+  /** Erases the screen and has Ink draw every row. */
+  repaint(): void {
+    if (this.#inkWrite === undefined || this.#parts.isSpoken) return;
+    this.#isGarbled = false;
+    const batch: string[] = (this.#batch = []);
+    this.#inkWrite(ERASE_ALL);
+    this.#batch = undefined;
+    this.#write(batch.join(''));
+  }
+
+  /** Call when Ink has rendered a frame. The first one after a resize is drawn in full. */
+  readonly rendered = (): void => {
+    if (this.#isGarbled) queueMicrotask(() => this.repaint());
+  };
+
+  #write(text: string): void {
+    if (this.#batch !== undefined) this.#batch.push(text);
+    if (this.#batch !== undefined || !this.#entered || this.#isGarbled || text === '') return;
+    const { stdout, theme, isSpoken } = this.#parts;
+    const frame = isSpoken ? text : BEGIN + fitted(withCutMarks(text, theme), this.size()) + END;
+    if (stdout.write(frame) || this.#isBusy) return;
+    this.#isBusy = true;
+    stdout.once('drain', () => {
+      this.#isBusy = false;
+      this.#onDrain?.();
     });
   }
 
   /** Returns the terminal size, or 80x24 if it is unknown. */
   size(): Size {
-    const { columns, rows } = this.#streams.stdout;
+    const { columns, rows } = this.#parts.stdout;
     return { columns: columns || 80, rows: rows || 24 };
   }
 
@@ -51,8 +111,8 @@ export class Terminal {
       // visible.
       process.on('uncaughtExceptionMonitor', this.#giveBack);
     }
-    this.#streams.stdout.write(ENTER);
-    this.writer.resume();
+    if (!this.#parts.isSpoken) this.#parts.stdout.write(ENTER);
+    this.repaint();
   }
 
   /** Restores the terminal. Idempotent and safe to call at any time. */
@@ -61,8 +121,7 @@ export class Terminal {
     this.#entered = false;
     process.off('exit', this.#giveBack);
     process.off('uncaughtExceptionMonitor', this.#giveBack);
-    this.writer.pause();
-    this.#streams.stdout.write(LEAVE);
+    this.#parts.stdout.write(this.#parts.isSpoken ? '\n' : LEAVE);
     this.#releaseWarnings?.();
   }
 
@@ -70,7 +129,7 @@ export class Terminal {
   suspend(): void {
     // Windows has no job control.
     if (process.platform === 'win32') return;
-    const { stdin } = this.#streams;
+    const { stdin } = this.#parts;
     const wasRaw = stdin.isRaw;
     this.leave();
     if (wasRaw) stdin.setRawMode(false);
@@ -83,23 +142,38 @@ export class Terminal {
 
   /** Takes over the terminal again after ctrl-z or an external stop signal. */
   resume(raw: boolean): void {
-    if (raw) this.#streams.stdin.setRawMode(true);
+    if (raw) this.#parts.stdin.setRawMode(true);
     this.enter();
   }
 
   /** Copies text to the user's clipboard, if the terminal supports OSC 52. */
   copy(text: string): void {
     const encoded = Buffer.from(text, 'utf8').toString('base64');
-    this.#streams.stdout.write(`\x1b]52;c;${encoded}\x07`);
+    this.#parts.stdout.write(`\x1b]52;c;${encoded}\x07`);
   }
 
   /** Subscribes to resizes and returns a function that unsubscribes. */
   onResize(listener: (size: Size) => void): () => void {
-    const { stdout } = this.#streams;
-    const resized = (): void => listener(this.size());
+    const { stdout } = this.#parts;
+    const resized = (): void => {
+      this.#isGarbled = !this.#parts.isSpoken;
+      listener(this.size());
+    };
     stdout.on('resize', resized);
     return () => stdout.off('resize', resized);
   }
+}
+
+/**
+ * Adapts Ink's output to a frame that reaches the edges of the screen.
+ *
+ * A line feed after the last row would scroll. After a row of full width, the cursor stays on the
+ * last cell, so erasing the rest would clear that cell.
+ */
+function fitted(output: string, { columns }: Size): string {
+  return output
+    .replace(REPLACED_ROW, (erasing, row: string) => (textWidth(row) < columns ? erasing : row))
+    .replace(/\n$/, '');
 }
 
 type Listener = (warning: Error) => void;

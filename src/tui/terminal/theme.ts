@@ -1,12 +1,18 @@
+import type { TextProps } from 'ink';
 import { isSwitchedOn } from '../../stdx/variables.js';
-import type { Line, Role, Span } from '../text/span.js';
+import type { Role } from '../text/span.js';
 
 /** The characters that draw the frame; each takes one cell. */
 export interface Glyphs {
-  /** Sparkline levels, lowest to highest. The first represents zero. */
+  /** Sparkline levels, from zero up. None fills its cell, so adjacent rows stay apart. */
   readonly levels: readonly string[];
   readonly rule: string;
-  readonly wall: string;
+  /** The style of Ink's borders. */
+  readonly border: 'single' | 'classic';
+  /** The corners of a line chart: where a rise starts and ends, then a fall. */
+  readonly corners: readonly [string, string, string, string];
+  /** Marks time that a chart leaves out. */
+  readonly gap: string;
   readonly track: string;
   readonly thumb: string;
   /** Bars: filled, empty, and a threshold in either. */
@@ -26,16 +32,20 @@ export interface Glyphs {
   readonly broken: string;
 }
 
+type Style = Pick<TextProps, 'color' | 'bold' | 'dimColor' | 'inverse'>;
+
 export interface Theme {
   readonly glyphs: Glyphs;
-  /** Renders a line for the terminal, adding only SGR sequences. */
-  paint(line: Line): string;
+  /** Returns the props of Ink's `Text` for a role. */
+  style(role: Role | undefined): Style;
 }
 
 const UNICODE: Glyphs = {
-  levels: ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'],
+  levels: ['▁', '▂', '▃', '▄', '▅', '▆'],
   rule: '─',
-  wall: '│',
+  border: 'single',
+  corners: ['╯', '╭', '╮', '╰'],
+  gap: '┊',
   track: '│',
   thumb: '█',
   full: '━',
@@ -55,7 +65,9 @@ const UNICODE: Glyphs = {
 const ASCII: Glyphs = {
   levels: ['.', ':', '|', '#'],
   rule: '-',
-  wall: '|',
+  border: 'classic',
+  corners: ['+', '+', '+', '+'],
+  gap: ':',
   track: '|',
   thumb: '#',
   full: '#',
@@ -72,112 +84,47 @@ const ASCII: Glyphs = {
   broken: 'x',
 };
 
-type Sgr = readonly [open: string, close: string];
-const colour = (code: number): Sgr => [`\x1b[${code}m`, '\x1b[39m'];
-const BOLD: Sgr = ['\x1b[1m', '\x1b[22m'];
-const FAINT: Sgr = ['\x1b[2m', '\x1b[22m'];
-const INVERSE: Sgr = ['\x1b[7m', '\x1b[27m'];
+/** Without colour, words and symbols carry the meaning; bold and inverse add emphasis. */
+const STYLES: Readonly<Partial<Record<Role, Style>>> = {
+  bad: { bold: true },
+  accent: { bold: true },
+  bold: { bold: true },
+  dim: { dimColor: true },
+  sel: { inverse: true },
+  alarm: { inverse: true },
+};
+
+const COLOURS: Readonly<Partial<Record<Role, string>>> = {
+  ok: 'green',
+  warn: 'yellow',
+  bad: 'red',
+  alarm: 'red',
+  info: 'cyan',
+  accent: 'cyan',
+};
+
 /** Colours that are distinct on dark and light backgrounds. Red is reserved for errors. */
-const HUES = [36, 33, 35, 32, 34, 96, 93, 95, 92, 94].map(colour);
-
-function inColour(role: Role): readonly Sgr[] {
-  switch (role) {
-    case 'ok':
-      return [colour(32)];
-    case 'warn':
-      return [colour(33)];
-    case 'bad':
-      return [BOLD, colour(31)];
-    case 'info':
-      return [colour(36)];
-    case 'accent':
-      return [BOLD, colour(36)];
-    case 'alarm':
-      return [INVERSE, colour(31)];
-    case 'dim':
-    case 'bold':
-    case 'sel':
-      return inMono(role);
-    default:
-      return [HUES[Number(role.slice(3)) % HUES.length]!];
-  }
-}
-
-/** Monochrome styles. Words and symbols carry the meaning; bold and inverse add emphasis. */
-function inMono(role: Role): readonly Sgr[] {
-  switch (role) {
-    case 'bad':
-    case 'accent':
-    case 'bold':
-      return [BOLD];
-    case 'sel':
-    case 'alarm':
-      return [INVERSE];
-    case 'dim':
-      return [FAINT];
-    case 'ok':
-    case 'warn':
-    case 'info':
-    default:
-      return [];
-  }
-}
+const DARK_HUES = ['cyan', 'yellow', 'magenta', 'green', 'blue'];
+const HUES = [...DARK_HUES, ...DARK_HUES.map((hue) => `${hue}Bright`)];
 
 /** Creates a theme with 16 colours or none, and line drawing or ASCII. */
 export function makeTheme(options: { readonly color: boolean; readonly ascii: boolean }): Theme {
-  const styles = options.color ? inColour : inMono;
-  const codes = new Map<Role, Sgr>();
-  const codesOf = (role: Role): Sgr => {
-    let found = codes.get(role);
-    if (found === undefined) {
-      const pairs = styles(role);
-      const closing = [...pairs].reverse();
-      found = [pairs.map(([open]) => open).join(''), closing.map(([, close]) => close).join('')];
-      codes.set(role, found);
-    }
-    return found;
-  };
   return {
     glyphs: options.ascii ? ASCII : UNICODE,
-    paint(line) {
-      let painted = '';
-      for (const { text, role } of merged(line)) {
-        if (role === undefined) painted += text;
-        else painted += codesOf(role)[0] + text + codesOf(role)[1];
-      }
-      return painted;
+    style(role) {
+      if (role === undefined) return {};
+      const isHue = role.startsWith('hue');
+      const color = isHue ? HUES[Number(role.slice(3)) % HUES.length] : COLOURS[role];
+      return options.color && color !== undefined
+        ? { color, ...STYLES[role] }
+        : { ...STYLES[role] };
     },
   };
 }
 
-/**
- * Merges adjacent spans with the same role. Whitespace needs no role unless it is in inverse video.
- */
-function merged(line: Line): Line {
-  const spans: Span[] = [];
-  for (const { text, role } of line) {
-    const isBare = text.trim() === '' && role !== 'sel' && role !== 'alarm';
-    const last = spans.at(-1);
-    if (text === '') continue;
-    if (
-      last !== undefined &&
-      (last.role === role || (isBare && last.role !== 'sel' && last.role !== 'alarm'))
-    ) {
-      spans[spans.length - 1] = { text: last.text + text, role: last.role };
-    } else {
-      spans.push({ text, role: isBare ? undefined : role });
-    }
-  }
-  return withoutTail(spans);
-}
-
-/** Drops trailing whitespace, because the writer erases the rest of the row. */
-function withoutTail(spans: Span[]): Line {
-  const last = spans.at(-1);
-  if (last === undefined || last.role === 'sel' || last.role === 'alarm') return spans;
-  const text = last.text.trimEnd();
-  if (text !== '') return [...spans.slice(0, -1), { text, role: last.role }];
-  return withoutTail(spans.slice(0, -1));
+/** Ink always marks truncated text with `…`, which an ASCII terminal cannot show. */
+export function withCutMarks(output: string, { glyphs }: Theme): string {
+  return output.replaceAll(UNICODE.cut, glyphs.cut);
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -1,7 +1,9 @@
 import { clipText } from '../../host/text-width.js';
-import { lineWidth, span, type Line, type Span } from './span.js';
 
-/** Wraps text to `width` cells, breaking at spaces where possible. */
+/**
+ * Breaks text into rows of `width` cells, at spaces where possible. Use it where rows must be
+ * counted or cut before they are rendered; Ink wraps all other text.
+ */
 export function wrap(text: string, width: number): readonly string[] {
   const lines: string[] = [];
   let rest = text;
@@ -17,22 +19,12 @@ export function wrap(text: string, width: number): readonly string[] {
   return lines;
 }
 
-/** Wraps text after a label, with a hanging indent. */
-export function wrapped(label: Line, { text, role }: Span, width: number): readonly Line[] {
-  const indent = lineWidth(label);
-  const [first = '', ...rest] = wrap(text, width - indent);
-  return [
-    [...label, span(first, role)],
-    ...rest.map((row) => [span(' '.repeat(indent) + row, role)]),
-  ];
-}
-
-/** Gives each item a row, and the spare rows to the first items that need more. Marks each cut. */
-export function shareRows(items: readonly (readonly Line[])[], rows: number, cut: string): Line[] {
-  let spare = Math.max(0, rows - items.length);
-  return items.slice(0, rows).flatMap((lines) => {
-    const kept = lines.slice(0, 1 + spare);
-    spare -= kept.length - 1;
-    return kept.length === lines.length ? kept : kept.with(-1, [...(kept.at(-1) ?? []), span(cut)]);
+/** Gives each item a row, and the spare rows to the first items that need more. */
+export function shareRows(needs: readonly number[], rows: number): readonly number[] {
+  let spare = Math.max(0, rows - needs.length);
+  return needs.slice(0, rows).map((need) => {
+    const extra = Math.min(spare, Math.max(0, need - 1));
+    spare -= extra;
+    return 1 + extra;
   });
 }

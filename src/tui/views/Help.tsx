@@ -1,13 +1,15 @@
+import type { ReactNode } from 'react';
 import type { Binding } from '../input/binding.js';
 import { COMMANDS } from '../input/command-list.js';
 import { globalBindings } from '../input/global-bindings.js';
+import { VIEW_BINDINGS } from '../input/view-bindings.js';
 import { bodyArea } from '../state/layout.js';
-import { span, type Line } from '../text/span.js';
 import { matches } from '../state/rows.js';
 import type { State, ViewName } from '../state/state.js';
-import { VIEW_BINDINGS } from '../input/view-bindings.js';
-import { drawTable, type Column } from '../widgets/Table.js';
-import { listOf, type Drawn, type View } from './view.js';
+import { span } from '../text/span.js';
+import { plainColumn } from '../widgets/columns.js';
+import { Table, type Column } from '../widgets/Table.js';
+import { listSelector, type StateProps } from './view.js';
 
 interface HelpRow {
   readonly id: string;
@@ -16,42 +18,30 @@ interface HelpRow {
   readonly where: string;
 }
 
-/** Lists the keys of the previous view, then global keys, commands and symbols. */
-export const helpView: View = {
-  ids: (state) => rowsOf(state).map(({ id }) => id),
-  visible: (state) => Math.max(1, bodyArea(state).height - 1),
-  sorts: () => [],
-  draw(state, theme): Drawn {
-    const { width } = bodyArea(state);
-    const rows = rowsOf(state);
-    const ids = rows.map(({ id }) => id);
-    const list = listOf(state.places.help, rows, { ids, visible: helpView.visible(state) });
-    const { window } = list;
-    const lines = drawTable<HelpRow>(
-      { ...list, columns: COLUMNS, mark: () => span(' ') },
-      width,
-      theme,
-    );
-    return { lines, window };
-  },
-};
-
-const column = (
-  bounds: Pick<Column<HelpRow>, 'id' | 'title' | 'min' | 'max'>,
-  cell: (row: HelpRow) => Line,
-): Column<HelpRow> => ({ ...bounds, align: 'left', drop: 0, cell });
-
 const COLUMNS: readonly Column<HelpRow>[] = [
-  column({ id: 'where', title: 'WHERE', min: 10, max: 10 }, ({ where }) => [span(where, 'dim')]),
-  column({ id: 'keys', title: 'KEYS', min: 13, max: 15 }, ({ keys }) => [span(keys, 'accent')]),
-  column({ id: 'text', title: 'DESCRIPTION', min: 20, max: 70 }, ({ text }) => [span(text)]),
+  plainColumn('WHERE', [10, 10], ({ where }) => span(where, 'dim')),
+  plainColumn('KEYS', [13, 15], ({ keys }) => span(keys, 'accent')),
+  plainColumn('DESCRIPTION', [20, 70], ({ text }) => span(text)),
 ];
+
+export const helpList = listSelector<HelpRow>('help', (state) => ({
+  rows: rowsOf(state),
+  columns: COLUMNS,
+  idOf: ({ id }) => id,
+  visible: bodyArea(state).height - 1,
+}));
+
+/** Lists the keys of the previous view, then global keys, commands and symbols. */
+export function Help({ state }: StateProps): ReactNode {
+  return <Table {...helpList(state).table} />;
+}
 
 const MARKS: readonly (readonly [string, string])[] = [
   ['*', 'the viewed node'],
   ['?', 'suspect: heartbeat overdue'],
   ['x', 'down'],
   ['+  -', 'joining, leaving'],
+  ['~', 'in maintenance'],
   ['!', 'needs attention'],
 ];
 

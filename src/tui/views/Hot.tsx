@@ -1,4 +1,8 @@
+import type { ReactNode } from 'react';
 import { HOT_LIMITS } from '../../core/hot/hot-limits.js';
+import type { HotKeyView } from '../../core/hot/hot-views.js';
+import { keyText } from '../../stdx/inert-text.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import { HOT_FIGURES } from '../../wording/figure-columns.js';
 import {
   hasLargeValues,
@@ -7,93 +11,79 @@ import {
   noKeysText,
   uncountedGroups,
 } from '../../wording/hot-text.js';
-import type { HotKeyView } from '../../core/hot/hot-views.js';
-import { keyText } from '../../stdx/inert-text.js';
-import { countOf, namesText } from '../../stdx/wording.js';
-import { formatClock } from '../text/format.js';
 import { bodyArea } from '../state/layout.js';
-import { clean, joinFitting, span, type Line } from '../text/span.js';
 import { matches } from '../state/rows.js';
 import { shownFacts, type HotFacts, type State } from '../state/state.js';
+import { formatClock } from '../text/format.js';
+import { span } from '../text/span.js';
+import { Empty, Fitting, Line } from '../widgets/Boxes.js';
 import { figureColumn, longTextColumn, sharedColumn } from '../widgets/columns.js';
-import { drawTable, type Column } from '../widgets/Table.js';
-import { listOf, ordered, sortsOf, type View } from './view.js';
+import { Table, type Column } from '../widgets/Table.js';
+import { Text } from '../widgets/Text.js';
+import { listSelector, type StateProps } from './view.js';
 
 interface Row extends HotKeyView {
   readonly id: string;
   readonly text: string;
 }
 
+export const hotList = listSelector<Row>('hot', (state) => {
+  const view = shownHot(state)?.view;
+  const rows = (view?.keys ?? [])
+    .map((row, at): Row => {
+      const text = hotKeyText(row, keyText);
+      return { id: `${row.namespace} ${row.key === undefined ? at : text}`, text, ...row };
+    })
+    .filter((row) => matches(state.places.hot.filter, [row.text, row.namespace, ...row.replicas]));
+  const visible = bodyArea(state).height - 2 - (view ? uncountedGroups(view).length : 0);
+  return { rows, columns: columnsOf(state, rows), idOf: ({ id }) => id, visible };
+});
+
 /** Lists the busiest keys of the last 10 seconds, or the peaks of the last hour. */
-export const hotView: View = {
-  ids: (state) => sorted(state).map(({ id }) => id),
-  visible: (state) => Math.max(1, bodyArea(state).height - headLines(state).length - 1),
-  sorts: (state) => sortsOf(columnsOf(state, [])),
-  draw(state, theme) {
-    const rows = sorted(state);
-    const ids = rows.map(({ id }) => id);
-    const list = listOf(state.places.hot, rows, { ids, visible: hotView.visible(state) });
-    const { window } = list;
-    const head = headLines(state);
-    if (rows.length === 0) return { lines: [...head, [], emptyLine(state)], window };
-    const table = drawTable(
-      {
-        ...list,
-        columns: columnsOf(state, rows),
-        mark: (row) => (isHot(row) ? span('!', 'warn') : span(' ')),
-      },
-      bodyArea(state).width,
-      theme,
-    );
-    return { lines: [...head, ...table], window };
-  },
-};
+export function Hot({ state }: StateProps): ReactNode {
+  const { all, table } = hotList(state);
+  const facts = shownHot(state);
+  const view = facts?.view;
+  const hot = view?.keys.filter(isHot).length ?? 0;
+  return (
+    <>
+      <Fitting>
+        <Text role="bold">{state.peaks ? 'peaks of the last hour' : 'last 10 seconds'}</Text>
+        {view && <Text role={hot === 0 ? 'ok' : 'warn'}>{hot} hot</Text>}
+        {view && <Text>counted on {countOf(view.nodes, 'node')}</Text>}
+        <Text role="dim">a key is hot from {HOT_LIMITS.hotPerSecond}/s</Text>
+      </Fitting>
+      {view &&
+        uncountedGroups(view).map(({ text }) => (
+          <Line key={text} role="warn">
+            {text}
+          </Line>
+        ))}
+      {all.length === 0 ? (
+        <NoKeys facts={facts} />
+      ) : (
+        <Table {...table} mark={(row) => span(isHot(row) ? '!' : ' ', 'warn')} />
+      )}
+    </>
+  );
+}
+
+function NoKeys({ facts }: { readonly facts: HotFacts | undefined }): ReactNode {
+  if (facts === undefined) return <Empty>loading</Empty>;
+  if (facts.view === undefined) return <Empty role="bad">cannot load: {facts.error}</Empty>;
+  const isFiltered = facts.view.keys.length > 0;
+  return <Empty>{isFiltered ? 'no keys match the filter' : noKeysText(facts.query)}</Empty>;
+}
 
 /** Returns the key of a row as it is shown. */
 export function hotRowText(state: State, id: string): string {
-  return sorted(state).find((row) => row.id === id)?.text ?? id;
+  return hotList(state).all.find((row) => row.id === id)?.text ?? id;
 }
 
 /** Returns the reply that the view shows: the latest keys or their peaks, as selected. */
 export function shownHot(state: State): HotFacts | undefined {
   const { hot } = shownFacts(state);
   return state.peaks === (hot?.query.sinceMs !== undefined) ? hot : undefined;
-}
-
-function sorted(state: State): readonly Row[] {
-  const place = state.places.hot;
-  const rows = (shownHot(state)?.view?.keys ?? [])
-    .map((row, at) => {
-      const text = hotKeyText(row, keyText);
-      return { id: `${row.namespace} ${row.key === undefined ? at : text}`, text, ...row };
-    })
-    .filter((row) => matches(place.filter, [row.text, row.namespace, ...row.replicas]));
-  return ordered(rows, columnsOf(state, rows), place);
-}
-
-function headLines(state: State): readonly Line[] {
-  const view = shownHot(state)?.view;
-  const hot = view?.keys.filter(isHot).length ?? 0;
-  const parts: readonly Line[] = [
-    [span(state.peaks ? 'peaks of the last hour' : 'last 10 seconds', 'bold')],
-    view === undefined ? [] : [span(`${hot} hot`, hot === 0 ? 'ok' : 'warn')],
-    view === undefined ? [] : [span(`counted on ${countOf(view.nodes, 'node')}`)],
-    [span(`a key is hot from ${HOT_LIMITS.hotPerSecond}/s`, 'dim')],
-  ];
-  return [
-    [span(' '), ...joinFitting(parts, bodyArea(state).width - 2)],
-    ...(view === undefined ? [] : uncountedGroups(view)).map(({ text }) => [
-      span(` ${clean(text)}`, 'warn'),
-    ]),
-  ];
-}
-
-function emptyLine(state: State): Line {
-  const facts = shownHot(state);
-  if (facts === undefined) return [span(' loading', 'dim')];
-  if (facts.view === undefined) return [span(` cannot load: ${clean(facts.error ?? '')}`, 'bad')];
-  const isFiltered = facts.view.keys.length > 0;
-  return [span(` ${isFiltered ? 'no keys match the filter' : noKeysText(facts.query)}`, 'dim')];
 }
 
 function columnsOf({ peaks }: State, rows: readonly Row[]): readonly Column<Row>[] {

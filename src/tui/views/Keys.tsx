@@ -1,61 +1,109 @@
+import type { ReactNode } from 'react';
+import { clipText } from '../../host/text-width.js';
 import { formatElapsed, formatShare } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { bodyArea } from '../state/layout.js';
-import { clean, span, type Line } from '../text/span.js';
 import { matches } from '../state/rows.js';
 import { shownFacts, type Browse, type KeyRow, type State } from '../state/state.js';
+import { formatClock } from '../text/format.js';
+import { span } from '../text/span.js';
+import { wrap } from '../text/wrap.js';
+import { Fitting, Line } from '../widgets/Boxes.js';
 import { figureColumn, longTextColumn } from '../widgets/columns.js';
-import { rule } from '../widgets/Rule.js';
-import { drawTable, type Column } from '../widgets/Table.js';
-import { wrapped } from '../text/wrap.js';
-import { replicaLines } from './ring/Owners.js';
-import { listOf, ordered, selectedIndex, sortsOf, type Section, type View } from './view.js';
+import { Rule } from '../widgets/Rule.js';
+import { Table, type Column } from '../widgets/Table.js';
+import { Text } from '../widgets/Text.js';
+import { Replicas } from './ring/Owners.js';
+import { listSelector, type StateProps } from './view.js';
 
-/** Lists the keys of a namespace, above the replicas and the value of the selected one. */
-export const keysView: View = {
-  ids: (state) => sorted(state).map(({ id }) => id),
-  visible: (state) => Math.max(2, Math.floor(bodyArea(state).height / 2) - 2),
-  sorts: (state) => sortsOf(columnsOf(state, [])),
-  draw(state, theme) {
-    const { width, height } = bodyArea(state);
-    const { browse } = state;
-    const rows = sorted(state);
-    const ids = rows.map(({ id }) => id);
-    const list = listOf(state.places.keys, rows, { ids, visible: keysView.visible(state) });
-    const { window, selected } = list;
-    const head = [
-      headLine(browse),
-      ...(browse.error === undefined ? [] : errorLines(browse.error, width)),
-    ];
-    const table = { columns: columnsOf(state, list.rows), mark: () => span(' '), ...list };
-    const lines = [...head, ...drawTable(table, width, theme)];
-    const below = { rows: height - lines.length, width, theme };
-    return { lines: [...lines, ...detailLines(state, ids[selected ?? 0], below)], window };
-  },
-};
+/** The summary, the titles, and the rules above the replicas and the value. */
+const FIXED_ROWS = 4;
+const PREFIX_CELLS = 24;
+
+export const keyList = listSelector<KeyRow>('keys', (state) => ({
+  rows: state.browse.rows.filter(({ text }) => matches(state.places.keys.filter, [text])),
+  columns: columnsOf(state, []),
+  idOf: ({ id }) => id,
+  visible: Math.max(2, Math.floor(bodyArea(state).height / 2) - 2),
+}));
 
 export function selectedKey(state: State): KeyRow | undefined {
-  const rows = sorted(state);
-  const ids = rows.map(({ id }) => id);
-  return rows[selectedIndex(state.places.keys, ids) ?? 0];
+  return keyList(state).current;
 }
 
-function sorted(state: State): readonly KeyRow[] {
-  const place = state.places.keys;
-  const rows = state.browse.rows.filter(({ text }) => matches(place.filter, [text]));
-  return ordered(rows, columnsOf(state, []), place);
+/** Lists the keys of a namespace, above the replicas and the value of the selected one. */
+export function Keys({ state }: StateProps): ReactNode {
+  const { current, table } = keyList(state);
+  const { error, detail } = state.browse;
+  const rows = bodyArea(state).height - FIXED_ROWS - table.window.visible;
+  return (
+    <>
+      <Summary {...state.browse} />
+      {error !== undefined && <Problem text={error} />}
+      <Table
+        {...table}
+        columns={columnsOf(state, table.rows)}
+        tint={({ isGone }) => (isGone === true ? 'dim' : undefined)}
+      />
+      {current && <Rule title="replicas" />}
+      {current && detail?.id === current.id && <Detail state={state} detail={detail} rows={rows} />}
+    </>
+  );
 }
 
-function headLine({ namespace, prefix, rows, cursor, progress, isLoading, error }: Browse): Line {
-  const more = cursor === undefined ? '' : `, ${formatShare(progress)} scanned: m for more`;
+function Summary(browse: Browse): ReactNode {
+  const { namespace, prefix, rows, unfinished, progress, isLoading, error, listedAt } = browse;
+  const more = unfinished.length === 0 ? '' : `, ${formatShare(progress)} scanned: m for more`;
   const count = error !== undefined && more === '' ? '' : countOf(rows.length, 'key') + more;
-  return [
-    span(' namespace ', 'dim'),
-    span(clean(namespace), 'bold'),
-    span(`   ${isLoading ? 'scanning' : count}`),
-    span(prefix === '' ? '' : `   prefix ${clean(prefix)}`, 'accent'),
-  ];
+  return (
+    <Fitting>
+      <Text>
+        <Text role="dim">namespace</Text> <Text role="bold">{namespace}</Text>
+      </Text>
+      {(isLoading || count !== '') && <Text>{isLoading ? 'scanning' : count}</Text>}
+      {prefix !== '' && <Text role="accent">prefix {clipText(prefix, PREFIX_CELLS)}</Text>}
+      {listedAt && <Text role="dim">listed at {formatClock(listedAt.wallMs)}</Text>}
+    </Fitting>
+  );
+}
+
+interface DetailProps extends StateProps {
+  readonly detail: NonNullable<Browse['detail']>;
+  /** The room for the replicas and the value. */
+  readonly rows: number;
+}
+
+function Detail({ state, detail: { owners, value, readAt }, rows }: DetailProps): ReactNode {
+  const room = Math.max(0, rows - (typeof owners === 'string' ? 1 : owners.replicas.length));
+  const width = bodyArea(state).width - 1;
+  const lines = typeof value === 'string' ? [] : value.slice(0, room + 1);
+  const shown = lines.flatMap((line) => (line === '' ? [''] : wrap(line, width)));
+  return (
+    <>
+      {typeof owners === 'string' ? (
+        <Problem text={owners} />
+      ) : (
+        <Replicas state={state} owners={owners} />
+      )}
+      <Rule
+        title={`value, read at ${formatClock(readAt.wallMs)}`}
+        note={shown.length > room && <Text role="warn">enter shows more</Text>}
+      />
+      {typeof value === 'string' && <Problem text={value} />}
+      {shown.slice(0, room).map((line, at) => (
+        <Line key={at}>{line}</Line>
+      ))}
+    </>
+  );
+}
+
+function Problem({ text }: { readonly text: string }): ReactNode {
+  return (
+    <Line role="bad" wrap="wrap">
+      {text}
+    </Line>
+  );
 }
 
 function columnsOf(state: State, rows: readonly KeyRow[]): readonly Column<KeyRow>[] {
@@ -65,31 +113,16 @@ function columnsOf(state: State, rows: readonly KeyRow[]): readonly Column<KeyRo
   const ttl = (ms: number): string => (ms > nowMs ? formatElapsed(ms - nowMs) : 'expired');
   return [
     longTextColumn(rows, { id: 'key', max: 200, text: ({ text }) => text.padEnd(32) }),
-    figureColumn({ id: 'size', width: 8, value: (row) => row.sizeBytes, show: formatSize }),
+    {
+      ...figureColumn<KeyRow>({
+        id: 'size',
+        width: 8,
+        value: (row) => row.sizeBytes,
+        show: formatSize,
+      }),
+      cell: ({ sizeBytes, isGone }) => span(isGone === true ? 'gone' : formatSize(sizeBytes)),
+    },
     figureColumn({ id: 'written', width: 11, value: (row) => row.version.ms, show: age }),
     figureColumn({ id: 'ttl', width: 7, value: (row) => row.expiresAtMs, show: ttl }),
   ];
-}
-
-function detailLines(state: State, id: string | undefined, section: Section): readonly Line[] {
-  const { rows, width, theme } = section;
-  const { detail } = state.browse;
-  const head = (title: string, note?: Line): Line =>
-    rule(width, theme.glyphs, { title: [span(title, 'bold')], note });
-  if (id === undefined) return [];
-  if (detail === undefined || detail.id !== id) return [head('replicas')];
-  const { owners, value } = detail;
-  const replicas =
-    typeof owners === 'string' ? errorLines(owners, width) : replicaLines(owners, state);
-  const room = Math.max(0, rows - replicas.length - 2);
-  const lines =
-    typeof value === 'string'
-      ? errorLines(value, width)
-      : value.slice(0, room + 1).flatMap((line) => wrapped([span(' ')], span(line), width));
-  const note = lines.length > room ? [span('enter shows more', 'warn')] : undefined;
-  return [head('replicas'), ...replicas, head('value', note), ...lines];
-}
-
-function errorLines(message: string, width: number): readonly Line[] {
-  return wrapped([span(' ')], span(clean(message), 'bad'), width);
 }

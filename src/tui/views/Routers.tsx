@@ -1,3 +1,4 @@
+import type { ReactNode } from 'react';
 import {
   redisAddressText,
   redisListeners,
@@ -18,76 +19,73 @@ import {
   ROUTER_FIGURES,
 } from '../../wording/figure-columns.js';
 import { bodyArea } from '../state/layout.js';
-import { clean, joinFitting, span, type Line } from '../text/span.js';
 import { matches } from '../state/rows.js';
 import { shownFacts, type State } from '../state/state.js';
+import { clean, span } from '../text/span.js';
+import { Empty, Fitting, Line } from '../widgets/Boxes.js';
 import { longTextColumn, sharedColumn } from '../widgets/columns.js';
-import { drawTable, type Column } from '../widgets/Table.js';
-import { listOf, ordered, sortsOf, type View } from './view.js';
+import { Table, type Column } from '../widgets/Table.js';
+import { Text } from '../widgets/Text.js';
+import { listSelector, type ViewProps } from './view.js';
 
 /** The summary and the titles. */
 const HEAD_ROWS = 2;
+const MARKS = { up: ' ', draining: '-', silent: '?' };
+
+export const routerList = listSelector<RouterView>('routers', (state) => {
+  const { filter } = state.places.routers;
+  const rows = (shownFacts(state).tick?.status.routers?.rows ?? []).filter((row) =>
+    matches(filter, [routerText(row.report), row.report.name, row.report.release, row.state]),
+  );
+  const visible = bodyArea(state).height - HEAD_ROWS;
+  return { rows, columns: columnsOf(rows), idOf: ({ report }) => report.routerId, visible };
+});
 
 /** Lists the routers that have reported within the last minute. */
-export const routersView: View = {
-  ids: (state) => sorted(state).map(({ report }) => report.routerId),
-  visible: (state) => Math.max(1, bodyArea(state).height - HEAD_ROWS),
-  sorts: (state) => sortsOf(columnsOf(sorted(state))),
-  draw(state, theme) {
-    const { width } = bodyArea(state);
-    const rows = sorted(state);
-    const ids = rows.map(({ report }) => report.routerId);
-    const list = listOf(state.places.routers, rows, { ids, visible: routersView.visible(state) });
-    const { window } = list;
-    const status = shownFacts(state).tick?.status;
-    if (status?.routers === undefined)
-      return { lines: [[span(' no router has reported in the last minute', 'dim')]], window };
-    const head = entryLines(status, width);
-    if (rows.length === 0)
-      return { lines: [...head, [], [span(' no routers match the filter', 'dim')]], window };
-    const table = drawTable(
-      {
-        ...list,
-        columns: columnsOf(rows),
-        mark: (row) => span({ up: ' ', draining: '-', silent: '?' }[row.state], 'warn'),
-      },
-      width,
-      theme,
-    );
-    return { lines: [...head, ...table], window };
-  },
-};
+export function Routers({ state, tick: { status } }: ViewProps): ReactNode {
+  const { all, table } = routerList(state);
+  if (status.routers === undefined)
+    return <Line role="dim">no router has reported in the last minute</Line>;
+  return (
+    <>
+      <EntryPoints status={status} />
+      {all.length === 0 ? (
+        <Empty>no routers match the filter</Empty>
+      ) : (
+        <Table {...table} mark={(row) => span(MARKS[row.state], 'warn')} />
+      )}
+    </>
+  );
+}
 
 /** Returns the address of a row's router. */
 export function routerRowText(state: State, id: string): string {
-  return clean(sorted(state).find(({ report }) => report.routerId === id)?.report.address ?? id);
+  return clean(
+    routerList(state).all.find(({ report }) => report.routerId === id)?.report.address ?? id,
+  );
 }
 
-/** Summarises the routers and the Redis listeners on one line. Returns none if there are neither. */
-export function entryLines(status: StatusView | undefined, width: number): readonly Line[] {
-  if (status === undefined) return [];
+/** Whether clients can enter through a router or a Redis listener. */
+export function hasEntryPoints(status: StatusView): boolean {
+  return status.routers !== undefined || redisListeners(status).length > 0;
+}
+
+/** Summarises the routers and the Redis listeners on one line. */
+export function EntryPoints({ status }: { readonly status: StatusView }): ReactNode {
   const { routers } = status;
   const redis = redisListeners(status);
-  const parts: Line[] = [];
-  if (routers !== undefined)
-    parts.push([
-      span('routers: '),
-      span(routersText(routers), routers.silent > 0 ? 'warn' : undefined),
-    ]);
-  if (redis.length > 0)
-    parts.push(
-      [span(`redis: ${redisTrafficTexts(redis).join(', ')}`)],
-      [span(`at ${clean(redisAddressText(redis))}`, 'dim')],
-    );
-  return parts.length === 0 ? [] : [[span(' '), ...joinFitting(parts, width - 2)]];
-}
-
-function sorted(state: State): readonly RouterView[] {
-  const place = state.places.routers;
-  const rows = (shownFacts(state).tick?.status.routers?.rows ?? []).filter((row) =>
-    matches(place.filter, [routerText(row.report), row.report.name, row.report.release, row.state]),
+  return (
+    <Fitting>
+      {routers && (
+        <Text>
+          routers:{' '}
+          <Text role={routers.silent > 0 ? 'warn' : undefined}>{routersText(routers)}</Text>
+        </Text>
+      )}
+      {redis.length > 0 && <Text>redis: {redisTrafficTexts(redis).join(', ')}</Text>}
+      {redis.length > 0 && <Text role="dim">at {redisAddressText(redis)}</Text>}
+    </Fitting>
   );
-  return ordered(rows, columnsOf(rows), place);
 }
 
 function columnsOf(rows: readonly RouterView[]): readonly Column<RouterView>[] {

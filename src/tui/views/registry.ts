@@ -1,29 +1,36 @@
+import type { ReactNode } from 'react';
 import { shownFacts, TABBED_VIEWS, type State, type ViewName } from '../state/state.js';
-import { eventsView } from './Events.js';
-import { gossipView } from './gossip/Gossip.js';
-import { helpView } from './Help.js';
-import { hintsView } from './hints/Hints.js';
-import { hotView } from './Hot.js';
-import { jobsView } from './jobs/Jobs.js';
-import { keysView } from './Keys.js';
-import { nodeView } from './node/Node.js';
-import { overviewView } from './overview/Overview.js';
-import { ringView } from './ring/Ring.js';
-import { routersView } from './Routers.js';
-import { selectedIndex, type View } from './view.js';
+import { eventList, Events } from './Events.js';
+import { Gossip, gossipList } from './gossip/Gossip.js';
+import { Help, helpList } from './Help.js';
+import { hintList, Hints } from './hints/Hints.js';
+import { Hot, hotList } from './Hot.js';
+import { jobList, Jobs } from './jobs/Jobs.js';
+import { keyList, Keys } from './Keys.js';
+import { Node, peerList } from './node/Node.js';
+import { Overview, overviewList } from './overview/Overview.js';
+import { Ring, ringList } from './ring/Ring.js';
+import { routerList, Routers } from './Routers.js';
+import type { ListOutline, ViewProps } from './view.js';
 
-const VIEWS: Readonly<Record<ViewName, View>> = {
-  overview: overviewView,
-  ring: ringView,
-  gossip: gossipView,
-  node: nodeView,
-  hints: hintsView,
-  jobs: jobsView,
-  events: eventsView,
-  hot: hotView,
-  routers: routersView,
-  keys: keysView,
-  help: helpView,
+/** One screen of the dashboard: its component, and the list that the keys move through. */
+interface View {
+  readonly Body: (props: ViewProps) => ReactNode;
+  readonly list: (state: State) => ListOutline;
+}
+
+export const VIEWS: Readonly<Record<ViewName, View>> = {
+  overview: { Body: Overview, list: overviewList },
+  ring: { Body: Ring, list: ringList },
+  gossip: { Body: Gossip, list: gossipList },
+  node: { Body: Node, list: peerList },
+  hints: { Body: Hints, list: hintList },
+  jobs: { Body: Jobs, list: jobList },
+  events: { Body: Events, list: eventList },
+  hot: { Body: Hot, list: hotList },
+  routers: { Body: Routers, list: routerList },
+  keys: { Body: Keys, list: keyList },
+  help: { Body: Help, list: helpList },
 };
 
 /** The tabs in order, labelled with their shortcut keys. */
@@ -40,13 +47,12 @@ export function tabsOf(state: State): typeof TABS {
   return TABS.filter(({ view }) => view !== 'routers' || hasRouters || state.view === view);
 }
 
-export function currentView(state: State): View {
-  return VIEWS[state.view];
+export function currentList(state: State): ListOutline {
+  return VIEWS[state.view].list(state);
 }
 
 /** Id of the selected row in the current view. */
 export function selectedId(state: State): string | undefined {
-  const ids = currentView(state).ids(state);
-  const index = selectedIndex(state.places[state.view], ids);
-  return index === undefined ? undefined : ids[index];
+  const { ids, table } = currentList(state);
+  return ids[table.selected ?? 0];
 }

@@ -1,39 +1,75 @@
-import type { Line } from '../text/span.js';
-import type { Place, State } from '../state/state.js';
-import type { Theme } from '../terminal/theme.js';
+import type { WatchTick } from '../../core/views/event-views.js';
+import { bodyArea } from '../state/layout.js';
+import type { Place, State, ViewName } from '../state/state.js';
 import { scrollTo, type Window } from '../widgets/scroll.js';
-import { sortRows, type Column, type Table } from '../widgets/Table.js';
+import { sortRows, type Column, type TableProps } from '../widgets/Table.js';
 
-/** One screen of the dashboard. */
-export interface View {
-  /** Ids of all rows, in display order. */
-  ids(state: State): readonly string[];
+export interface StateProps {
+  readonly state: State;
+}
+
+/** A view is rendered once there is a tick to show. */
+export interface ViewProps extends StateProps {
+  readonly tick: WatchTick;
+}
+
+/** What a view lists. */
+interface Listing<Row> {
+  /** The rows that pass the filter, in their default order. */
+  readonly rows: readonly Row[];
+  readonly columns: readonly Column<Row>[];
+  readonly idOf: (row: Row) => string;
   /** How many rows fit. */
-  visible(state: State): number;
-  /** The sortable columns and the initial direction of each. */
-  sorts(state: State): readonly Sort[];
-  /** Renders the body, up to the height of its area. */
-  draw(state: State, theme: Theme): Drawn;
+  readonly visible: number;
 }
 
-interface Sort extends Pick<Column<unknown>, 'id' | 'alias'> {
-  readonly descending: boolean;
+/** What keys and commands need to know about a view's list. */
+export interface ListOutline {
+  /** Ids of all rows, in display order. */
+  readonly ids: readonly string[];
+  /** The sortable columns. Right-aligned ones start in descending order. */
+  readonly sorts: readonly (Pick<Column<unknown>, 'id' | 'alias'> & { descending: boolean })[];
+  readonly table: { readonly window: Window; readonly selected: number | undefined };
 }
 
-/** The space for one part of a view. */
-export interface Section {
-  readonly rows: number;
-  readonly width: number;
-  readonly theme: Theme;
+/** A view's rows as the user has sorted, scrolled and selected them. */
+export interface List<Row> extends ListOutline {
+  readonly all: readonly Row[];
+  readonly current: Row | undefined;
+  readonly table: ListOutline['table'] & TableProps<Row>;
 }
 
-export interface Drawn {
-  readonly lines: readonly Line[];
-  readonly window: Window;
+/** Returns a selector for a view's list. The view and the reducer share its result for a state. */
+export function listSelector<Row>(
+  view: ViewName,
+  listingOf: (state: State) => Listing<Row>,
+): (state: State) => List<Row> {
+  let last: { readonly state: State; readonly list: List<Row> } | undefined;
+  return (state) => {
+    if (last?.state !== state)
+      last = { state, list: listOf(listingOf(state), state.places[view], bodyArea(state).width) };
+    return last.list;
+  };
+}
+
+function listOf<Row>(listing: Listing<Row>, place: Place, width: number): List<Row> {
+  const { columns } = listing;
+  const column = columns.find(({ id }) => id === place.sort);
+  const all = sortRows(listing.rows, column, place.reverse);
+  const ids = all.map(listing.idOf);
+  const window = windowOf(place, ids, Math.max(1, listing.visible));
+  const selected = selectedIndex(place, ids);
+  const rows = all.slice(window.top, window.top + window.visible);
+  const sort = place.sort === undefined ? undefined : { id: place.sort, reverse: place.reverse };
+  const sorts = columns
+    .filter((one) => one.sort !== undefined)
+    .map(({ id, alias, align }) => ({ id, alias, descending: align === 'right' }));
+  const table = { columns, rows, window, selected, sort, width };
+  return { all, ids, sorts, table, current: all[selected ?? 0] };
 }
 
 /** Index of the selected row, or of the row that took its place. Undefined if there are no rows. */
-export function selectedIndex(place: Place, ids: readonly string[]): number | undefined {
+function selectedIndex(place: Place, ids: readonly string[]): number | undefined {
   if (ids.length === 0) return undefined;
   if (place.selected === undefined) return 0;
   const found = ids.indexOf(place.selected);
@@ -44,34 +80,4 @@ export function selectedIndex(place: Place, ids: readonly string[]): number | un
 export function windowOf(place: Place, ids: readonly string[], visible: number): Window {
   const whole = { top: place.top, visible, total: ids.length };
   return scrollTo(whole, selectedIndex(place, ids));
-}
-
-/** Sorts rows in the order the user chose. */
-export function ordered<Row>(
-  rows: readonly Row[],
-  columns: readonly Column<Row>[],
-  place: Place,
-): readonly Row[] {
-  if (place.sort === undefined) return place.reverse ? [...rows].reverse() : rows;
-  const column = columns.find(({ id }) => id === place.sort);
-  return sortRows(rows, column, place.reverse);
-}
-
-/** Returns the sortable columns. Right-aligned ones start in descending order. */
-export function sortsOf<Row>(columns: readonly Column<Row>[]): readonly Sort[] {
-  return columns
-    .filter(({ sort }) => sort !== undefined)
-    .map(({ id, alias, align }) => ({ id, alias, descending: align === 'right' }));
-}
-
-/** Returns the part of a table that the user's place decides: what is visible, selected and sorted. */
-export function listOf<Row>(
-  place: Place,
-  all: readonly Row[],
-  { ids, visible }: { readonly ids: readonly string[]; readonly visible: number },
-): Pick<Table<Row>, 'rows' | 'window' | 'selected' | 'sort'> {
-  const window = windowOf(place, ids, visible);
-  const rows = all.slice(window.top, window.top + visible);
-  const sort = place.sort === undefined ? undefined : { id: place.sort, reverse: place.reverse };
-  return { rows, window, selected: selectedIndex(place, ids), sort };
 }

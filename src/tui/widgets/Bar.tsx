@@ -1,18 +1,20 @@
-import { span, type Line, type Role, type Span } from '../text/span.js';
-import type { Glyphs } from '../terminal/theme.js';
+import { memo, type ReactNode } from 'react';
+import type { Role, Span } from '../text/span.js';
+import { Text, useGlyphs, Word } from './Text.js';
 
-export interface Bar {
+interface BarProps {
   readonly value: number;
   /** The value of a full bar. */
   readonly max: number;
   /** A value to mark on the bar. */
   readonly threshold?: number | undefined;
   readonly role: Role;
+  readonly width: number;
 }
 
 /** A bar of exactly `width` cells, with its threshold marked whether it is reached or not. */
-export function bar({ value, max, threshold, role }: Bar, width: number, glyphs: Glyphs): Line {
-  if (width <= 0) return [];
+export const Bar = memo(({ value, max, threshold, role, width }: BarProps): ReactNode => {
+  const glyphs = useGlyphs();
   const share = max > 0 ? Math.min(1, Math.max(0, value / max)) : 0;
   // Any non-zero value is visible, and only the maximum fills the last cell.
   const filled = share >= 1 ? width : Math.min(width - 1, Math.ceil(share * width));
@@ -24,33 +26,33 @@ export function bar({ value, max, threshold, role }: Bar, width: number, glyphs:
     if (i === mark) return i < filled ? glyphs.markFull : glyphs.markEmpty;
     return i < filled ? glyphs.full : glyphs.empty;
   });
-  const spans: Span[] = [
-    span(cells.slice(0, filled).join(''), role),
-    span(cells.slice(filled).join(''), 'dim'),
-  ];
-  return spans.filter(({ text }) => text !== '');
+  return (
+    <Text>
+      <Word role={role} text={cells.slice(0, filled).join('')} />
+      <Word role="dim" text={cells.slice(filled).join('')} />
+    </Text>
+  );
+});
+
+interface StackedBarProps {
+  /** Each part is drawn by repeating its text. */
+  readonly parts: readonly (Span & { readonly size: number })[];
+  readonly width: number;
 }
 
-/**
- * A stacked bar of exactly `width` cells. Each non-empty part gets at least one cell if there is
- * room.
- */
-export function stackedBar(
-  parts: readonly { readonly size: number; readonly mark: string; readonly role: Role }[],
-  width: number,
-): Line {
+/** A bar of exactly `width` cells, in which each part that is not empty gets at least one. */
+export function StackedBar({ parts, width }: StackedBarProps): ReactNode {
   const present = parts.filter(({ size }) => size > 0).slice(0, width);
-  if (present.length === 0) return [span(' '.repeat(Math.max(0, width)))];
-  const total = present.reduce((sum, { size }) => sum + size, 0);
-  // Give each part one cell and divide the rest by size. Cumulative rounding keeps the total exact.
-  const spare = width - present.length;
-  let before = 0;
-  let given = 0;
-  return present.map(({ size, mark, role }) => {
-    before += size;
-    const until = Math.round((before / total) * spare);
-    const cells = 1 + until - given;
-    given = until;
-    return span(mark.repeat(cells), role);
-  });
+  const sum = (count: number): number =>
+    present.slice(0, count).reduce((total, { size }) => total + size, 0);
+  // Cumulative rounding keeps the total exact.
+  const spareUntil = (count: number): number =>
+    Math.round((sum(count) / sum(present.length)) * (width - present.length));
+  return (
+    <Text>
+      {present.map(({ text, role }, at) => (
+        <Word key={at} role={role} text={text.repeat(1 + spareUntil(at + 1) - spareUntil(at))} />
+      ))}
+    </Text>
+  );
 }

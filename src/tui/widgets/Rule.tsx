@@ -1,18 +1,49 @@
-import { lineWidth, pad, span, type Line } from '../text/span.js';
-import type { Glyphs } from '../terminal/theme.js';
+import { Box } from 'ink';
+import type { ReactNode } from 'react';
+import { Text, useGlyphs } from './Text.js';
 
-/** A horizontal rule of exactly `width` cells with a title near its start and, if given, a note near its end. */
-export function rule(
-  width: number,
-  glyphs: Glyphs,
-  labels: { readonly title?: Line | undefined; readonly note?: Line | undefined } = {},
-): Line {
-  const draw = (cells: number): Line => [span(glyphs.rule.repeat(Math.max(0, cells)), 'dim')];
-  const title = labels.title === undefined ? [] : [span(' '), ...labels.title, span(' ')];
-  const note = labels.note === undefined ? [] : [span(' '), ...labels.note, span(' ')];
-  const ends = title.length > 0 ? 2 : 0;
-  const spare = width - ends - lineWidth(title) - lineWidth(note) - (note.length > 0 ? 2 : 0);
-  if (spare < 1 && note.length > 0) return rule(width, glyphs, { title: labels.title });
-  if (spare < 0) return pad([...draw(2), ...title], width);
-  return [...draw(ends), ...title, ...draw(spare), ...note, ...draw(note.length > 0 ? 2 : 0)];
+interface RuleProps {
+  /** A string is shown in bold. */
+  readonly title?: ReactNode;
+  readonly note?: ReactNode;
+}
+
+/** A horizontal rule, with a title near its start and a note near its end. */
+export function Rule({ title, note }: RuleProps): ReactNode {
+  return (
+    <Box height={1} flexShrink={0}>
+      {Boolean(title) && (
+        <>
+          <Stroke />
+          <Box paddingX={1}>
+            <Text role={typeof title === 'string' ? 'bold' : undefined}>{title}</Text>
+          </Box>
+        </>
+      )}
+      <Stroke grows />
+      {Boolean(note) && (
+        <>
+          <Box paddingX={1} flexShrink={0}>
+            <Text>{note}</Text>
+          </Box>
+          <Stroke />
+        </>
+      )}
+    </Box>
+  );
+}
+
+function Stroke({ grows = false }: { readonly grows?: boolean }): ReactNode {
+  return (
+    <Box
+      width={2}
+      flexGrow={Number(grows)}
+      flexShrink={0}
+      borderStyle={useGlyphs().border}
+      borderDimColor
+      borderBottom={false}
+      borderLeft={false}
+      borderRight={false}
+    />
+  );
 }

@@ -1,18 +1,55 @@
-import { span, type Line, type Role } from '../text/span.js';
+import { Box } from 'ink';
+import { memo, type ReactNode } from 'react';
+import { span } from '../text/span.js';
+import { Field } from './Boxes.js';
+import { ChartRow, Text, useGlyphs } from './Text.js';
 
 /** A sampled value, or undefined if unknown. */
 export type Sample = number | undefined;
 
-/** The newest `width` samples as one character each, newest at the right, scaled from 0 to `max`. */
-export function sparkline(
-  samples: readonly Sample[],
-  width: number,
-  scale: { readonly levels: readonly string[]; readonly max?: number | undefined },
-): string {
+interface SparklineProps {
+  readonly samples: readonly Sample[];
+  readonly width: number;
+  /** The value of the highest level. Default: the largest that is shown. */
+  readonly max?: number;
+}
+
+/** The newest `width` samples as one character each, newest at the right, scaled from zero. */
+export const Sparkline = memo(({ samples, width, max }: SparklineProps) => {
+  const { levels } = useGlyphs();
   const shown = samples.slice(Math.max(0, samples.length - width));
-  const max = scale.max ?? largest(shown);
-  const marks = shown.map((value) => level(value, max, scale.levels));
-  return marks.join('').padStart(width);
+  const top = max ?? largest(shown);
+  const text = shown.map((value) => level(value, top, levels)).join('');
+  return (
+    <Box width={width} flexShrink={0} justifyContent="flex-end" aria-hidden>
+      <ChartRow cells={[span(text.trimStart(), 'info')]} />
+    </Box>
+  );
+});
+
+interface TrendProps {
+  readonly label: string;
+  readonly samples: readonly Sample[];
+  readonly format: (value: Sample) => string;
+  /** The width of the sparkline. */
+  readonly width: number;
+  readonly showsMax?: boolean;
+}
+
+/** A figure's latest value and its sparkline. */
+export function Trend({ label, samples, format, width, showsMax = true }: TrendProps): ReactNode {
+  return (
+    <Box paddingLeft={1} columnGap={1} flexShrink={0}>
+      <Field width={9} role="dim">
+        {label}
+      </Field>
+      <Field width={6} align="right">
+        {format(samples.at(-1))}
+      </Field>
+      <Sparkline samples={samples} width={width} />
+      {showsMax && <Text role="dim"> max {format(largestKnown(samples))}</Text>}
+    </Box>
+  );
 }
 
 /** The character for a value on a scale from 0 to `max`, or a space if it is unknown. */
@@ -24,7 +61,7 @@ export function level(value: Sample, max: number, levels: readonly string[]): st
 }
 
 /** The largest known sample; undefined when none is known. */
-export function largestKnown(samples: readonly Sample[]): Sample {
+function largestKnown(samples: readonly Sample[]): Sample {
   return samples.some((value) => value !== undefined) ? largest(samples) : undefined;
 }
 
@@ -33,13 +70,4 @@ export function largest(samples: readonly Sample[]): number {
   let max = 0;
   for (const value of samples) if (value !== undefined && value > max) max = value;
   return max;
-}
-
-/** The sparkline as a span, in the colour of its role. */
-export function spark(
-  samples: readonly Sample[],
-  width: number,
-  options: { readonly levels: readonly string[]; readonly role?: Role },
-): Line {
-  return width <= 0 ? [] : [span(sparkline(samples, width, options), options.role ?? 'info')];
 }

@@ -1,8 +1,11 @@
+import { Box } from 'ink';
+import { isValidElement, memo, useContext, type ReactElement, type ReactNode } from 'react';
 import { textWidth } from '../../host/text-width.js';
-import { clip, pad, recolour, span, type Line, type Span } from '../text/span.js';
-import type { Theme } from '../terminal/theme.js';
+import type { Role, Span } from '../text/span.js';
+import { Field, Stack } from './Boxes.js';
 import { fit, type ColumnSize } from './fit.js';
 import { scrollbar, type Window } from './scroll.js';
+import { Text, Tint, useGlyphs, Word } from './Text.js';
 
 /** A column's title, width limits, cell renderer and sort key. */
 export interface Column<Row> extends ColumnSize {
@@ -13,65 +16,128 @@ export interface Column<Row> extends ColumnSize {
   readonly align: 'left' | 'right';
   /** Shown only in tables at least this wide. */
   readonly from?: number | undefined;
-  cell(row: Row, width: number): Line;
+  /** A span is cheaper than an element, because an unchanged one is not rendered again. */
+  cell(row: Row, width: number): Span | ReactElement;
   /** The sort key. Absent if the column is not sortable. */
   readonly sort?: ((row: Row) => number | string | undefined) | undefined;
 }
 
-/** A table to draw. `rows` contains only the visible rows. */
-export interface Table<Row> {
+export interface TableProps<Row> {
   readonly columns: readonly Column<Row>[];
+  /** Only the visible rows. */
   readonly rows: readonly Row[];
-  readonly window: Window;
+  readonly width: number;
+  /** Where the rows are in a list that scrolls. */
+  readonly window?: Window;
   /** Index in the whole list. */
-  readonly selected: number | undefined;
-  readonly sort: { readonly id: string; readonly reverse: boolean } | undefined;
+  readonly selected?: number | undefined;
+  readonly sort?: { readonly id: string; readonly reverse: boolean } | undefined;
   /** The one-character state marker before the row. */
-  mark(row: Row): Span;
+  readonly mark?: (row: Row) => Span;
   /** A colour for the whole row, overriding the cell colours. */
-  readonly tint?: ((row: Row) => Span['role']) | undefined;
+  readonly tint?: (row: Row) => Role | undefined;
 }
 
+/** The room for the selection's pointer and the marker. */
 const MARGIN = 3;
 
-/**
- * Draws the title line and `window.visible` rows, each exactly `width` cells. The last cell of each
- * row is the scrollbar.
- */
-export function drawTable<Row>(table: Table<Row>, width: number, theme: Theme): readonly Line[] {
+/** A row of titles above the rows, with a scrollbar. Columns that do not fit are dropped. */
+export function Table<Row>(props: TableProps<Row>): ReactNode {
+  const { rows, width, selected, sort, mark, tint } = props;
+  const { window = { top: 0, visible: rows.length, total: rows.length } } = props;
+  const { descending, ascending } = useGlyphs();
   const inner = width - MARGIN - 1;
-  const columns = table.columns
-    .filter((column) => inner >= (column.from ?? 0) || column.id === table.sort?.id)
-    .map((column) => withRoomForArrow(column, column.id === table.sort?.id));
-  const fitted = fit(columns, inner);
-  const cells = (content: (column: Column<Row>, cellWidth: number) => Line): Line => {
-    const spans: Span[] = [];
-    for (const [i, column] of columns.entries()) {
-      const cellWidth = fitted.widths[i]!;
-      if (cellWidth === 0) continue;
-      if (spans.length > 0) spans.push(span(' '.repeat(fitted.gap)));
-      const line = clip(content(column, cellWidth), cellWidth, theme.glyphs.cut);
-      spans.push(...pad(line, cellWidth, column.align));
-    }
-    return spans;
-  };
-  const bars = scrollbar(table.window, theme.glyphs);
-  const lines: Line[] = [
-    pad([span(' '.repeat(MARGIN)), ...cells((column) => title(column, table, theme))], width),
-  ];
-  for (let i = 0; i < table.window.visible; i++) {
-    const row = table.rows[i];
-    const end = span(bars[i] ?? ' ', 'dim');
-    if (row === undefined) {
-      lines.push([...pad([], width - 1), end]);
-      continue;
-    }
-    const selected = table.window.top + i === table.selected;
-    const content = cells((column, cellWidth) => column.cell(row, cellWidth));
-    lines.push([...drawRow({ table, row, selected }, content, width - 1), end]);
-  }
-  return lines;
+  const candidates = props.columns
+    .filter((column) => inner >= (column.from ?? 0) || column.id === sort?.id)
+    .map((column) => withRoomForArrow(column, column.id === sort?.id));
+  const { widths, gap } = fit(candidates, inner);
+  const columns = candidates
+    .map((column, at) => ({ column, size: { width: widths[at]!, align: column.align } }))
+    .filter(({ size }) => size.width > 0);
+  const titleOf = ({ id, title }: Column<Row>): Span =>
+    id === sort?.id
+      ? { text: title + (sort.reverse ? descending : ascending), role: 'accent' }
+      : { text: title, role: 'dim' };
+  return (
+    <Box flexShrink={0} height={1 + window.visible}>
+      <Stack width={width - 1}>
+        <TableRow gap={gap} width={width - 1}>
+          {columns.map(({ column, size }) => (
+            <Cell key={column.id} {...size} {...titleOf(column)} />
+          ))}
+        </TableRow>
+        {rows.map((row, at) => (
+          <TableRow
+            key={at}
+            gap={gap}
+            width={width - 1}
+            isSelected={window.top + at === selected}
+            mark={mark?.(row)}
+            tint={tint?.(row)}
+          >
+            {columns.map(({ column, size }) => {
+              const content = column.cell(row, size.width);
+              return isValidElement(content) ? (
+                <Box key={column.id} width={size.width} flexShrink={0}>
+                  {content}
+                </Box>
+              ) : (
+                <Cell key={column.id} {...size} {...content} />
+              );
+            })}
+          </TableRow>
+        ))}
+      </Stack>
+      {window.total > window.visible && <Scrollbar {...window} />}
+    </Box>
+  );
 }
+
+interface TableRowProps {
+  readonly gap: number;
+  readonly width: number;
+  readonly isSelected?: boolean;
+  readonly mark?: Span | undefined;
+  readonly tint?: Role | undefined;
+  readonly children: ReactNode;
+}
+
+function TableRow({ gap, width, isSelected = false, mark, tint, children }: TableRowProps) {
+  const outer = useContext(Tint);
+  const marker = (isSelected ? '>' : ' ') + (mark?.text ?? '');
+  return (
+    <Tint value={outer ?? (isSelected ? 'sel' : tint)}>
+      <Box height={1} flexShrink={0} columnGap={gap}>
+        {isSelected && (
+          // Only text can be inverse, so blanks behind the cells fill the gaps.
+          <Box position="absolute" aria-hidden>
+            <Text>{' '.repeat(width)}</Text>
+          </Box>
+        )}
+        <Box width={MARGIN} marginRight={-gap} flexShrink={0}>
+          <Word text={marker.trimEnd()} role={mark?.role} />
+        </Box>
+        {children}
+      </Box>
+    </Tint>
+  );
+}
+
+type CellProps = Span & Pick<Column<unknown>, 'align'> & { readonly width: number };
+
+const Cell = memo(({ text, ...field }: CellProps): ReactNode => {
+  return <Field {...field}>{text}</Field>;
+});
+
+const Scrollbar = memo((window: Window): ReactNode => {
+  return (
+    <Stack marginTop={1} aria-hidden>
+      {scrollbar(window, useGlyphs()).map((text, at) => (
+        <Word key={at} role="dim" text={text} />
+      ))}
+    </Stack>
+  );
+});
 
 /**
  * Reserves room for the sort arrow so that sorting does not shift the layout. The sorted column is
@@ -82,26 +148,6 @@ function withRoomForArrow<Row>(column: Column<Row>, orders: boolean): Column<Row
   const smallest = textWidth(column.title) + 1;
   const [min, max] = [Math.max(column.min, smallest), Math.max(column.max, smallest)];
   return { ...column, min, max, drop: orders ? 0 : column.drop };
-}
-
-function drawRow<Row>(
-  at: { readonly table: Table<Row>; readonly row: Row; readonly selected: boolean },
-  content: Line,
-  width: number,
-): Line {
-  const mark = at.table.mark(at.row);
-  if (at.selected) {
-    return recolour(pad([span('>'), mark, span(' '), ...content], width), 'sel');
-  }
-  const line = pad([span(' '), mark, span(' '), ...content], width);
-  const tint = at.table.tint?.(at.row);
-  return tint === undefined ? line : recolour(line, tint);
-}
-
-function title<Row>(column: Column<Row>, { sort }: Table<Row>, { glyphs }: Theme): Line {
-  if (sort?.id !== column.id) return [span(column.title, 'dim')];
-  const arrow = sort.reverse ? glyphs.descending : glyphs.ascending;
-  return [span(column.title + arrow, 'accent')];
 }
 
 /** Sorts rows stably by a column, with unknown values last. */

@@ -8,7 +8,7 @@ import {
 } from '../../stdx/figures.js';
 import type { Figure } from '../../wording/figure-columns.js';
 import { formatRate } from '../text/format.js';
-import { clean, span, type Line } from '../text/span.js';
+import { clean, span, type Span } from '../text/span.js';
 import type { Column } from './Table.js';
 
 /** The width to which a column of long texts may shrink. */
@@ -45,7 +45,16 @@ export function widest<Row>(
   return Math.min(width, bounds.max);
 }
 
-/** Returns a column of untrusted texts. */
+/** Returns a column that is neither sorted nor dropped. */
+export function plainColumn<Row>(
+  title: string,
+  [min, max]: readonly [min: number, max: number],
+  cell: Column<Row>['cell'],
+): Column<Row> {
+  return { id: title.toLowerCase(), title, align: 'left', min, max, drop: 0, cell };
+}
+
+/** Returns a sortable column of texts. */
 export function textColumn<Row>({
   id,
   min,
@@ -53,7 +62,7 @@ export function textColumn<Row>({
   drop = 0,
   text,
 }: Texts<Row> & Bounds): Column<Row> {
-  const cell = (row: Row): Line => [span(clean(text(row)))];
+  const cell = (row: Row): Span => span(text(row));
   return { id, title: id.toUpperCase(), align: 'left', min, max, drop, cell, sort: text };
 }
 
@@ -79,9 +88,9 @@ export function longTextColumn<Row>(
 export function figureColumn<Row>(figures: Figures<Row>): Column<Row> {
   const { id, title = id.toUpperCase(), drop = 0, value, show } = figures;
   const width = figures.width ?? Math.max(6, title.length);
-  const cell = (row: Row): Line => {
+  const cell = (row: Row): Span => {
     const figure = value(row);
-    return [figure === undefined ? span(UNKNOWN, 'dim') : span(show(figure))];
+    return figure === undefined ? span(UNKNOWN, 'dim') : span(show(figure));
   };
   return { id, title, align: 'right', min: width, max: width, drop, cell, sort: value };
 }

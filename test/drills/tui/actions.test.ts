@@ -15,7 +15,10 @@ it('the dashboard runs every action and reads keys, also after its only endpoint
   onTestFinished(() => session.end());
   const act = async (keys: string, plan: RegExp, result: RegExp): Promise<void> => {
     session.type(keys);
-    expect(await session.see(/y confirm|to proceed|^ failed/m)).toMatch(plan);
+    const first = await session.see(/y confirm|to proceed|read to the end|^ failed/m);
+    expect(first).toMatch(plan);
+    if (first.includes('read to the end')) session.type('G');
+    await session.see(/y confirm|to proceed|^ failed/m);
     // The dashboard ignores a `y` that comes too soon to be an answer.
     const typing = setInterval(() => session.type('y'), 250);
     if (keys.endsWith('D')) session.type('n1\r');
@@ -35,6 +38,10 @@ it('the dashboard runs every action and reads keys, also after its only endpoint
   await act('gad', /kv node drain n2/, /n2 is drained[^]*kv node safe-to-stop/);
   await session.see(/n2 +(not ready|drained)/);
   await act('au', /kv node resume n2/, /n2 is accepting clients/);
+  await act('am', /kv node maintenance n2 on/, /n2 is in maintenance/);
+  await session.see(/~ n2/);
+  await act('am', /kv node maintenance n2 off/, /n2 is out of maintenance/);
+  await session.see(/\* n2 +up/);
   await act('ac', /kv compact --node n2/, /^ done/m);
   await act('ar', /kv repair --node n2[^]*\d+ ranges/, /Repair r-\w+ started/);
   session.type('0');

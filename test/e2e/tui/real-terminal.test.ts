@@ -2,7 +2,9 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { TerminalSession } from '../../support/processes/terminal-session.js';
 
 function open(): TerminalSession {
-  const session = new TerminalSession('node --import tsx test/e2e/tui/dashboard-process.ts');
+  const session = new TerminalSession(
+    'CI=true node --import tsx test/e2e/tui/dashboard-process.ts',
+  );
   onTestFinished(() => session.end());
   return session;
 }

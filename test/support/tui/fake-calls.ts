@@ -1,5 +1,6 @@
 import type { ScanOptions } from '../../../src/client/scan.js';
 import type { Sibling } from '../../../src/core/operations.js';
+import type { StorageView } from '../../../src/core/views/storage-views.js';
 import type { CommandCall, KeyPage } from '../../../src/tui/source.js';
 import { START_MS } from './fake-cluster.js';
 
@@ -8,7 +9,36 @@ const TIMES = {
   expiresAtMs: START_MS + 90_000,
 };
 
-/** The calls of a source that read keys and run commands. */
+const MIB = 1024 ** 2;
+
+const STORAGE: StorageView = {
+  ...{ node: 'n1', diskReserveBytes: 0, pinned: [], writesRefused: '' },
+  shards: [
+    {
+      ...{ name: '0', memoryBytes: MIB, loadBytes: 3072 * MIB, writtenBytes: 0, sequence: 1 },
+      ...{ gridComplete: true, rotten: { rotten: 0, unhealed: 0 } },
+      log: {
+        ...{ segments: 9, bytes: 4096 * MIB, neededBytes: 3072 * MIB, writtenBytes: 0 },
+        ...{ indexedBytes: 0, movedBytes: 0, freedSegments: 0, freedBytes: 0 },
+        ...{ stuckSegments: 0, stuckBytes: 0 },
+      },
+      levels: [{ level: 2, files: 4, bytes: 8 * MIB, readBytes: 0, writtenBytes: 0 }],
+      scrub: {
+        ...{ progress: 0.4, beganAtMs: START_MS, cycleMs: 86_400_000, endedRecords: 0 },
+        ...{ records: 0, rotten: 0, unreadable: 0 },
+      },
+    },
+  ],
+  jobs: [
+    {
+      ...{ node: 'n1', kind: 'compact', state: 'running', beganAtMs: START_MS, tookMs: 0 },
+      ...{ totalBytes: 0, doneBytes: 0, parts: 8, doneParts: 3, beforeBytes: 0, afterBytes: 0 },
+      reason: '',
+    },
+  ],
+};
+
+/** The calls of a source that read keys and stores, and run commands. */
 export class FakeCalls {
   /** The namespace `default`, with keys in Latin-1. A page examines 100 of them. */
   readonly stored = new Map<string, string | Uint8Array>([['user:1', 'Ada']]);
@@ -43,12 +73,16 @@ export class FakeCalls {
     return value === undefined ? [] : [{ value: Buffer.from(value), ...TIMES }];
   }
 
+  async storage(): Promise<StorageView> {
+    return STORAGE;
+  }
+
   async requireOperator(): Promise<void> {
     if (this.refusal !== undefined) throw this.refusal;
   }
 
   async command({ id, args, print, confirm }: CommandCall): Promise<boolean> {
-    const asks = id === 'node:join' || id === 'node:decommission';
+    const asks = /^node:(join|decommission|remove|replace)$/.test(id);
     if (asks || args.includes('--dry-run')) print(this.plan);
     if (asks) await confirm();
     this.commands.push([id, ...args].join(' '));

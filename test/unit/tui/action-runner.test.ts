@@ -1,8 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
+import { offersFor } from '../../../src/tui/operations/node-actions.js';
+import { defined } from '../../support/defined.js';
+import { fakeTick, SIX_NODES, type FakeCluster } from '../../support/tui/fake-cluster.js';
 import { JOINS } from '../../support/tui/fake-plan.js';
 import { open, type Running } from './open-dashboard.js';
-import { atJobs } from './states.js';
+import { A_PLAN, atJobs } from './states.js';
 
 async function typed(keys: string, options: Parameters<typeof open>[0] = {}): Promise<Running> {
   const running = open(options);
@@ -59,6 +61,44 @@ describe('an action on a node', () => {
     await see('with warnings');
     tty.type('\x1b[6~');
     await see('WARN  one rack');
+  });
+
+  it('cannot be confirmed while its checks are off the screen', async () => {
+    const { see, tty, confirm, source } = await typed('a');
+    source.plan = `${'row\n'.repeat(20)}checks   ok`;
+    tty.type('D');
+    await see('read to the end before you confirm');
+    confirm('1\r');
+    confirm('G');
+    await see(/checks +ok[^]*type n1 and enter: +esc/);
+    confirm('n1\r');
+    await see(/^ done/m);
+    expect(source.commands).toEqual(['node:decommission n1 --detach']);
+  });
+
+  it.each<[string, FakeCluster, string, string]>([
+    ['a live node', SIX_NODES, 'n1', 'r c d m D'],
+    ['a node during a plan', A_PLAN, 'n1', 'r c d m'],
+    ['the only node', { nodes: 1, second: 0 }, 'n1', 'r c m'],
+    ['a dead node', SIX_NODES, 'n4', 'm X'],
+    ['a dead node that another can replace', { ...SIX_NODES, staged: [JOINS] }, 'n4', 'm X R'],
+    ['a dead node of three', { nodes: 3, second: 0, states: { n2: ['down', 9] } }, 'n2', 'm'],
+  ])('is offered only if it can work on %s', (...[, cluster, name, keys]) => {
+    const { status } = fakeTick(cluster);
+    const offers = offersFor(defined(status.nodes.find((one) => one.name === name)), status);
+    const offered = offers.filter(({ obstacle }) => obstacle === false);
+    expect(offered.map(({ action }) => action.key).join(' ')).toBe(keys);
+  });
+
+  it('replaces a dead node with a waiting one, and ends its maintenance', async () => {
+    const { see, tty, source } = await typed('jjj');
+    source.send(fakeTick({ ...SIX_NODES, staged: [JOINS], maintained: ['n4'] }));
+    await see('1 staged');
+    tty.type('aR');
+    await see('$ kv node replace n4 --with n6 --detach');
+    await see(/y confirm|to proceed|^ done/m);
+    tty.type('\x03am');
+    await see('$ kv node maintenance n4 off');
   });
 
   it('names a missing role instead of asking', async () => {

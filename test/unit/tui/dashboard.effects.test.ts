@@ -120,7 +120,7 @@ describe('the dashboard', () => {
     await see('alerts');
     const before = tty.written().length;
     tty.type('\x0c');
-    expect(tty.written().slice(before)).toMatch(/^\x1b\[\?2026h\x1b\[2J/);
+    expect(tty.written().slice(before)).toMatch(/^\x1b\[\?2026h.*\x1b\[2J[^]*alerts/);
   });
 });
 
@@ -156,7 +156,7 @@ describe('a snapshot', () => {
     const view = { ...HOT_VIEW, keys: [...HOT_VIEW.keys.slice(0, 2), binary] };
     const bench = busy([80, 24], 'hot');
     bench.do({ type: 'hot', hot: { query: {}, view, error: undefined } });
-    const name = await saveSnapshot(bench.state, [], folder);
+    const name = await saveSnapshot(bench.state, '', folder);
     const saved: unknown = JSON.parse(readFileSync(join(folder, `${name}.json`), 'utf8'));
     const keys = [
       { key: 'post:9', encoding: 'utf8', hot: true },

@@ -1,5 +1,6 @@
-import { describe, expect, it } from 'vitest';
-import { fakeEvent, fakeTick } from '../../support/tui/fake-cluster.js';
+import { describe, expect, it, vi } from 'vitest';
+import type { WatchTick } from '../../../src/core/views/event-views.js';
+import { fakeEvent, fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
 import { ENTER, greeting, LEAVE, open } from './open-dashboard.js';
 import { ScriptedSource } from './scripted-source.js';
 import { MANY_NODES } from './states.js';
@@ -105,6 +106,69 @@ describe('the dashboard in a terminal', () => {
     await see('1-10/300');
     tty.type('G');
     expect(await see('291-300/300')).toMatch(/^> {2}n300 /m);
+  });
+});
+
+describe("Ink's output", () => {
+  const at = (second: number): WatchTick => fakeTick({ ...SIX_NODES, second, events: [] });
+
+  it('replaces only the rows that change, without clearing or scrolling', async () => {
+    const { tty, source, see } = open({ initialView: 'gossip' });
+    await see('round 218441');
+    const before = tty.written().length;
+    for (const second of [1, 2, 3]) {
+      source.send(at(second));
+      await see(`round ${218_441 + second}`);
+    }
+    tty.type(':');
+    await see(/^ :/m);
+    const changes = tty.written().slice(before);
+    expect(changes).not.toMatch(/\x1b\[[23][JK]|1Overview/);
+    expect([0, 1, 23].map((row) => tty.screen()[row]?.slice(0, 4))).toEqual([
+      ' ord',
+      ' 1Ov',
+      ' :  ',
+    ]);
+  });
+
+  it('keeps the last cell of a row that fills the screen', async () => {
+    const { tty, see } = open();
+    await see('alerts');
+    tty.type('/n1');
+    await see('filter n1');
+    expect(tty.written()).not.toMatch(/─(\x1b\[\d+m)*\x1b\[K/);
+  });
+
+  it('skips frames while the terminal is busy, and then draws the newest', async () => {
+    const { tty, source, see } = open({ initialView: 'gossip' });
+    await see('round 218441');
+    tty.setBusy(true);
+    source.send(at(1));
+    await see('round 218442');
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    for (const second of [2, 3]) {
+      source.send(at(second));
+      await vi.advanceTimersByTimeAsync(200);
+    }
+    vi.useRealTimers();
+    tty.setBusy(false);
+    await see('round 218444');
+    expect(tty.written()).not.toContain('218443');
+  });
+
+  it('is sentences on the main screen for a screen reader', async () => {
+    const { tty, see } = open({ env: { INK_SCREEN_READER: 'true' } }, [120, 24]);
+    const screen = await see('q quit');
+    await see('There is 1 alert.');
+    expect(tty.screen().slice(1, 7)).toEqual([
+      'Cluster orders-prod is degraded, as n1 sees it.',
+      'It has 6 nodes: 4 up, 1 down, 1 joining.',
+      'Of 640 ranges, 324 have all replicas, 316 miss a replica, and 0 have no quorum.',
+      'There is 1 alert.',
+      'Problem: n4 down: no reply to 1 direct and 3 indirect probes. Try: kv node show n4',
+      'The selected node is n1, which is up.',
+    ]);
+    expect([tty.isAlternate(), /[^\n -~]/.test(screen)]).toEqual([false, false]);
   });
 });
 

@@ -1,10 +1,8 @@
 import { expect, it } from 'vitest';
-import { frame } from '../../../src/tui/screen/Screen.js';
-import { plain } from '../../../src/tui/text/span.js';
 import { eventRows } from '../../../src/tui/state/rows.js';
 import { fakeEvent, fakeTick } from '../../support/tui/fake-cluster.js';
 import { Bench } from './states.js';
-import { THEMES } from './themes.js';
+import { frame, plain, THEMES } from './themes.js';
 
 it.each([
   [80, 24],

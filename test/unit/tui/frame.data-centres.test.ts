@@ -1,10 +1,9 @@
 import { expect, it } from 'vitest';
 import type { AlertView } from '../../../src/core/views/status-views.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { frame } from '../../../src/tui/screen/Screen.js';
-import { plain } from '../../../src/tui/text/span.js';
 import { makeTheme } from '../../../src/tui/terminal/theme.js';
 import { seasoned } from './states.js';
+import { frame, plain } from './themes.js';
 
 /** Draws the overview of five nodes, of which the last two are in dc2, 40 ms away. */
 function screen(columns: number, alerts: readonly AlertView[] = []): string {

@@ -2,12 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { StatusCluster, type ClusterShape } from '../../../bench/size/status-cluster.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
 import { actOnHints } from '../../../src/tui/operations/act-on-hints.js';
-import { frame } from '../../../src/tui/screen/Screen.js';
-import { plain } from '../../../src/tui/text/span.js';
 import { overviewRows } from '../../../src/tui/state/rows.js';
 import type { ViewName } from '../../../src/tui/state/state.js';
 import { Bench } from './states.js';
-import { THEMES } from './themes.js';
+import { frame, plain, THEMES } from './themes.js';
 
 /** The last host is dead, and n500 alone suspects n1. */
 const sees: ClusterShape['sees'] = (observer, member) =>

@@ -1,8 +1,7 @@
 import { expect, it } from 'vitest';
-import { frame } from '../../../src/tui/screen/Screen.js';
-import { plain } from '../../../src/tui/text/span.js';
 import { makeTheme } from '../../../src/tui/terminal/theme.js';
 import { seasoned } from './states.js';
+import { frame, plain } from './themes.js';
 
 const theme = makeTheme({ color: false, ascii: true });
 

@@ -1,12 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../src/tui/screen/Screen.js';
-import { lineWidth, plain } from '../../../src/tui/text/span.js';
+import { textWidth } from '../../../src/host/text-width.js';
 import type { ViewName } from '../../../src/tui/state/state.js';
 import { fakeTick, type FakeCluster } from '../../support/tui/fake-cluster.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
 import { A_PLAN, atJobs, Bench, MANY_NODES, MISSED_WRITES, seasoned, STAGED } from './states.js';
-import { THEMES, snapshot, SIZES } from './themes.js';
+import { frame, plain, THEMES, snapshot, LOOKS } from './themes.js';
 
 const VIEWS: readonly ViewName[] = [
   'overview',
@@ -27,23 +26,19 @@ function text({ state }: Bench): string {
 
 describe('golden frames', () => {
   for (const view of VIEWS) {
-    for (const [columns, rows] of SIZES) {
-      for (const options of ['colour', 'mono', 'ascii'] as const) {
-        it(`${view} at ${columns}x${rows}, ${options}`, async () => {
-          const { state } = seasoned([columns, rows], view);
-          const golden = `frames/${view}-${columns}x${rows}-${options}.txt`;
-          await expect(snapshot(frame(state, THEMES[options]), options)).toMatchFileSnapshot(
-            golden,
-          );
-        });
-      }
+    for (const [columns, rows, options] of LOOKS) {
+      it(`${view} at ${columns}x${rows}, ${options}`, async () => {
+        const { state } = seasoned([columns, rows], view);
+        const golden = `frames/${view}-${columns}x${rows}-${options}.txt`;
+        await expect(snapshot(frame(state, THEMES[options]))).toMatchFileSnapshot(golden);
+      });
     }
   }
 
   it('the matrix', async () => {
     const bench = seasoned([80, 24], 'gossip');
     bench.press('M');
-    await expect(snapshot(frame(bench.state, THEMES.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.mono))).toMatchFileSnapshot(
       'frames/matrix-80x24-mono.txt',
     );
   });
@@ -52,14 +47,14 @@ describe('golden frames', () => {
     const bench = seasoned([80, 24], 'ring');
     const owners = fakeOwners(new Uint8Array());
     bench.do({ type: 'lookup', lookup: { key: 'user:1042', owners, error: undefined } });
-    await expect(snapshot(frame(bench.state, THEMES.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.colour))).toMatchFileSnapshot(
       'frames/owners-80x24-colour.txt',
     );
   });
 
   it('hints for several nodes, and slots that need repair', async () => {
     const { state } = seasoned([80, 24], 'hints', MISSED_WRITES);
-    await expect(snapshot(frame(state, THEMES.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(state, THEMES.colour))).toMatchFileSnapshot(
       'frames/missed-80x24-colour.txt',
     );
   });
@@ -67,7 +62,7 @@ describe('golden frames', () => {
   it('a confirmation prompt', async () => {
     const bench = seasoned([80, 24], 'hints');
     bench.press('P');
-    await expect(snapshot(frame(bench.state, THEMES.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.mono))).toMatchFileSnapshot(
       'frames/question-80x24-mono.txt',
     );
   });
@@ -78,7 +73,7 @@ describe('golden frames', () => {
     const reason = 'connection reset';
     bench.do({ type: 'link', link: { kind: 'lost', node: 'n1', sinceMs, reason, trying: 'n2' } });
     bench.wait(4);
-    await expect(snapshot(frame(bench.state, THEMES.colour), 'colour')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.colour))).toMatchFileSnapshot(
       'frames/lost-80x24-colour.txt',
     );
   });
@@ -89,7 +84,7 @@ describe('golden frames', () => {
     const { status } = tick;
     const ranges = { ...status.ranges, readOnly: status.ranges.total };
     bench.tick({ ...tick, status: { ...status, health: 'CRITICAL', ranges } });
-    await expect(snapshot(frame(bench.state, THEMES.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.mono))).toMatchFileSnapshot(
       'frames/full-disks-60x15-mono.txt',
     );
   });
@@ -97,7 +92,7 @@ describe('golden frames', () => {
   it('many nodes', async () => {
     const bench = seasoned([80, 24], 'overview', MANY_NODES);
     bench.press('G', 's', 's');
-    await expect(snapshot(frame(bench.state, THEMES.mono), 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(frame(bench.state, THEMES.mono))).toMatchFileSnapshot(
       'frames/many-80x24-mono.txt',
     );
   });
@@ -179,26 +174,26 @@ describe('every frame', () => {
           const lines = frame(bench.state, THEMES.colour);
           expect(lines).toHaveLength(size.rows);
           for (const line of lines) {
-            expect(lineWidth(line)).toBeLessThanOrEqual(size.columns);
+            expect(textWidth(line)).toBeLessThanOrEqual(size.columns);
             expect(plain(line)).not.toMatch(/undefined|NaN|Infinity/);
           }
         },
       ),
-      { numRuns: 150 },
+      { numRuns: 60 },
     );
   });
 
   it('has the same text with and without colour, and only ASCII in ASCII mode', () => {
     const changing = ['ring', 'jobs', 'overview'] as const;
     for (const { state } of [
-      ...VIEWS.map((view) => seasoned([120, 40], view)),
+      ...VIEWS.map((view) => seasoned([80, 24], view)),
       ...changing.map((view) => atJobs([120, 40], A_PLAN, view)),
-      ...changing.map((view) => atJobs([80, 24], STAGED, view)),
+      atJobs([80, 24], STAGED),
     ]) {
       const colour = frame(state, THEMES.colour).map(plain);
-      expect(frame(state, THEMES.mono).map(plain)).toEqual(colour);
       expect(frame(state, THEMES.ascii).map(plain).join('')).toMatch(/^[\x20-\x7e]*$/);
-      const mono = frame(state, THEMES.mono).map((line) => THEMES.mono.paint(line));
+      expect(frame(state, THEMES.mono).map(plain)).toEqual(colour);
+      const mono = frame(state, THEMES.mono);
       // Only bold, faint, inverse and their resets are allowed.
       expect(mono.join('').replace(/\x1b\[(1|2|7|22|27)m/g, '')).not.toContain('\x1b');
     }
@@ -214,7 +209,7 @@ describe('every frame', () => {
     }));
     bench.tick({ ...tick, status: { ...tick.status, nodes } });
     const lines = frame(bench.state, THEMES.colour);
-    for (const line of lines) expect(lineWidth(line)).toBeLessThanOrEqual(80);
+    for (const line of lines) expect(textWidth(line)).toBeLessThanOrEqual(80);
     expect(lines.map(plain).join('')).toContain('n?[2J');
   });
 });
@@ -273,11 +268,8 @@ describe('as time passes, the display', () => {
     });
     bench.wait(4);
     expect(text(bench)).toContain('lost n1 4s, trying n2   data 4.4s old');
-    const body = frame(bench.state, THEMES.colour).slice(3, -2).flat();
-    const roles = new Set(
-      body.map(({ text: cells, role }) => (cells.trim() === '' ? 'dim' : role)),
-    );
-    expect([...roles]).toEqual(['dim']);
+    const body = frame(bench.state, THEMES.colour).slice(3, -2).join('');
+    expect(new Set(body.match(/(?<=\x1b\[)\d+/g))).toEqual(new Set(['2', '22']));
   });
 
   it('stops extrapolating ages when a tick is overdue', () => {

@@ -1,11 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { plain } from '../../../src/tui/text/span.js';
 import { valueLines } from '../../../src/tui/text/value-lines.js';
-import { replicaLines } from '../../../src/tui/views/ring/Owners.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
-import { open } from './open-dashboard.js';
-import { Bench } from './states.js';
+import { greeting, open } from './open-dashboard.js';
 
 describe('the Keys view', () => {
   it("shows the TTL, each replica's whole version and the value", async () => {
@@ -34,11 +31,36 @@ describe('the Keys view', () => {
     await see('11 keys   prefix');
   });
 
-  it('marks a replica with an older version', () => {
+  it('takes a prefix in hex, which also finds text that looks the same', async () => {
+    const { see, tty, source } = open();
+    for (const key of ['\xff\x00a', '\xff\x01', '0xff00 text']) source.stored.set(key, 'v');
+    tty.type('0/0xff00\r');
+    await see(/2 keys [^]*0xff00 text[^]*0xff0061/);
+  });
+
+  it('reads a changed or deleted value again, and says when', async () => {
+    const { see, source, pass } = open({ initialView: 'keys' });
+    const later = (): void => {
+      pass(2600);
+      source.send(greeting('n1'));
+    };
+    await see(/listed at [\d:]{8}[^]*value, read at [\d:]{8}[^]*Ada/);
+    source.stored.set('user:1', 'Grace');
+    later();
+    await see(/user:1 +5 B[^]*Grace/);
+    source.stored.delete('user:1');
+    source.stored.set('user:2', 'Edsger');
+    later();
+    await see(/user:2[^]*Edsger/);
+  });
+
+  it('marks a replica with an older version', async () => {
     const owners = fakeOwners(new Uint8Array());
     const replicas = owners.replicas.with(1, { ...owners.replicas[1]!, version: '0100' });
-    const lines = replicaLines({ ...owners, replicas }, new Bench(80, 24).state);
-    expect(lines.map((line) => plain(line).includes('stale'))).toEqual([false, true, false]);
+    const { see, tty, source } = open();
+    source.owners = async () => ({ ...owners, replicas });
+    tty.type('0');
+    await see(/n2 .*present[^]*n3 .*stale[^]*n4 .*unknown/);
   });
 
   it('leaves no active character in any value, and bounds a large one', () => {

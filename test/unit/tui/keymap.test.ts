@@ -1,17 +1,16 @@
 import type { Key } from 'ink';
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../src/tui/screen/Screen.js';
 import { globalBindings } from '../../../src/tui/input/global-bindings.js';
 import { keystrokesOf } from '../../../src/tui/input/keystrokes.js';
-import { plain } from '../../../src/tui/text/span.js';
 import { completions } from '../../../src/tui/input/prompt.js';
 import { makeTheme } from '../../../src/tui/terminal/theme.js';
 import { VIEW_BINDINGS } from '../../../src/tui/input/view-bindings.js';
 import { Bench, seasoned } from './states.js';
+import { frame, plain } from './themes.js';
 
 const NO_KEY = { ctrl: false, meta: false, shift: false, tab: false } as Key;
 const theme = makeTheme({ color: false, ascii: true });
-const lastLine = ({ state }: Bench): string => plain(frame(state, theme).at(-1) ?? []).trimEnd();
+const lastLine = ({ state }: Bench): string => plain(frame(state, theme).at(-1) ?? '');
 
 describe('keystrokes', () => {
   it('are split when several arrive in one chunk', () => {
@@ -123,7 +122,7 @@ describe('the prompt', () => {
   it('shows the end of a line that is longer than the screen', () => {
     const bench = seasoned([80, 24], 'overview');
     bench.press('/', ...Array.from({ length: 100 }, () => 'a'), 'z');
-    expect(lastLine(bench)).toMatch(/^ \/a+z$/);
+    expect(lastLine(bench)).toMatch(/^ \/~a+z$/);
     expect(lastLine(bench).length).toBeLessThan(80);
   });
 });

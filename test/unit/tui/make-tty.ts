@@ -13,6 +13,8 @@ export interface Tty {
   readonly isAlternate: () => boolean;
   readonly isRaw: () => boolean;
   readonly type: (keys: string) => void;
+  /** A busy terminal asks writers to wait until it drains. */
+  readonly setBusy: (isBusy: boolean) => void;
   readonly resize: (columns: number, rows: number) => void;
   /** Resolves when the screen matches. On timeout, rejects with the screen in the message. */
   readonly waitFor: (wanted: (screen: string) => boolean, what: string) => Promise<string>;
@@ -60,6 +62,7 @@ class Output extends EventEmitter {
   columns: number;
   rows: number;
   text = '';
+  isBusy = false;
   readonly #terminal: headless.Terminal;
 
   constructor(terminal: headless.Terminal) {
@@ -72,7 +75,7 @@ class Output extends EventEmitter {
   write(text: string): boolean {
     this.text += text;
     this.#terminal.write(text, () => this.emit('drawn'));
-    return true;
+    return !this.isBusy;
   }
 
   resize(columns: number, rows: number): void {
@@ -84,7 +87,12 @@ class Output extends EventEmitter {
 }
 
 export function makeTty(columns: number, rows: number): Tty {
-  const terminal = new headless.Terminal({ cols: columns, rows, allowProposedApi: true });
+  const terminal = new headless.Terminal({
+    cols: columns,
+    rows,
+    allowProposedApi: true,
+    convertEol: true,
+  });
   const keyboard = new Keyboard();
   const output = new Output(terminal);
   const screen = (): string[] => {
@@ -119,6 +127,10 @@ export function makeTty(columns: number, rows: number): Tty {
     isRaw: () => keyboard.isRaw,
     type: (keys) => keyboard.type(keys),
     resize: (wide, high) => output.resize(wide, high),
+    setBusy: (isBusy) => {
+      output.isBusy = isBusy;
+      if (!isBusy) output.emit('drain');
+    },
     waitFor,
   };
 }

@@ -25,6 +25,8 @@ export interface Running {
   readonly see: (text: string | RegExp) => Promise<string>;
   /** Answers a prompt after advancing the dashboard's clock by the reading time. Does not sleep. */
   readonly confirm: (key: string) => void;
+  /** Advances the dashboard's clock without sleeping. */
+  readonly pass: (ms: number) => void;
 }
 
 /** Runs a dashboard until the test ends. */
@@ -63,5 +65,5 @@ export function open(
     readMs += READING_MS;
     tty.type(key);
   };
-  return { tty, source, done, see, confirm: response };
+  return { tty, source, done, see, confirm: response, pass: (ms) => void (readMs += ms) };
 }

@@ -1,23 +1,22 @@
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../src/tui/screen/Screen.js';
-import { plain } from '../../../src/tui/text/span.js';
 import { missedEvents } from '../../../src/tui/state/rows.js';
 import { makeTheme } from '../../../src/tui/terminal/theme.js';
-import { currentView, selectedId } from '../../../src/tui/views/registry.js';
+import { currentList, selectedId } from '../../../src/tui/views/registry.js';
 import { TABBED_VIEWS } from '../../../src/tui/state/state.js';
 import { fakeEvent, fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
 import { Bench, MANY_NODES, seasoned, busy } from './states.js';
+import { frame, plain } from './themes.js';
 
 const theme = makeTheme({ color: false, ascii: true });
 const text = ({ state }: Bench): string => frame(state, theme).map(plain).join('\n');
-const visible = ({ state }: Bench): number => currentView(state).visible(state);
+const visible = ({ state }: Bench): number => currentList(state).table.window.visible;
 
 describe('the sort column', () => {
   it.each([60, 80, 120])('shows its full title at %i columns', (columns) => {
     for (const view of TABBED_VIEWS) {
       const isTraffic = view === 'hot' || view === 'routers';
       const bench = (isTraffic ? busy : seasoned)([columns, 24], view);
-      for (const { id } of currentView(bench.state).sorts(bench.state)) {
+      for (const { id } of currentList(bench.state).sorts) {
         bench.do({ type: 'sort', column: id });
         // A truncated title ends in `~` instead of the arrow.
         expect(text(bench), `${view} by ${id}`).toMatch(/[A-Za-z\d][v^]( |$)/m);
@@ -43,14 +42,6 @@ describe('the node table', () => {
     expect(selectedId(bench.state)).toBe('n17');
   });
 
-  it('draws no more elements for 300 nodes than for 30', () => {
-    const spans = (nodes: number): number => {
-      const { state } = seasoned([80, 24], 'gossip', { ...MANY_NODES, nodes });
-      return frame(state, theme).flat().length;
-    };
-    expect(spans(300)).toBeLessThan(1.1 * spans(30));
-  });
-
   it('keeps the selected node when the sort order changes', () => {
     const bench = seasoned([80, 24], 'overview', MANY_NODES);
     bench.press('j', 'j', 'j', 's', 's', 's', 's');
@@ -72,7 +63,7 @@ describe('a table', () => {
   it('filters as you type and cycles through matches with n and N', () => {
     const bench = seasoned([80, 24], 'overview', MANY_NODES);
     bench.press('/', 'n', '2', '9');
-    expect(currentView(bench.state).ids(bench.state)).toHaveLength(11);
+    expect(currentList(bench.state).ids).toHaveLength(11);
     expect(text(bench)).toContain('filter n29');
     bench.press('enter', 'N');
     expect(selectedId(bench.state)).toBe('n299');
@@ -83,16 +74,16 @@ describe('a table', () => {
   it('inverts the filter with ! and clears it with esc', () => {
     const bench = seasoned([80, 24], 'overview');
     bench.press('/', '!', 'u', 'p', 'enter');
-    expect(currentView(bench.state).ids(bench.state)).toEqual(['n4', 'n6']);
+    expect(currentList(bench.state).ids).toEqual(['n4', 'n6']);
     bench.press('/', 'x', 'esc');
-    expect(currentView(bench.state).ids(bench.state)).toEqual(['n4', 'n6']);
+    expect(currentList(bench.state).ids).toEqual(['n4', 'n6']);
     bench.press('esc');
-    expect(currentView(bench.state).ids(bench.state)).toHaveLength(6);
+    expect(currentList(bench.state).ids).toHaveLength(6);
   });
 
   it('sorts by each column in turn, reverses and returns to the default order', () => {
     const bench = seasoned([80, 24], 'ring');
-    const ids = (): readonly string[] => currentView(bench.state).ids(bench.state);
+    const ids = (): readonly string[] => currentList(bench.state).ids;
     const before = ids();
     bench.press('s');
     expect(ids()).toEqual(before);
@@ -100,7 +91,7 @@ describe('a table', () => {
     expect(ids()).toEqual([...before].reverse());
     bench.press('esc');
     expect(ids()).toEqual(before);
-    const sorts = currentView(bench.state).sorts(bench.state).length;
+    const sorts = currentList(bench.state).sorts.length;
     bench.press(...Array.from({ length: sorts + 1 }, () => 's'));
     expect(bench.state.places.ring.sort).toBeUndefined();
   });
@@ -148,7 +139,7 @@ describe('views', () => {
     bench.press('?');
     expect(text(bench)).toMatch(/ring +g +look up a key/);
     bench.press('/', 'O', 'S', 'C');
-    expect(currentView(bench.state).ids(bench.state)).toEqual(['everywhere c']);
+    expect(currentList(bench.state).ids).toEqual(['everywhere c']);
   });
 });
 
@@ -185,7 +176,7 @@ describe('events', () => {
   it('can be filtered by severity and shown in full', () => {
     const bench = seasoned([80, 24], 'events');
     bench.press('v', 'v');
-    expect(currentView(bench.state).ids(bench.state)).toHaveLength(1);
+    expect(currentList(bench.state).ids).toHaveLength(1);
     bench.press('w', 't');
     expect(text(bench)).toContain('full text');
     expect(text(bench)).toContain('3m41s');

@@ -1,5 +1,7 @@
-import type { Line } from '../../../src/tui/text/span.js';
-import { makeTheme } from '../../../src/tui/terminal/theme.js';
+import { stripVTControlCharacters } from 'node:util';
+import { screenText } from '../../../src/tui/screen/Screen.js';
+import type { State } from '../../../src/tui/state/state.js';
+import { makeTheme, type Theme } from '../../../src/tui/terminal/theme.js';
 
 /** The themes of the golden frames. */
 export const THEMES = {
@@ -7,15 +9,28 @@ export const THEMES = {
   mono: makeTheme({ color: false, ascii: false }),
   ascii: makeTheme({ color: false, ascii: true }),
 } as const;
-/** The minimum size, the standard size and a large size. */
-export const SIZES = [
-  [60, 15],
-  [80, 24],
-  [120, 40],
+
+/** Each theme is shown at one size: the minimum, the standard or a large one. */
+export const LOOKS = [
+  [60, 15, 'ascii'],
+  [80, 24, 'colour'],
+  [120, 40, 'mono'],
 ] as const;
 
-/** Formats a frame as a golden file. Trims trailing spaces, as an editor would. */
-export function snapshot(lines: readonly Line[], options: keyof typeof THEMES): string {
-  const painted = lines.map((line) => THEMES[options].paint(line));
-  return `${painted.map((line) => line.trimEnd()).join('\n')}\n`;
+let last: { readonly state: State; readonly theme: Theme; readonly lines: string[] } | undefined;
+
+/** Renders the screen with Ink, and returns its rows with their styles. */
+export function frame(state: State, theme: Theme): readonly string[] {
+  if (last?.state !== state || last.theme !== theme)
+    last = { state, theme, lines: screenText(state, theme).split('\n') };
+  return last.lines;
+}
+
+export function plain(line: string): string {
+  return stripVTControlCharacters(line).trimEnd();
+}
+
+/** Formats a frame as a golden file. */
+export function snapshot(lines: readonly string[]): string {
+  return `${lines.join('\n')}\n`;
 }

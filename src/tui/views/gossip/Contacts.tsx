@@ -1,52 +1,94 @@
+import { Box } from 'ink';
+import type { ReactNode } from 'react';
 import type { ExchangeView, ProbeView } from '../../../core/views/gossip-views.js';
-import { clipText, padText } from '../../../host/text-width.js';
 import { formatAge, formatLatency } from '../../../stdx/figures.js';
-import { clean, span, type Line } from '../../text/span.js';
-import { elapsedMs, shownFacts, type State } from '../../state/state.js';
+import { elapsedMs } from '../../state/state.js';
+import { Field, Line, Stack } from '../../widgets/Boxes.js';
 import { widest } from '../../widgets/columns.js';
-import { rule } from '../../widgets/Rule.js';
-import { wrapped } from '../../text/wrap.js';
-import type { Section } from '../view.js';
+import { Rule } from '../../widgets/Rule.js';
+import { Text, useGlyphs } from '../../widgets/Text.js';
+import type { ViewProps } from '../view.js';
+
+interface ContactsProps extends ViewProps {
+  /** The probe rounds of the peer that the view follows. */
+  readonly probes: readonly ProbeView[];
+  readonly rows: number;
+  readonly width: number;
+}
 
 /** Lists the viewed node's latest exchanges and probe rounds, newest first. */
-export function feedLines(state: State, { rows, width, theme }: Section): readonly Line[] {
-  const { glyphs } = theme;
-  const head = (title: string): Line => rule(width, glyphs, { title: [span(title, 'bold')] });
-  const activity = shownFacts(state).tick?.activity;
-  if (activity === undefined) {
-    const text = 'Nodes and routers report exchanges and probes from release 0.4.0.';
-    return [head('exchanges'), ...wrapped([span(' ')], span(text, 'dim'), width)];
-  }
-  const { exchanges, probes } = activity;
-  const cells = widest([...exchanges, ...probes], ({ peer }) => peer, { min: 2, max: width >> 2 });
-  const start = ({ ageMs, peer }: ExchangeView | ProbeView, isInbound = false): Line => [
-    span(formatAge(ageMs + elapsedMs(state)).padStart(6), 'dim'),
-    isInbound ? span(` ${glyphs.from} `, 'hue2') : span(` ${glyphs.to} `, 'info'),
-    span(`${padText(clipText(clean(peer), cells, glyphs.cut), cells)} `),
-  ];
-  const probeLines = probes
-    .slice(0, Math.floor(rows / 3))
-    .map((one): Line => [...start(one), ...probeResult(one)]);
-  const below = probeLines.length === 0 ? [] : [head('probes'), ...probeLines];
-  return [
-    head('exchanges'),
-    ...exchanges
-      .slice(0, rows - 1 - below.length)
-      .map((one): Line => [...start(one, one.inbound), ...exchangeResult(one, width - cells)]),
-    ...below,
-  ];
+export function Contacts({
+  state,
+  tick: { activity },
+  probes,
+  rows,
+  width,
+}: ContactsProps): ReactNode {
+  const glyphs = useGlyphs();
+  const exchanges = activity?.exchanges ?? [];
+  const names = widest([...exchanges, ...probes], ({ peer }) => peer, { min: 2, max: width >> 2 });
+  const rounds = probes.slice(0, Math.floor(rows / 2));
+  const more = probes.length - rounds.length;
+  const contact = (one: ExchangeView | ProbeView, at: number): ReactNode => {
+    const isInbound = 'inbound' in one && one.inbound;
+    return (
+      <Box key={at} columnGap={1}>
+        <Field width={6} align="right" role="dim">
+          {formatAge(one.ageMs + elapsedMs(state))}
+        </Field>
+        <Field width={1} role={isInbound ? 'hue2' : 'info'}>
+          {isInbound ? glyphs.from : glyphs.to}
+        </Field>
+        <Field width={names}>{one.peer}</Field>
+        {'alive' in one ? (
+          <ProbeResult {...one} />
+        ) : (
+          <ExchangeResult {...one} width={width - names} />
+        )}
+      </Box>
+    );
+  };
+  return (
+    <Stack width={width}>
+      <Rule title="exchanges" />
+      {activity === undefined && (
+        <Line role="dim" wrap="wrap">
+          Nodes and routers report exchanges and probes from release 0.4.0.
+        </Line>
+      )}
+      {exchanges.slice(0, rows - 1 - (rounds.length === 0 ? 0 : 1 + rounds.length)).map(contact)}
+      {rounds.length > 0 && <Rule title="probe rounds" note={more > 0 && `${more} more`} />}
+      {rounds.map(contact)}
+    </Stack>
+  );
 }
 
-function exchangeResult({ error, received, sent, tookMs }: ExchangeView, width: number): Line {
-  const isWide = width >= 48;
-  if (error !== '') return [span('failed', 'bad'), span(` ${clean(error)}`, 'dim')];
-  const news = `${isWide ? 'newer states: ' : ''}got ${received}, sent ${sent}`;
+function ExchangeResult(props: ExchangeView & { readonly width: number }): ReactNode {
+  const { error, received, sent, tookMs, width } = props;
+  if (error !== '')
+    return (
+      <Text>
+        <Text role="bad">failed</Text> <Text role="dim">{error}</Text>
+      </Text>
+    );
+  const news = `${width >= 48 ? 'newer states: ' : ''}got ${received}, sent ${sent}`;
   const fits = tookMs !== undefined && news.length + 16 <= width;
-  return [span(news), span(fits ? ` ${formatLatency(tookMs)}` : '', 'dim')];
+  return (
+    <Text>
+      {news}
+      {fits && <Text role="dim"> {formatLatency(tookMs)}</Text>}
+    </Text>
+  );
 }
 
-function probeResult({ alive, helpers }: ProbeView): Line {
-  const via = clean(helpers.join(' '));
-  if (alive) return [via === '' ? span('replied', 'ok') : span(`only via ${via}`, 'warn')];
-  return [span('no reply', 'bad'), span(via === '' ? '' : `, nor via ${via}`)];
+function ProbeResult({ alive, helpers }: ProbeView): ReactNode {
+  const via = helpers.join(' ');
+  if (alive)
+    return via === '' ? <Text role="ok">replied</Text> : <Text role="warn">only via {via}</Text>;
+  return (
+    <Text>
+      <Text role="bad">no reply</Text>
+      {via !== '' && `, nor via ${via}`}
+    </Text>
+  );
 }

@@ -1,23 +1,27 @@
+import { Box } from 'ink';
+import type { ReactNode } from 'react';
 import { GOSSIP_LIMITS, scaledMs } from '../../../core/gossip-limits.js';
 import { olderHasLeft } from '../../../core/older-sentences.js';
 import type { WatchTick } from '../../../core/views/event-views.js';
-import type { GossipNodeView } from '../../../core/views/gossip-views.js';
+import type { GossipNodeView, ProbeView } from '../../../core/views/gossip-views.js';
 import { VIEW_LIMITS } from '../../../core/views/view-limits.js';
 import { formatAge } from '../../../stdx/figures.js';
 import { countOf } from '../../../stdx/wording.js';
-import { formatInterval } from '../../text/format.js';
 import { seenAs } from '../../state/gossip-history.js';
-import { MIN_WIDE_COLUMNS } from '../../state/layout.js';
-import { clean, clip, joinFitting, pad, span, type Line, type Span } from '../../text/span.js';
+import { bodyArea, MIN_WIDE_COLUMNS } from '../../state/layout.js';
 import { shownEvents } from '../../state/rows.js';
-import { elapsedMs, shownFacts, type State } from '../../state/state.js';
-import { rule } from '../../widgets/Rule.js';
-import { wrapped } from '../../text/wrap.js';
-import { eventLines } from '../../widgets/EventList.js';
-import { feedLines } from './Contacts.js';
-import { LIVENESS, timelineLines } from './Timeline.js';
+import { elapsedMs, shownFacts } from '../../state/state.js';
+import { formatClock, formatInterval } from '../../text/format.js';
+import { span, type Span } from '../../text/span.js';
+import { wrap } from '../../text/wrap.js';
+import { Fitting, Line, Stack } from '../../widgets/Boxes.js';
+import { EventList } from '../../widgets/EventList.js';
+import { Rule } from '../../widgets/Rule.js';
+import { Text, useGlyphs, Word } from '../../widgets/Text.js';
 import { stateSpan } from '../node-state.js';
-import type { Section } from '../view.js';
+import type { ViewProps } from '../view.js';
+import { Contacts } from './Contacts.js';
+import { LIVENESS, Timeline } from './Timeline.js';
 
 /** A peer that has recovered gives way to one that failed up to this much earlier. */
 const RECOVERED_MS = 60_000;
@@ -42,59 +46,94 @@ function isLate({ phi = 0 }: GossipNodeView): boolean {
   return phi > GOSSIP_LIMITS.suspectPhi / 2;
 }
 
+interface DetectionProps extends ViewProps {
+  readonly peer: GossipNodeView;
+  readonly rows: number;
+}
+
 /** Explains how the viewed node judges a peer, above its history and the latest contacts. */
-export function detectionLines(state: State, peer: GossipNodeView, section: Section): Line[] {
-  const { width, theme } = section;
-  const { glyphs } = theme;
-  const { tick, gossip: samples } = shownFacts(state);
-  if (tick === undefined) return [];
-  const title = [
-    span(`${clean(peer.name)} `, 'bold'),
-    stateSpan(peer.state, peer.forMs + elapsedMs(state)),
-    span(peer.liveness === 'up' || peer.reason === '' ? '' : `: ${clean(peer.reason)}`),
-  ];
-  const steps = stepsOf(state, tick, peer).map((step, at) =>
-    at === 0 ? [step] : [span(`${glyphs.to} `, 'dim'), step],
+export function Detection(props: DetectionProps): ReactNode {
+  const { state, tick, peer } = props;
+  const { to } = useGlyphs();
+  const { width } = bodyArea(state);
+  // The steps, the chart and the list all count these, so they agree.
+  const probes = (tick.activity?.probes ?? []).filter(
+    (one) => one.peer === peer.name && (peer.liveness === 'up' || one.ageMs < peer.heartbeatAgeMs),
   );
-  const lesson = wrapped([span(' ')], span(lessonOf(tick, peer), 'dim'), width);
-  const head = [
-    rule(width, glyphs, { title: clip(title, width - 6, glyphs.cut) }),
-    [span(' '), ...joinFitting(steps, width - 1, 1)],
-    ...(lesson.length + 2 > section.rows ? [] : lesson),
-  ];
-  const rows = section.rows - head.length;
-  if (rows < 4) return head;
+  const lesson = wrap(lessonOf(tick, peer), width - 1);
+  const rows = props.rows - 2 - lesson.length;
   const right = width < MIN_WIDE_COLUMNS ? 0 : Math.min(60, Math.floor(width * 0.43));
-  const left = { rows, width: width - right, theme };
-  const timeline = timelineLines(
-    { name: peer.name, samples, suspectPhi: suspectPhiIn(tick) },
-    left,
-  );
   const events = shownEvents(state).filter(({ kind }) => kind === 'gossip');
-  const below = { rows: rows - timeline.length, width: left.width - 1, theme };
-  const lines = [...timeline, ...eventLines(events, below)];
-  const feed = right === 0 ? [] : feedLines(state, { rows, width: right, theme });
-  const beside = (row: number): Line => [
-    ...pad(lines[row] ?? [], left.width),
-    ...(feed[row] ?? []),
-  ];
-  return [...head, ...Array.from({ length: rows }, (_, row) => beside(row))];
+  const title = (
+    <Text>
+      <Text role="bold">{peer.name}</Text>{' '}
+      <Word {...stateSpan(peer.state, peer.forMs + elapsedMs(state))} />
+      {causeOf(tick, peer)}
+    </Text>
+  );
+  return (
+    <>
+      <Rule title={title} />
+      <Fitting columnGap={1} paddingRight={0}>
+        {stepsOf(props, probes).map((step, at) => (
+          <Text key={at}>
+            {at > 0 && <Text role="dim">{to} </Text>}
+            <Word {...step} />
+          </Text>
+        ))}
+      </Fitting>
+      {rows >= 0 &&
+        lesson.map((text) => (
+          <Line key={text} role="dim">
+            {text}
+          </Line>
+        ))}
+      {rows >= 4 && (
+        <Box columnGap={1}>
+          <Stack width={width - right - 1}>
+            <Timeline
+              peer={peer}
+              samples={shownFacts(state).gossip}
+              probes={probes}
+              suspectPhi={suspectPhiIn(tick)}
+              rows={rows}
+              width={width - right}
+              below={(left) => <EventList events={events} rows={left} width={width - right - 1} />}
+            />
+          </Stack>
+          {right > 0 && (
+            <Contacts state={state} tick={tick} probes={probes} rows={rows} width={right} />
+          )}
+        </Box>
+      )}
+    </>
+  );
+}
+
+/** The reason of a verdict counts the probes of one round, so the time of day takes its place. */
+function causeOf({ status }: WatchTick, peer: GossipNodeView): string {
+  if (peer.liveness === 'down' && !hasLeft(peer))
+    return `, since ${formatClock(status.atMs - peer.forMs)}`;
+  return peer.liveness === 'up' || peer.reason === '' ? '' : `: ${peer.reason}`;
 }
 
 /** The steps from a heartbeat to a verdict. Those that the peer has not reached are dim. */
-function stepsOf(state: State, tick: WatchTick, peer: GossipNodeView): readonly Span[] {
+function stepsOf(
+  { state, tick, peer }: DetectionProps,
+  rounds: readonly ProbeView[],
+): readonly Span[] {
   const { name, liveness, heartbeatAgeMs } = peer;
   const [isUp, isDown] = [liveness === 'up', liveness === 'down'];
-  const failed = (tick.activity?.probes ?? []).filter(
-    (probe) => probe.peer === name && !probe.alive && probe.ageMs < heartbeatAgeMs,
-  ).length;
+  const failed = rounds.filter(({ alive }) => !alive).length;
   const age = formatAge(heartbeatAgeMs + elapsedMs(state));
   const last = shownFacts(state).gossip.at(-1);
   const count = (seen: typeof liveness): number => (last ? seenAs(last, name, seen).length : 0);
   const all = LIVENESS.reduce((sum, seen) => sum + count(seen), 0);
   const spread = isDown && state.size.columns >= MIN_WIDE_COLUMNS ? spreadText(tick, name) : '';
   const verdict = `down in ${count('down')} of ${all}${spread}`;
-  const probes = failed === 0 ? 'probed' : `${countOf(failed, 'probe')} failed`;
+  // A node keeps only its latest rounds, so those of an old verdict may be gone.
+  const isKnown = failed >= (isDown ? GOSSIP_LIMITS.failedProbeRounds : 1);
+  const probes = isKnown ? `${countOf(failed, 'probe round')} failed` : 'probed';
   return [
     isUp && !isLate(peer) ? span(`heard ${age} ago`, 'ok') : span(`silent ${age}`, 'warn'),
     ...(isUp || hasLeft(peer)
@@ -125,7 +164,7 @@ function lessonOf({ gossip }: WatchTick, peer: GossipNodeView): string {
   if (peer.liveness === 'down')
     return `Each node reaches its own verdict. A restart or ${GOSSIP_LIMITS.upAfterHeartbeats} new heartbeats undo it.`;
   if (peer.liveness === 'suspect')
-    return `Peers help to probe it. It is down after ${GOSSIP_LIMITS.failedProbeRounds} failed probes and ${silence} of silence.`;
+    return `Peers help to probe it. It is down after ${GOSSIP_LIMITS.failedProbeRounds} failed rounds and ${silence} of silence.`;
   return isLate(peer)
     ? 'Its heartbeat is late. When phi crosses the line, it becomes a suspect.'
     : 'Gossip carries its heartbeats. Phi rises with silence, and falls at each one.';

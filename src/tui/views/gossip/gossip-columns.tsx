@@ -1,15 +1,17 @@
+import { Box } from 'ink';
+import type { ReactNode } from 'react';
 import { scaledMs } from '../../../core/gossip-limits.js';
 import type { GossipNodeView } from '../../../core/views/gossip-views.js';
-import { padText } from '../../../host/text-width.js';
 import { formatAge, formatLatency, UNKNOWN } from '../../../stdx/figures.js';
 import { GOSSIP_SAMPLES, phisOf, type GossipSample } from '../../state/gossip-history.js';
-import { clean, span, type Line, type Role } from '../../text/span.js';
-import type { Glyphs } from '../../terminal/theme.js';
-import { bar } from '../../widgets/Bar.js';
+import { span } from '../../text/span.js';
+import { Bar } from '../../widgets/Bar.js';
+import { Field } from '../../widgets/Boxes.js';
 import { figureColumn, nameColumn, widest } from '../../widgets/columns.js';
-import { level } from '../../widgets/Sparkline.js';
+import { level, type Sample } from '../../widgets/Sparkline.js';
 import type { Column } from '../../widgets/Table.js';
-import { phiRole } from './Timeline.js';
+import { ChartRow, useGlyphs } from '../../widgets/Text.js';
+import { phiRole } from './phi-chart.js';
 import { stateRole, stateSpan } from '../node-state.js';
 
 export interface GossipColumnContext {
@@ -20,8 +22,6 @@ export interface GossipColumnContext {
   readonly suspectPhi: number;
   readonly intervalMs: number;
   readonly isWide: boolean;
-  /** Undefined when the columns are used only for sorting. */
-  readonly glyphs: Glyphs | undefined;
 }
 
 type GossipColumn = Column<GossipNodeView>;
@@ -39,7 +39,7 @@ export function gossipColumns(context: GossipColumnContext): readonly GossipColu
       min: 11,
       max: 13,
       drop: 0,
-      cell: (node) => [stateSpan(node.state, node.forMs + elapsedMs)],
+      cell: (node) => stateSpan(node.state, node.forMs + elapsedMs),
       sort: ({ state }) => state,
     },
     figureColumn({ id: 'boot', width: 4, drop: 5, value: ({ boot }) => boot, show: String }),
@@ -68,9 +68,8 @@ export function gossipColumns(context: GossipColumnContext): readonly GossipColu
       min: counts,
       max: counts,
       drop: 3,
-      cell: ({ upIn, askedIn }) => [
+      cell: ({ upIn, askedIn }) =>
         span(`${upIn}/${askedIn}`, upIn === askedIn || upIn === 0 ? undefined : 'warn'),
-      ],
       sort: ({ upIn }) => upIn,
     },
     ...releaseColumn(nodes),
@@ -78,7 +77,7 @@ export function gossipColumns(context: GossipColumnContext): readonly GossipColu
 }
 
 /** Age of the latest heartbeat, with a bar that fills at the down threshold. */
-function ageColumn({ elapsedMs, intervalMs, isWide, glyphs }: GossipColumnContext): GossipColumn {
+function ageColumn({ elapsedMs, intervalMs, isWide }: GossipColumnContext): GossipColumn {
   return {
     id: 'age',
     title: '  AGE',
@@ -86,13 +85,18 @@ function ageColumn({ elapsedMs, intervalMs, isWide, glyphs }: GossipColumnContex
     min: isWide ? 10 : 6,
     max: isWide ? 16 : 6,
     drop: 0,
-    cell: (node, width): Line => {
-      if (node.self) return [span('  self', 'dim')];
-      const age = node.heartbeatAgeMs + elapsedMs;
-      const text = span(padText(formatAge(age), 6, 'right'));
-      if (!isWide || glyphs === undefined) return [text];
-      const scale = { value: age, max: scaledMs('downAfterMs', intervalMs), role: liveRole(node) };
-      return [text, span(' '), ...bar(scale, width - 7, glyphs)];
+    cell: ({ self, heartbeatAgeMs, liveness }, width) => {
+      if (self) return span('  self', 'dim');
+      const age = heartbeatAgeMs + elapsedMs;
+      const max = scaledMs('downAfterMs', intervalMs);
+      return (
+        <Box columnGap={1}>
+          <Field width={6} align="right">
+            {formatAge(age)}
+          </Field>
+          {isWide && <Bar value={age} max={max} role={stateRole(liveness)} width={width - 7} />}
+        </Box>
+      );
     },
     sort: ({ heartbeatAgeMs, self }) => (self ? undefined : heartbeatAgeMs),
   };
@@ -100,7 +104,7 @@ function ageColumn({ elapsedMs, intervalMs, isWide, glyphs }: GossipColumnContex
 
 /** Phi, with a bar that has the suspect threshold at its midpoint. */
 function phiColumn(context: GossipColumnContext): GossipColumn {
-  const { suspectPhi, isWide, glyphs } = context;
+  const { suspectPhi, isWide } = context;
   return {
     id: 'phi',
     title: isWide ? `PHI suspect ${suspectPhi}` : 'PHI',
@@ -108,33 +112,54 @@ function phiColumn(context: GossipColumnContext): GossipColumn {
     min: isWide ? 16 : 14,
     max: isWide ? 26 : 20,
     drop: 0,
-    cell: (node, width): Line => {
+    cell: (node, width) => {
       const phi = phiNow(node, context);
-      if (phi === undefined) return [span(padText(UNKNOWN, 5, 'right'), 'dim')];
-      const over = phi >= suspectPhi;
-      const text = phi < 99.95 ? phi.toFixed(phi < 9.995 ? 2 : 1) : '>99';
-      const number = span(
-        `${padText(text, 5, 'right')}${over ? '!' : ' '}`,
-        over ? 'warn' : undefined,
+      if (phi === undefined) return span(UNKNOWN.padStart(5), 'dim');
+      const isOver = phi >= suspectPhi;
+      const role = isOver && node.liveness === 'up' ? 'warn' : stateRole(node.liveness);
+      return (
+        <>
+          <Field width={6} align="right" role={isOver ? 'warn' : undefined}>
+            {phi < 99.95 ? phi.toFixed(phi < 9.995 ? 2 : 1) : '>99'}
+            {isOver ? '!' : ' '}
+          </Field>
+          <Bar
+            value={phi}
+            max={2 * suspectPhi}
+            threshold={suspectPhi}
+            role={role}
+            width={width - 6}
+          />
+        </>
       );
-      if (glyphs === undefined) return [number];
-      const role = over && node.liveness === 'up' ? 'warn' : liveRole(node);
-      const scale = { value: phi, max: 2 * suspectPhi, threshold: suspectPhi, role };
-      return [number, ...bar(scale, width - 6, glyphs)];
     },
     sort: ({ phi }) => phi,
   };
 }
 
 /** Phi at each tick, on the scale of the bar. */
-function historyColumn({ samples, suspectPhi, isWide, glyphs }: GossipColumnContext): GossipColumn {
-  const cell = ({ name }: GossipNodeView, width: number): Line => {
-    return phisOf(samples.slice(-width), name).map((phi) =>
-      span(level(phi, 2 * suspectPhi, glyphs?.levels ?? ['']), phiRole(phi, suspectPhi)),
-    );
-  };
+function historyColumn({ samples, suspectPhi, isWide }: GossipColumnContext): GossipColumn {
+  const cell: GossipColumn['cell'] = ({ name }, width) => (
+    <PhiHistory phis={phisOf(samples.slice(-width), name)} suspectPhi={suspectPhi} />
+  );
   const size = { min: 11, max: GOSSIP_SAMPLES, drop: isWide ? 1 : 7 };
   return { id: 'history', title: 'PHI HISTORY', align: 'right', cell, ...size };
+}
+
+function PhiHistory(props: {
+  readonly phis: readonly Sample[];
+  readonly suspectPhi: number;
+}): ReactNode {
+  const { phis, suspectPhi } = props;
+  const { levels } = useGlyphs();
+  const cells = phis.map((phi) =>
+    span(level(phi, 2 * suspectPhi, levels), phiRole(phi, suspectPhi)),
+  );
+  return (
+    <Box flexGrow={1} justifyContent="flex-end" aria-hidden>
+      {phis.some((phi) => phi !== undefined) && <ChartRow cells={cells} />}
+    </Box>
+  );
 }
 
 /** Extrapolates phi, which is the heartbeat age divided by 2.3026 mean intervals. */
@@ -145,10 +170,6 @@ function phiNow(
   if (phi === undefined || self) return undefined;
   if (phi > 0 && heartbeatAgeMs > 0) return (phi * (heartbeatAgeMs + elapsedMs)) / heartbeatAgeMs;
   return elapsedMs / (intervalMs * 2.3026);
-}
-
-function liveRole(node: GossipNodeView): Role {
-  return stateRole(node.liveness);
 }
 
 /** The release column. A `!` flags releases other than the most common one. */
@@ -164,9 +185,7 @@ function releaseColumn(nodes: readonly GossipNodeView[]): readonly GossipColumn[
       max: width + 1,
       drop: 6,
       cell: ({ release }) =>
-        release === commonest
-          ? [span(clean(release), 'dim')]
-          : [span(`${clean(release)}!`, 'warn')],
+        release === commonest ? span(release, 'dim') : span(`${release}!`, 'warn'),
       sort: ({ release }) => release,
     },
   ];

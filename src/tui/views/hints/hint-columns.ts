@@ -3,7 +3,7 @@ import type { NodeView } from '../../../core/views/node-views.js';
 import { formatAge, formatCount, UNKNOWN } from '../../../stdx/figures.js';
 import { formatSize } from '../../../stdx/size.js';
 import { namesText } from '../../../stdx/wording.js';
-import { clean, span, type Line, type Role, type Span } from '../../text/span.js';
+import { span, type Role, type Span } from '../../text/span.js';
 import { figureColumn, nameColumn } from '../../widgets/columns.js';
 import type { Column } from '../../widgets/Table.js';
 import { stateSpan } from '../node-state.js';
@@ -39,7 +39,7 @@ export function hintColumns(context: HintColumnContext): readonly Column<TargetH
       min: 7,
       max: 12,
       drop: 4,
-      cell: (row) => [targetStateSpan(row, context)],
+      cell: (row) => targetStateSpan(row, context),
       sort: ({ targetState }) => targetState,
     },
     ...keptColumns<TargetHints>(rows, elapsedMs),
@@ -51,7 +51,7 @@ export function hintColumns(context: HintColumnContext): readonly Column<TargetH
       min: 7,
       max: 48,
       drop: 3,
-      cell: ({ holders }) => [span(clean(namesText(holders.map(({ node }) => node))))],
+      cell: ({ holders }) => span(namesText(holders.map(({ node }) => node))),
       sort: ({ holders }) => holders.length,
     },
   ];
@@ -79,7 +79,7 @@ function amountColumns<Row extends Kept>(elapsedMs: number): readonly Column<Row
     }),
     {
       ...figureColumn({ id: 'left', value: left, show: formatAge }),
-      cell: (row) => [leftSpan(left(row))],
+      cell: (row) => leftSpan(left(row)),
     },
     {
       id: 'replay',
@@ -88,7 +88,7 @@ function amountColumns<Row extends Kept>(elapsedMs: number): readonly Column<Row
       min: 9,
       max: 9,
       drop: 0,
-      cell: ({ state }) => [span(state, REPLAY_ROLES[state])],
+      cell: ({ state }) => span(state, REPLAY_ROLES[state]),
       sort: ({ state }) => state,
     },
   ];
@@ -112,9 +112,9 @@ function leftSpan(leftMs: number): Span {
   return leftMs === 0 ? span('closed', 'bad') : span(formatAge(leftMs));
 }
 
-function rateCell({ state, bytesPerSecond }: Kept): Line {
-  if (state !== 'replaying') return [span(UNKNOWN, 'dim')];
-  return [span(`${formatSize(bytesPerSecond)}/s`)];
+function rateCell({ state, bytesPerSecond }: Kept): Span {
+  if (state !== 'replaying') return span(UNKNOWN, 'dim');
+  return span(`${formatSize(bytesPerSecond)}/s`);
 }
 
 function targetStateSpan({ nodeId, targetState }: TargetHints, context: HintColumnContext): Span {

@@ -1,133 +1,103 @@
+import type { ReactNode } from 'react';
 import { describeStep } from '../../../core/rebalance/describe-plan.js';
 import { planProgress } from '../../../core/rebalance/plan-progress.js';
-import { copiedText, hasCause, movedText, percent, planWaits } from '../../../wording/plan-text.js';
-import { jobOf } from '../../../core/rebalance/topology-plan.js';
-import type {
-  PlanPreview,
-  PlanView,
-  TopologyView,
-} from '../../../core/rebalance/topology-views.js';
+import type { PlanView } from '../../../core/rebalance/topology-views.js';
 import { formatDuration } from '../../../stdx/duration.js';
 import { formatSize } from '../../../stdx/size.js';
-import { clean, joinFitting, span, type Line } from '../../text/span.js';
+import { copiedText, hasCause, movedText, percent, planWaits } from '../../../wording/plan-text.js';
+import { bodyArea } from '../../state/layout.js';
 import { topologyOf } from '../../state/planned.js';
-import { shownFacts, type State } from '../../state/state.js';
-import { leftMsOf, rateOf } from '../../state/tracks.js';
-import { drawTable } from '../../widgets/Table.js';
-import { warningLines, type Detail, type DetailRoom } from './JobDetail.js';
+import { shownFacts } from '../../state/state.js';
+import { leftMsOf } from '../../state/tracks.js';
+import { Fitting, Line } from '../../widgets/Boxes.js';
+import { Table } from '../../widgets/Table.js';
+import { Text } from '../../widgets/Text.js';
 import { stateMark } from '../node-state.js';
-import { planNodeColumns, planNodeRows, type PlanNodeRow } from './plan-node-columns.js';
+import { JobDetail, Rate, Warning, type DetailProps } from './JobDetail.js';
+import { planNodeColumns, planNodeRows } from './plan-node-columns.js';
 
 /** Shows a plan's progress, driver and blockers, and each node's part in it. */
-export function planDetail(state: State, plan: PlanView, room: DetailRoom): Detail {
-  const status = shownFacts(state).tick?.status;
-  const nodes = status?.nodes ?? [];
-  const topology = topologyOf(state);
-  const reports = nodes.map(({ name, report }) => ({ node: name, report: report?.planReport }));
-  return {
-    facts: [
-      stepLine(plan, room.area.width),
-      progressLine(state, plan),
-      ...waitsLines(planWaits(plan, reports), room),
-    ],
-    table: (rows) => nodeTable(state, { rows, room, topology }),
-    command: `kv job watch ${jobOf(plan)}`,
-  };
+export function PlanDetail({
+  plan,
+  ...props
+}: DetailProps & { readonly plan: PlanView }): ReactNode {
+  const { state, row } = props;
+  const { tick, tracks } = shownFacts(state);
+  const reports = (tick?.status.nodes ?? []).map(({ name, report }) => ({
+    node: name,
+    report: report?.planReport,
+  }));
+  const { share, ...bytes } = planProgress(
+    plan,
+    reports.map(({ report }) => report),
+  );
+  const leftMs = plan.paused ? undefined : leftMsOf(tracks.get(row.id));
+  const waits = planWaits(plan, reports).join('; ');
+  return (
+    <JobDetail {...props} command={`kv job watch ${row.id}`}>
+      <Fitting>
+        {plan.driver === '' && <Text role="bad">no driver: no voter is up</Text>}
+        <Text>{describeStep(plan.step)}</Text>
+        {plan.driver !== '' && <Text role="dim">driven by {plan.driver}</Text>}
+      </Fitting>
+      {share === undefined ? (
+        <Line role="dim">nothing moved yet</Line>
+      ) : (
+        <Fitting>
+          <Text role="bold">{percent(share)}</Text>
+          <Text>{movedText(bytes)} moved</Text>
+          {row.rate !== undefined && <Text role="info">{formatSize(row.rate)}/s</Text>}
+          {leftMs !== undefined && <Text>about {formatDuration(leftMs)} left</Text>}
+        </Fitting>
+      )}
+      {hasCause(waits) ? (
+        <Warning state={state} text={waits} />
+      ) : (
+        <Line role="dim">{waits || 'not blocked'}</Line>
+      )}
+      <Rate state={state} id={row.id} />
+      <AffectedNodes {...props} />
+    </JobDetail>
+  );
 }
 
 /** Shows the data that the staged changes would move, and any failed checks. */
-export function stagedDetail(state: State, room: DetailRoom): Detail {
-  const topology = topologyOf(state);
-  const preview = topology?.preview;
-  const checks = preview?.checks ?? [];
-  const failed = checks.filter(({ passed, code }) => !passed || code !== undefined);
-  return {
-    facts: [
-      ...(preview === undefined ? [loadingLine()] : [movesLine(preview)]),
-      ...failed.flatMap(({ message }) => warningLines(message, 'warn', room)),
-    ],
-    table: (rows) => nodeTable(state, { rows, room, topology }),
+export function StagedDetail(props: DetailProps): ReactNode {
+  const preview = topologyOf(props.state)?.preview;
+  const failed = (preview?.checks ?? []).filter(
+    ({ passed, code }) => !passed || code !== undefined,
+  );
+  return (
     // This command reports whether the change can start, and how to start it.
-    command: 'kv cluster plan',
-  };
-}
-
-function loadingLine(): Line {
-  return [span(' loading the preview', 'dim')];
-}
-
-function movesLine(preview: PlanPreview): Line {
-  const { ranges, movingRanges } = preview;
-  return [
-    span(
-      movingRanges === 0
-        ? ` nothing moves: all ${ranges} ranges stay where they are`
-        : ` ${movingRanges} of ${ranges} ranges move, ${copiedText(preview)}`,
-    ),
-  ];
-}
-
-/** Describes the current step and the driver. */
-function stepLine({ step, driver }: PlanView, width: number): Line {
-  const drives: Line =
-    driver === ''
-      ? [span('no driver: no voter is up', 'bad')]
-      : [span(`driven by ${clean(driver)}`, 'dim')];
-  const parts = [[span(describeStep(step))], drives];
-  return [span(' '), ...joinFitting(driver === '' ? [...parts].reverse() : parts, width - 2)];
-}
-
-/** Renders a line even when the plan is not blocked, to keep the layout stable. */
-function waitsLines(waits: readonly string[], room: DetailRoom): readonly Line[] {
-  if (waits.length === 0) return [[span(' not blocked', 'dim')]];
-  const text = clean(waits.join('; '));
-  return hasCause(text) ? warningLines(text, 'warn', room) : [[span(` ${text}`, 'dim')]];
-}
-
-function progressLine(state: State, plan: PlanView): Line {
-  const facts = shownFacts(state);
-  const reports = (facts.tick?.status.nodes ?? []).map(({ report }) => report?.planReport);
-  const { share, ...bytes } = planProgress(plan, reports);
-  if (share === undefined) return [span(' nothing moved yet', 'dim')];
-  const track = facts.tracks.get(jobOf(plan));
-  const [rate, leftMs] = plan.paused ? [] : [rateOf(track), leftMsOf(track)];
-  return [
-    span(` ${percent(share)}`, 'bold'),
-    span(`   ${movedText(bytes)} moved`),
-    span(rate === undefined ? '' : `   ${formatSize(rate)}/s`, 'info'),
-    span(leftMs === undefined ? '' : `   about ${formatDuration(leftMs)} left`),
-  ];
+    <JobDetail {...props} command="kv cluster plan">
+      {preview === undefined ? (
+        <Line role="dim">loading the preview</Line>
+      ) : (
+        <Line>
+          {preview.movingRanges === 0
+            ? `nothing moves: all ${preview.ranges} ranges stay where they are`
+            : `${preview.movingRanges} of ${preview.ranges} ranges move, ${copiedText(preview)}`}
+        </Line>
+      )}
+      {failed.slice(0, props.rows).map(({ message }, at) => (
+        <Warning key={at} state={props.state} text={message} />
+      ))}
+      <AffectedNodes {...props} />
+    </JobDetail>
+  );
 }
 
 /** Lists the affected nodes, largest gain first. */
-function nodeTable(
-  state: State,
-  {
-    rows,
-    room,
-    topology,
-  }: {
-    readonly rows: number;
-    readonly room: DetailRoom;
-    readonly topology: TopologyView | undefined;
-  },
-): readonly Line[] {
-  const status = shownFacts(state).tick?.status;
-  if (status === undefined || rows < 2) return [];
-  const all = planNodeRows(status, topology, shownFacts(state).tracks);
-  const visible = Math.min(rows - 1, all.length);
-  if (visible === 0) return [];
-  const lines = drawTable<PlanNodeRow>(
-    {
-      columns: planNodeColumns(all, status.plan !== undefined),
-      rows: all.slice(0, visible),
-      window: { top: 0, visible, total: visible },
-      selected: undefined,
-      sort: undefined,
-      mark: ({ state: word, planned }) => stateMark(word, false, planned),
-    },
-    room.area.width,
-    room.theme,
+function AffectedNodes({ state, rows }: DetailProps): ReactNode {
+  const { tick, tracks } = shownFacts(state);
+  const all = tick === undefined ? [] : planNodeRows(tick.status, topologyOf(state), tracks);
+  if (all.length === 0) return null;
+  return (
+    <Table
+      columns={planNodeColumns(all, tick?.status.plan !== undefined)}
+      rows={all.slice(0, rows)}
+      width={bodyArea(state).width}
+      mark={({ state: word, planned }) => stateMark(word, false, planned)}
+    />
   );
-  return lines;
 }

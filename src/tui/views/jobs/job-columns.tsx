@@ -1,20 +1,18 @@
+import { Box } from 'ink';
 import { percent } from '../../../wording/plan-text.js';
-import { padText } from '../../../host/text-width.js';
 import { UNKNOWN } from '../../../stdx/figures.js';
 import { formatSize } from '../../../stdx/size.js';
 import type { JobRow } from '../../state/job-rows.js';
 import { MIN_WIDE_COLUMNS } from '../../state/layout.js';
-import { span, type Line, type Role, type Span } from '../../text/span.js';
-import type { Glyphs } from '../../terminal/theme.js';
-import { bar } from '../../widgets/Bar.js';
+import { span, type Role, type Span } from '../../text/span.js';
+import { Bar } from '../../widgets/Bar.js';
+import { Field } from '../../widgets/Boxes.js';
 import { figureColumn, nameColumn, textColumn } from '../../widgets/columns.js';
 import type { Column } from '../../widgets/Table.js';
 
 export interface JobColumnContext {
   readonly rows: readonly JobRow[];
   readonly width: number;
-  /** Undefined when the columns are used only for sorting. */
-  readonly glyphs: Glyphs | undefined;
 }
 
 const ROLES: Readonly<Record<JobRow['state'], Role>> = {
@@ -27,11 +25,6 @@ const ROLES: Readonly<Record<JobRow['state'], Role>> = {
   cancelled: 'dim',
   interrupted: 'bad',
 };
-
-/** The job's state as coloured text. */
-function jobStateSpan({ state }: JobRow): Span {
-  return span(state, ROLES[state]);
-}
 
 /** The marker for a failed or blocked job. */
 export function jobMark({ state, isBlocked }: JobRow): Span {
@@ -49,14 +42,14 @@ function identityColumns({ rows }: JobColumnContext): readonly Column<JobRow>[] 
     {
       // Keeps the layout stable when a running job is paused.
       ...nameColumn(rows, { id: 'state', min: 7, max: 11, text: ({ state }) => state }),
-      cell: (row) => [jobStateSpan(row)],
+      cell: ({ state }) => span(state, ROLES[state]),
     },
     // Fits the longest plan step, so the layout is stable between steps.
     textColumn({ id: 'step', min: 10, max: 10, drop: 4, text: ({ step }) => step || UNKNOWN }),
   ];
 }
 
-function progressColumns({ width, glyphs }: JobColumnContext): readonly Column<JobRow>[] {
+function progressColumns({ width }: JobColumnContext): readonly Column<JobRow>[] {
   const isWide = width >= MIN_WIDE_COLUMNS;
   return [
     {
@@ -66,14 +59,16 @@ function progressColumns({ width, glyphs }: JobColumnContext): readonly Column<J
       min: isWide ? 11 : 4,
       max: isWide ? 24 : 4,
       drop: 0,
-      cell: (row, cells): Line => {
-        const { share } = row;
-        if (share === undefined) return [span(padText(UNKNOWN, isWide ? 4 : 1, 'right'), 'dim')];
-        const done = span(padText(percent(share), 4, 'right'));
-        if (!isWide || glyphs === undefined) return [done];
-        const { role = 'info' } = jobStateSpan(row);
-        return [done, span(' '), ...bar({ value: share, max: 1, role }, cells - 5, glyphs)];
-      },
+      cell: ({ share, state }, cells) => (
+        <Box columnGap={1}>
+          <Field width={4} align="right" role={share === undefined ? 'dim' : undefined}>
+            {share === undefined ? UNKNOWN : percent(share)}
+          </Field>
+          {isWide && share !== undefined && (
+            <Bar value={share} max={1} role={ROLES[state]} width={cells - 5} />
+          )}
+        </Box>
+      ),
       sort: ({ share }) => share,
     },
     {

@@ -5,12 +5,12 @@ import type { ShownState } from '../../../core/views/node-views.js';
 import type { StatusView } from '../../../core/views/status-views.js';
 import { formatShare, UNKNOWN } from '../../../stdx/figures.js';
 import { formatSize } from '../../../stdx/size.js';
-import { span, type Line } from '../../text/span.js';
+import { span, type Span } from '../../text/span.js';
 import { plannedNodes, type Planned } from '../../state/planned.js';
 import { rateOf, trackOfNode, type Tracks } from '../../state/tracks.js';
 import { nameColumn } from '../../widgets/columns.js';
 import type { Column } from '../../widgets/Table.js';
-import { stateSpan } from '../node-state.js';
+import { stateRole } from '../node-state.js';
 
 /** One node's part in a plan. */
 export interface PlanNodeRow {
@@ -72,10 +72,10 @@ export function planNodeColumns(
       min: 7,
       max: 8,
       drop: 0,
-      cell: ({ state }) => [span(state, stateSpan(state, 0).role)],
+      cell: ({ state }) => span(state, stateRole(state)),
     },
     figure('HOLDS', 6, ({ holds, moves }) => formatShare(moves?.holds ?? holds)),
-    { ...figure('AFTER', 6, () => ''), cell: ({ moves }) => [afterSpan(moves)] },
+    { ...figure('AFTER', 6, () => ''), cell: ({ moves }) => afterSpan(moves) },
     figure('GETS', 6, ({ moves }) =>
       moves === undefined || moves.gains === 0 ? '' : formatShare(moves.gains),
     ),
@@ -92,7 +92,7 @@ export function planNodeColumns(
 }
 
 /** A node's share after the plan, coloured if it changes. */
-export function afterSpan(moves: PlanNodeView | undefined): Line[number] {
+export function afterSpan(moves: PlanNodeView | undefined): Span {
   if (moves === undefined) return span(UNKNOWN, 'dim');
   const { holds, holdsAfter } = moves;
   const role = holdsAfter > holds ? 'info' : holdsAfter < holds ? 'warn' : undefined;
@@ -129,7 +129,7 @@ function figure(
     drop: 0,
     cell: (row) => {
       const shown = show(row);
-      return shown === '' ? [span(UNKNOWN, 'dim')] : [span(shown)];
+      return shown === '' ? span(UNKNOWN, 'dim') : span(shown);
     },
   };
 }

@@ -1,35 +1,34 @@
+import { Box } from 'ink';
+import type { ReactNode } from 'react';
 import type { NodeView } from '../../../core/views/node-views.js';
 import { redisTrafficTexts } from '../../../core/views/redis-views.js';
 import { formatAge, formatLatency, UNKNOWN } from '../../../stdx/figures.js';
-import { pasted } from '../../text/advice.js';
 import { trendOf } from '../../state/history.js';
 import { bodyArea, MIN_WIDE_COLUMNS } from '../../state/layout.js';
-import { clean, clip, pad, span, type Line } from '../../text/span.js';
-import { matches } from '../../state/rows.js';
+import { eventFacts, matches, shownEvents } from '../../state/rows.js';
 import { elapsedMs, shownFacts, type State } from '../../state/state.js';
-import type { Theme } from '../../terminal/theme.js';
+import { pasted } from '../../text/advice.js';
+import { formatRate } from '../../text/format.js';
+import { span } from '../../text/span.js';
+import { Fitting } from '../../widgets/Boxes.js';
 import { figureColumn, nameColumn, textColumn } from '../../widgets/columns.js';
-import { rule } from '../../widgets/Rule.js';
-import { largestKnown, spark } from '../../widgets/Sparkline.js';
-import { drawTable, type Column } from '../../widgets/Table.js';
-import {
-  factLine,
-  identityFacts,
-  peerViewsOf,
-  workFacts,
-  type Fact,
-  type PeerView,
-} from './node-facts.js';
+import { EventList } from '../../widgets/EventList.js';
+import { Rule } from '../../widgets/Rule.js';
+import { Sparkline, Trend } from '../../widgets/Sparkline.js';
+import { Table, type Column } from '../../widgets/Table.js';
+import { Text, Word } from '../../widgets/Text.js';
 import { nodeMark, stateMark } from '../node-state.js';
-import { listOf, ordered, sortsOf, type Drawn, type View } from '../view.js';
+import { listSelector, type ViewProps } from '../view.js';
+import { Facts } from './Facts.js';
+import { identityFacts, peerViewsOf, workFacts, type PeerView } from './node-facts.js';
+import { Store, STORE_ROWS } from './Store.js';
 
-/** Shows one node's report and its peers' liveness views of it. */
-export const nodeView: View = {
-  ids: (state) => sorted(state).map(({ from }) => from),
-  visible: (state) => tableRows(state),
-  sorts: () => sortsOf(peerViewColumns([], 0)),
-  draw,
-};
+const TRENDS = [
+  { of: 'readP99', label: 'r p99', format: formatLatency },
+  { of: 'writeP99', label: 'w p99', format: formatLatency },
+  { of: 'reads', label: 'reads/s', format: formatRate },
+  { of: 'writes', label: 'writes/s', format: formatRate },
+] as const;
 
 /** Returns the chosen node, falling back to the viewed node and then the first. */
 export function subjectOf(state: State): NodeView | undefined {
@@ -41,114 +40,105 @@ export function subjectOf(state: State): NodeView | undefined {
   );
 }
 
-function sorted(state: State): readonly PeerView[] {
+export const peerList = listSelector<PeerView>('node', (state) => {
   const { tick } = shownFacts(state);
   const node = subjectOf(state);
-  if (tick === undefined || node === undefined) return [];
-  const place = state.places.node;
-  const views = peerViewsOf(tick, node.name).filter(({ from, liveness, reason }) =>
-    matches(place.filter, [from, liveness, reason]),
+  const rows = (tick && node ? peerViewsOf(tick, node.name) : []).filter(
+    ({ from, liveness, reason }) => matches(state.places.node.filter, [from, liveness, reason]),
   );
-  return ordered(views, peerViewColumns(views, elapsedMs(state)), place);
-}
+  const columns = peerViewColumns(rows, elapsedMs(state));
+  const visible = Math.min(rows.length, heights(state).rest);
+  return { rows, columns, idOf: ({ from }) => from, visible };
+});
 
-function factRows(state: State): number {
+/** Divides the rows. The peers get the rest, and the events get what the peers leave of it. */
+function heights(state: State): Readonly<Record<'facts' | 'trends' | 'store' | 'rest', number>> {
   const { height } = bodyArea(state);
-  return Math.min(height < 24 ? 10 : 11, Math.max(4, height - 6));
+  const facts = Math.min(height < 24 ? 10 : 11, Math.max(4, height - 6));
+  const store = height >= 32 ? STORE_ROWS.full : height >= 19 ? STORE_ROWS.brief : 0;
+  const trends = height >= 35 ? 4 : height >= 23 ? 2 : 0;
+  // The title, the rule above the peers, and their titles.
+  return { facts, trends, store, rest: height - facts - trends - store - 3 };
 }
 
-function tableRows(state: State): number {
-  const { height } = bodyArea(state);
-  return Math.max(1, height - 1 - factRows(state) - trendRows(height) - 2);
-}
-
-/** Shows two sparklines only if they leave enough room for the table. */
-function trendRows(height: number): number {
-  return height >= 19 ? 2 : 0;
-}
-
-function draw(state: State, theme: Theme): Drawn {
-  const area = bodyArea(state);
-  const rows = sorted(state);
-  const ids = rows.map(({ from }) => from);
-  const list = listOf(state.places.node, rows, { ids, visible: tableRows(state) });
-  const { window } = list;
+/** Shows one node's report, its store, and how its peers see it. */
+export function Node({ state, tick }: ViewProps): ReactNode {
   const node = subjectOf(state);
-  if (node === undefined) return { lines: [], window };
-  const table = drawTable<PeerView>(
-    {
-      ...list,
-      columns: peerViewColumns(rows, elapsedMs(state)),
-      mark: ({ liveness }) => (liveness === undefined ? span(' ') : stateMark(liveness)),
-    },
-    area.width,
-    theme,
+  if (node === undefined) return null;
+  const { name } = node;
+  const { table } = peerList(state);
+  const { width } = table;
+  const rows = heights(state);
+  const left = Math.min(50, Math.floor((width - 1) * (width < MIN_WIDE_COLUMNS ? 0.44 : 0.42))) - 1;
+  const trend = trendOf(shownFacts(state).history, name);
+  const events = shownEvents(state).filter(
+    (event) => (eventFacts(event).subject ?? event.node) === name,
   );
-  const title: Line = [span(`how peers see ${clean(node.name)}`, 'bold')];
-  const isBrief = shownFacts(state).tick?.gossip.groups !== undefined;
-  const note = isBrief
-    ? [span(`try: ${pasted(`kv node show ${node.name} -o wide`, state)}`, 'dim')]
-    : undefined;
-  return {
-    lines: [
-      titleLine(state, node),
-      ...factLines(state, node, theme),
-      ...trendLines(state, node, theme),
-      rule(area.width, theme.glyphs, { title, note }),
-      ...table,
-    ],
-    window,
-  };
+  return (
+    <>
+      <Title state={state} tick={tick} node={node} />
+      <Box height={rows.facts} flexShrink={0} columnGap={1}>
+        <Facts facts={identityFacts(node, elapsedMs(state)).slice(0, rows.facts)} width={left} />
+        <Facts
+          facts={workFacts(node, elapsedMs(state)).slice(0, rows.facts)}
+          width={width - left - 1}
+        />
+      </Box>
+      {TRENDS.slice(0, rows.trends).map(({ of, ...shown }) => (
+        <Trend key={of} samples={trend[of]} width={Math.min(60, width - 34)} {...shown} />
+      ))}
+      {rows.store > 0 && <Store state={state} tick={tick} node={node} rows={rows.store} />}
+      <Rule
+        title={`how peers see ${name}`}
+        note={
+          tick.gossip.groups &&
+          width >= MIN_WIDE_COLUMNS && (
+            <Text role="dim">try: {pasted(`kv node show ${name} -o wide`, state)}</Text>
+          )
+        }
+      />
+      <Table {...table} mark={({ liveness }) => (liveness ? stateMark(liveness) : span(' '))} />
+      <EventList
+        title={`events of ${name}`}
+        events={events}
+        rows={rows.rest - table.window.visible}
+        width={width}
+      />
+    </>
+  );
 }
 
-function titleLine(state: State, node: NodeView): Line {
-  const nodes = shownFacts(state).tick?.status.nodes ?? [];
-  const at = nodes.indexOf(node) + 1;
-  // The facts below have no room for it.
+/** The node's name, and what a short screen has no room for below. */
+function Title({ state, tick, node }: ViewProps & { readonly node: NodeView }): ReactNode {
+  const { nodes } = tick.status;
   const redis = node.report?.redis;
-  return [
-    span(' '),
-    nodeMark(node),
-    span(` ${clean(node.name)}`, 'bold'),
-    span(`   ${at} of ${nodes.length}`, 'dim'),
-    ...(redis === undefined
-      ? []
-      : [
-          span('   redis ', 'dim'),
-          span([clean(redis.address), ...redisTrafficTexts([redis])].join(', ')),
-        ]),
-  ];
-}
-
-/** Renders two columns of facts, most important first because a short screen cuts off the rest. */
-function factLines(state: State, node: NodeView, { glyphs }: Theme): readonly Line[] {
-  const { width } = bodyArea(state);
-  const elapsed = elapsedMs(state);
-  const half = Math.min(50, Math.floor((width - 1) * (width < MIN_WIDE_COLUMNS ? 0.44 : 0.42)));
-  const left = identityFacts(node, elapsed);
-  const right = workFacts(node, elapsed);
-  const line = (fact: Fact | undefined): Line => (fact === undefined ? [] : factLine(fact));
-  return Array.from({ length: factRows(state) }, (_, i) => [
-    ...pad(clip(line(left[i]), half - 1, glyphs.cut), half),
-    ...line(right[i]),
-  ]);
-}
-
-function trendLines(state: State, node: NodeView, theme: Theme): readonly Line[] {
-  const { width, height } = bodyArea(state);
-  if (trendRows(height) === 0) return [];
-  const trend = trendOf(shownFacts(state).history, node.name);
-  const row = (label: string, samples: typeof trend.reads, last: string): Line => [
-    span(` ${label.padEnd(8)} `, 'dim'),
-    span(last.padStart(6)),
-    span('  '),
-    ...spark(samples, Math.min(60, width - 34), { levels: theme.glyphs.levels }),
-    span(`  max ${formatLatency(largestKnown(samples))}`, 'dim'),
-  ];
-  return [
-    row('r p99', trend.readP99, formatLatency(trend.readP99.at(-1))),
-    row('w p99', trend.writeP99, formatLatency(trend.writeP99.at(-1))),
-  ];
+  const { readP99, writeP99 } = trendOf(shownFacts(state).history, node.name);
+  return (
+    <Fitting>
+      <Text>
+        <Word {...nodeMark(node)} /> <Text role="bold">{node.name}</Text>
+      </Text>
+      <Text role="dim">
+        {nodes.indexOf(node) + 1} of {nodes.length}
+      </Text>
+      {redis && (
+        <Box flexBasis={20} flexGrow={1}>
+          <Text>
+            <Text role="dim">redis</Text>{' '}
+            {[redis.address, ...redisTrafficTexts([redis])].join(', ')}
+          </Text>
+        </Box>
+      )}
+      {heights(state).trends === 0 &&
+        !redis &&
+        Object.entries({ 'r p99': readP99, 'w p99': writeP99 }).map(([label, samples]) => (
+          <Box key={label} columnGap={1}>
+            <Text role="dim">{label}</Text>
+            <Sparkline samples={samples} width={20} />
+          </Box>
+        ))}
+    </Fitting>
+  );
 }
 
 function peerViewColumns(rows: readonly PeerView[], elapsed: number): readonly Column<PeerView>[] {

@@ -13,7 +13,7 @@ import {
 } from '../../../stdx/figures.js';
 import { formatSize } from '../../../stdx/size.js';
 import { formatRate } from '../../text/format.js';
-import { clean, span, type Line, type Role, type Span } from '../../text/span.js';
+import { span, type Role, type Span } from '../../text/span.js';
 import { nodeStateSpan } from '../node-state.js';
 
 /** A labelled value. */
@@ -22,9 +22,9 @@ export interface Fact {
   readonly value: Span;
 }
 
-const fact = (label: string, value: string, role?: Role): Fact => ({
+export const fact = (label: string, value: string, role?: Role): Fact => ({
   label,
-  value: span(clean(value), role),
+  value: span(value, role),
 });
 
 /** The node's identity and location. */
@@ -124,11 +124,6 @@ function diskFact({ diskBytes, loadBytes, log }: NodeReport): Fact {
 function offset({ clockOffsetMs }: NodeReport): string {
   if (clockOffsetMs === undefined) return UNKNOWN;
   return `${clockOffsetMs < 0 ? '' : '+'}${formatDuration(clockOffsetMs)}`;
-}
-
-/** Renders a fact with an aligned label. */
-export function factLine({ label, value }: Fact): Line {
-  return [span(` ${label.padEnd(8)} `, 'dim'), value];
 }
 
 /** A peer's liveness view of the node. */

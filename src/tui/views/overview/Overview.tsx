@@ -1,185 +1,147 @@
+import { Box, useIsScreenReaderEnabled } from 'ink';
+import type { ReactNode } from 'react';
 import { scheduleStateText } from '../../../core/backup/backup-views.js';
 import { healingText } from '../../../core/rebalance/healing-view.js';
-import { hasSteps, stepsText } from '../../../core/security/security-summary.js';
 import { hintsByTarget } from '../../../core/views/hint-backlog.js';
 import type { NodeView } from '../../../core/views/node-views.js';
 import type { AlertView, StatusView } from '../../../core/views/status-views.js';
-import { usageTexts, type UsageView } from '../../../core/views/usage-views.js';
-import { pasted } from '../../text/advice.js';
+import { usageTexts } from '../../../core/views/usage-views.js';
+import { textWidth } from '../../../host/text-width.js';
 import { trendOf } from '../../state/history.js';
-import { bodyArea, MIN_WIDE_COLUMNS, type Area } from '../../state/layout.js';
-import { clean, lineWidth, span, type Line } from '../../text/span.js';
+import { bodyArea, MIN_WIDE_COLUMNS } from '../../state/layout.js';
 import { isChanging } from '../../state/planned.js';
 import { overviewRows, shownEvents } from '../../state/rows.js';
 import { elapsedMs, shownFacts, type State } from '../../state/state.js';
-import type { Theme } from '../../terminal/theme.js';
-import { rule } from '../../widgets/Rule.js';
-import { drawTable } from '../../widgets/Table.js';
-import { shareRows, wrapped } from '../../text/wrap.js';
-import { eventLines } from '../../widgets/EventList.js';
+import { wrap } from '../../text/wrap.js';
+import { Line, Paragraph } from '../../widgets/Boxes.js';
+import { EventList } from '../../widgets/EventList.js';
+import { Table } from '../../widgets/Table.js';
+import { Text } from '../../widgets/Text.js';
 import { nodeMark } from '../node-state.js';
+import { PlanLine } from '../PlanLine.js';
+import { EntryPoints, hasEntryPoints } from '../Routers.js';
+import { listSelector, type ViewProps } from '../view.js';
+import { alertRows, Alerts } from './Alerts.js';
 import { nodeColumns } from './overview-columns.js';
-import { trendLines, TREND_ROWS } from './Trends.js';
-import { planLine } from '../PlanLine.js';
-import { entryLines } from '../Routers.js';
-import { verdictLines, verdictRows } from './Verdict.js';
-import { listOf, ordered, sortsOf, type Drawn, type Section, type View } from '../view.js';
+import { SpokenOverview } from './SpokenOverview.js';
+import { TREND_ROWS, Trends } from './Trends.js';
+import { Verdict, verdictRows } from './Verdict.js';
 
 const EVENTS = 3;
+const HEALING_ROWS = 2;
 
-interface Heights {
-  readonly table: number;
-  readonly alerts: number;
-  readonly events: number;
-  readonly trends: boolean;
-}
+export const overviewList = listSelector<NodeView>('overview', (state) => {
+  const { tick, history } = shownFacts(state);
+  const nodes = tick?.status.nodes ?? [];
+  const rows = overviewRows(state);
+  return {
+    rows,
+    columns: nodeColumns({
+      nodes,
+      hints: new Map(hintsByTarget({ nodes }).map(({ nodeId, count }) => [nodeId, count])),
+      elapsedMs: elapsedMs(state),
+      isWide: bodyArea(state).width >= MIN_WIDE_COLUMNS,
+      trend: (name) => trendOf(history, name),
+    }),
+    idOf: ({ name }) => name,
+    visible: tick === undefined ? 1 : heights(state, tick.status, rows.length).table,
+  };
+});
 
 /** Shows cluster health, nodes, alerts and recent events. */
-export const overviewView: View = {
-  ids: (state) => sorted(state).map(({ name }) => name),
-  visible: (state) => heights(state, bodyArea(state)).table,
-  sorts: (state) => sortsOf(nodeColumns(columnContext(state))),
-  draw,
-};
-
-function columnContext(state: State, theme?: Theme): Parameters<typeof nodeColumns>[0] {
-  const facts = shownFacts(state);
-  const nodes = facts.tick?.status.nodes ?? [];
-  return {
-    nodes,
-    hints: new Map(hintsByTarget({ nodes }).map(({ nodeId, count }) => [nodeId, count])),
-    elapsedMs: elapsedMs(state),
-    isWide: bodyArea(state).width >= MIN_WIDE_COLUMNS,
-    levels: theme?.glyphs.levels ?? ['.'],
-    trend: (name) => trendOf(facts.history, name),
-  };
+export function Overview({ state, tick }: ViewProps): ReactNode {
+  const isSpoken = useIsScreenReaderEnabled();
+  const { all, current, table } = overviewList(state);
+  if (isSpoken) return <SpokenOverview state={state} tick={tick} selected={current} />;
+  const { status } = tick;
+  const { backup, healing } = status;
+  const { width, tall } = bodyArea(state);
+  const { alerts, events } = heights(state, status, all.length);
+  return (
+    <>
+      <Verdict status={status} width={width} />
+      {hasEntryPoints(status) && <EntryPoints status={status} />}
+      <Usage texts={usageTexts(status.usage)} width={width} />
+      {backup && (
+        <Line>
+          backup:{' '}
+          <Text role={backup.overdue ? 'warn' : undefined}>
+            {scheduleStateText(backup, status.atMs)}
+          </Text>
+        </Line>
+      )}
+      {healing && (
+        <Box paddingLeft={1}>
+          <Paragraph
+            text={healingText(healing)}
+            role={healing.state === 'idle' ? undefined : 'warn'}
+            width={width - 1}
+            maxRows={HEALING_ROWS}
+          />
+        </Box>
+      )}
+      <PlanLine status={status} />
+      <Table {...table} mark={nodeMark} />
+      <Alerts state={state} alerts={status.alerts} rows={alerts} />
+      {tall && (
+        <Trends cluster={shownFacts(state).history.cluster} nodes={status.nodes} width={width} />
+      )}
+      <EventList events={shownEvents(state)} rows={events} width={width} />
+    </>
+  );
 }
 
-function sorted(state: State, theme?: Theme): readonly NodeView[] {
-  const columns = nodeColumns(columnContext(state, theme));
-  return ordered(overviewRows(state), columns, state.places.overview);
+/** Lists as many of the largest namespaces as fit on one line. */
+function Usage({ texts, width }: { readonly texts: readonly string[]; readonly width: number }) {
+  const listed = (count: number): string => texts.slice(0, count).join('   ');
+  const rest = (count: number): string =>
+    count < texts.length ? `   and ${texts.length - count} more` : '';
+  const fits = (count: number): boolean =>
+    textWidth(` data ${listed(count)}${rest(count)}`) <= width;
+  let count = 1;
+  while (count < texts.length && fits(count + 1)) count += 1;
+  return (
+    texts.length > 0 && (
+      <Line>
+        <Text role="dim">data</Text> {listed(count)}
+        <Text role="dim">{rest(count)}</Text>
+      </Line>
+    )
+  );
 }
 
-/** The node table has priority, then the alerts. Events get the remaining rows. */
-function heights(state: State, area: Area): Heights {
-  const facts = shownFacts(state);
-  const alerts = facts.tick?.status.alerts.slice(0, area.height) ?? [];
+/** Divides the rows. The node table has priority, then the alerts. Events get what remains. */
+function heights(
+  state: State,
+  status: StatusView,
+  nodes: number,
+): Readonly<Record<'table' | 'alerts' | 'events', number>> {
+  const { width, height, tall } = bodyArea(state);
+  const { usage, backup, healing } = status;
+  const alerts = status.alerts.slice(0, height);
   const isOutage = alerts.some(isOutageAlert);
-  const trends = area.tall;
-  const status = facts.tick?.status;
-  const changes = status !== undefined && isChanging(status) ? 1 : 0;
-  const usage = usageLines(status?.usage, area.width).length;
+  const lines = [hasEntryPoints(status), usageTexts(usage).length > 0, backup, isChanging(status)];
   const others =
     verdictRows(status) +
-    entryLines(status, area.width).length +
-    usage +
-    backupLines(status).length +
-    healingLines(status, area.width).length +
-    changes +
+    lines.filter(Boolean).length +
+    (healing ? Math.min(HEALING_ROWS, wrap(healingText(healing), width - 1).length) : 0) +
     1 +
-    (trends ? TREND_ROWS : 0);
-  const wanted = alerts.flatMap((alert) => rowsOf(alert, state, true)).length;
-  const assured = area.height < 14 ? 1 : area.height < 25 && !isOutage ? 3 : 6;
-  const spare =
-    area.height - others - overviewRows(state).length - (area.height < 14 ? 1 : 2 + EVENTS);
-  const alertRows = wanted === 0 ? 0 : 1 + Math.min(wanted, Math.max(assured, spare));
-  const fixed = others + alertRows;
+    (tall ? TREND_ROWS : 0);
+  const wanted = alerts.flatMap((alert) => alertRows(alert, state, true)).length;
+  const assured = height < 14 ? 1 : height < 25 && !isOutage ? 3 : 6;
+  const spare = height - others - nodes - (height < 14 ? 1 : 2 + EVENTS);
+  const forAlerts = wanted === 0 ? 0 : 1 + Math.min(wanted, Math.max(assured, spare));
+  const fixed = others + forAlerts;
   // The events of an outage only repeat its alert, so they give way to the nodes.
-  const isTight = isOutage && area.height - fixed - 1 - EVENTS < overviewRows(state).length;
-  const eventRows = area.height < 14 || isTight ? 0 : 1 + EVENTS;
-  const room = Math.max(1, area.height - fixed - eventRows);
-  const table = Math.min(room, Math.max(1, overviewRows(state).length));
-  const events = eventRows === 0 ? 0 : eventRows + room - table;
-  return { table: eventRows === 0 ? room : table, alerts: alertRows, events, trends };
-}
-
-function draw(state: State, theme: Theme): Drawn {
-  const area = bodyArea(state);
-  const facts = shownFacts(state);
-  const place = state.places.overview;
-  const size = heights(state, area);
-  const columns = nodeColumns(columnContext(state, theme));
-  const rows = ordered(overviewRows(state), columns, place);
-  const ids = rows.map(({ name }) => name);
-  const list = listOf(place, rows, { ids, visible: size.table });
-  const { window } = list;
-  const status = facts.tick?.status;
-  if (status === undefined) return { lines: [], window };
-  const change = planLine(status, area.width, theme);
-  const table = drawTable({ ...list, columns, mark: nodeMark }, area.width, theme);
-  const lines = [
-    ...verdictLines(status, area.width, theme),
-    ...entryLines(status, area.width),
-    ...usageLines(status.usage, area.width),
-    ...backupLines(status),
-    ...healingLines(status, area.width),
-    ...(change === undefined ? [] : [change]),
-    ...table,
-    ...alertLines(status.alerts, state, { rows: size.alerts, width: area.width, theme }),
-    ...(size.trends ? trendLines(facts, area.width, theme) : []),
-    ...eventLines(shownEvents(state), { rows: size.events, width: area.width, theme }),
-  ];
-  return { lines, window };
-}
-
-function backupLines(status: StatusView | undefined): readonly Line[] {
-  if (status?.backup === undefined) return [];
-  const text = clean(scheduleStateText(status.backup, status.atMs));
-  return [[span(' backup: '), span(text, status.backup.overdue ? 'warn' : undefined)]];
-}
-
-function healingLines(status: StatusView | undefined, width: number): readonly Line[] {
-  if (status?.healing === undefined) return [];
-  const role = status.healing.state === 'idle' ? undefined : 'warn';
-  return wrapped([span(' ')], span(clean(healingText(status.healing)), role), width).slice(0, 2);
-}
-
-function alertLines(alerts: readonly AlertView[], state: State, section: Section): readonly Line[] {
-  const { width, theme } = section;
-  const rows = section.rows - 1;
-  if (rows < 0) return [];
-  const more = alerts.length - rows;
-  const title: Line = [span(`alerts ${alerts.length}`, 'bold')];
-  const note: Line | undefined = more > 0 ? [span(`${more} more`, 'warn')] : undefined;
-  const items = (isRoomy: boolean): (readonly Line[])[] =>
-    alerts.slice(0, rows).map((alert) => rowsOf(alert, state, isRoomy));
-  const shown = items(items(true).flat().length <= rows);
-  return [rule(width, theme.glyphs, { title, note }), ...shareRows(shown, rows, theme.glyphs.cut)];
+  const isTight = isOutage && height - fixed - 1 - EVENTS < nodes;
+  const forEvents = height < 14 || isTight ? 0 : 1 + EVENTS;
+  const room = Math.max(1, height - fixed - forEvents);
+  if (forEvents === 0) return { table: room, alerts: forAlerts, events: 0 };
+  const table = Math.min(room, Math.max(1, nodes));
+  return { table, alerts: forAlerts, events: forEvents + room - table };
 }
 
 /** Whether an alert says at its end what still works, or what to do. */
 function isOutageAlert({ dc, rack, links }: AlertView): boolean {
   return (dc ?? rack ?? links) !== undefined;
-}
-
-/** Renders an alert. Its suggested command is shown in full or not at all. */
-function rowsOf(alert: AlertView, state: State, isRoomy: boolean): readonly Line[] {
-  const { severity, node, message, hints } = alert;
-  const { width } = bodyArea(state);
-  const subject = node === undefined || message.startsWith(node) ? '' : `${node} `;
-  const mark = span(severity === 'bad' ? ' x ' : ' ! ', severity);
-  const text = span(clean(subject + message));
-  const lines = wrapped([mark], text, width);
-  if (hasSteps(alert)) {
-    const steps = wrapped([span('   ')], span(clean(stepsText(alert))), width);
-    return [...(isRoomy ? lines : [[mark, text]]), ...steps];
-  }
-  if (hints[0] === undefined) return lines;
-  const advice = span(`   try: ${pasted(hints[0], state)}`, 'dim');
-  const last = [...(lines.at(-1) ?? []), advice];
-  if (lineWidth(last) <= width) return lines.with(-1, last);
-  return isRoomy && lineWidth([advice]) <= width ? [...lines, [advice]] : lines;
-}
-
-/** Lists as many of the largest namespaces as fit on one line. Returns no line if all are empty. */
-function usageLines(usage: UsageView | undefined, width: number): readonly Line[] {
-  const texts = usageTexts(usage).map(clean);
-  const lineOf = (count: number): Line => [
-    span(' data ', 'dim'),
-    span(texts.slice(0, count).join('   ')),
-    span(count < texts.length ? `   and ${texts.length - count} more` : '', 'dim'),
-  ];
-  let count = 1;
-  while (count < texts.length && lineWidth(lineOf(count + 1)) <= width) count += 1;
-  return texts.length === 0 ? [] : [lineOf(count)];
 }

@@ -1,82 +1,75 @@
-import { padText } from '../../../host/text-width.js';
+import { Box } from 'ink';
+import { memo, type ReactNode } from 'react';
+import type { NodeView } from '../../../core/views/node-views.js';
 import { formatLatency } from '../../../stdx/figures.js';
+import type { Trend as History } from '../../state/history.js';
 import { formatRate } from '../../text/format.js';
-import { span, type Line } from '../../text/span.js';
-import type { Facts } from '../../state/state.js';
-import type { Theme } from '../../terminal/theme.js';
-import { histogram } from '../../widgets/histogram.js';
-import { rule } from '../../widgets/Rule.js';
-import { largest, largestKnown, level, spark, type Sample } from '../../widgets/Sparkline.js';
+import { Field } from '../../widgets/Boxes.js';
+import { histogram, type Bucket } from '../../widgets/histogram.js';
+import { Rule } from '../../widgets/Rule.js';
+import { largest, level, Trend } from '../../widgets/Sparkline.js';
+import { Text, useGlyphs } from '../../widgets/Text.js';
 
 const CLASSES = 8;
-/** Rows that `trendLines` takes. */
+const CLASS_CELLS = 8;
+/** The height of `Trends`. */
 export const TREND_ROWS = 9;
 
-/** Renders cluster-wide rate and latency trends, and the distribution of latency across nodes. */
-export function trendLines(facts: Facts, width: number, theme: Theme): readonly Line[] {
-  const { cluster } = facts.history;
-  const ticks = cluster.reads.length;
-  const row = (
-    label: string,
-    samples: readonly Sample[],
-    format: (value: number | undefined) => string,
-  ): Line => {
-    const cells = Math.min(60, width - 36);
-    return [
-      span(` ${padText(label, 11)}`),
-      span(padText(format(samples.at(-1)), 7, 'right'), 'bold'),
-      span('  '),
-      ...spark(samples, cells, { levels: theme.glyphs.levels }),
-      span(`  max ${format(largestKnown(samples))}`, 'dim'),
-    ];
-  };
-  return [
-    rule(width, theme.glyphs, { title: [span(`last ${ticks} ticks`, 'bold')] }),
-    row('reads/s', cluster.reads, formatRate),
-    row('read p99', cluster.readP99, formatLatency),
-    row('writes/s', cluster.writes, formatRate),
-    row('write p99', cluster.writeP99, formatLatency),
-    ...distributionLines(facts, width, theme),
-  ];
+interface TrendsProps {
+  readonly cluster: History;
+  readonly nodes: readonly NodeView[];
+  readonly width: number;
 }
 
-function distributionLines(facts: Facts, width: number, theme: Theme): readonly Line[] {
-  const reports = (facts.tick?.status.nodes ?? []).map(({ report }) => report);
-  const reads = histogram(
-    reports.map((report) => report?.reads.p99Ms),
-    0.5,
-    CLASSES,
+/** The cluster's rates and latencies over time, and the distribution of latency across nodes. */
+export const Trends = memo(({ cluster, nodes, width }: TrendsProps): ReactNode => {
+  const cells = Math.min(60, width - 34);
+  const spread = (of: 'reads' | 'writes'): readonly Bucket[] =>
+    histogram(
+      nodes.map(({ report }) => report?.[of].p99Ms),
+      0.5,
+      CLASSES,
+    );
+  const reads = spread('reads');
+  return (
+    <>
+      <Rule title={`last ${cluster.reads.length} ticks`} />
+      <Trend label="reads/s" samples={cluster.reads} format={formatRate} width={cells} />
+      <Trend label="read p99" samples={cluster.readP99} format={formatLatency} width={cells} />
+      <Trend label="writes/s" samples={cluster.writes} format={formatRate} width={cells} />
+      <Trend label="write p99" samples={cluster.writeP99} format={formatLatency} width={cells} />
+      <Rule title="nodes by p99" />
+      <Box paddingLeft={1 + CLASS_CELLS}>
+        {reads.map(({ below }) => (
+          <Field key={below} width={CLASS_CELLS} align="right" role="dim">
+            {Number.isFinite(below) ? `<${below}ms` : 'more'}
+          </Field>
+        ))}
+      </Box>
+      <Counts label="reads" buckets={reads} />
+      <Counts label="writes" buckets={spread('writes')} />
+    </>
   );
-  const writes = histogram(
-    reports.map((report) => report?.writes.p99Ms),
-    0.5,
-    CLASSES,
+});
+
+function Counts({
+  label,
+  buckets,
+}: {
+  readonly label: string;
+  readonly buckets: readonly Bucket[];
+}) {
+  const { dot, levels } = useGlyphs();
+  const max = largest(buckets.map(({ count }) => count));
+  return (
+    <Box paddingLeft={1}>
+      <Field width={CLASS_CELLS}>{label}</Field>
+      {buckets.map(({ below, count }) => (
+        <Field key={below} width={CLASS_CELLS} align="right" role={count === 0 ? 'dim' : undefined}>
+          {count === 0 ? dot : `${count} `}
+          {count > 0 && <Text role="info">{level(count, max, levels)}</Text>}
+        </Field>
+      ))}
+    </Box>
   );
-  const heads = reads.map(({ below }) =>
-    padText(
-      Number.isFinite(below) ? `<${below < 1 ? below.toFixed(1) : below}ms` : 'more',
-      8,
-      'right',
-    ),
-  );
-  const row = (label: string, buckets: typeof reads): Line => {
-    const max = largest(buckets.map(({ count }) => count));
-    return [
-      span(` ${padText(label, 8)}`),
-      ...buckets.flatMap(({ count }) =>
-        count === 0
-          ? [span(padText(theme.glyphs.dot, 8, 'right'), 'dim')]
-          : [
-              span(padText(String(count), 6, 'right')),
-              span(` ${level(count, max, theme.glyphs.levels)}`, 'info'),
-            ],
-      ),
-    ];
-  };
-  return [
-    rule(width, theme.glyphs, { title: [span('nodes by p99', 'bold')] }),
-    [span(` ${' '.repeat(8)}${heads.join('')}`, 'dim')],
-    row('reads', reads),
-    row('writes', writes),
-  ];
 }

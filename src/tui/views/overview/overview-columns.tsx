@@ -1,14 +1,15 @@
+import { Box } from 'ink';
 import { isRefusal } from '../../../core/views/link-failures.js';
 import { sharesHosts } from '../../../core/views/locations.js';
 import type { NodeView } from '../../../core/views/node-views.js';
-import { padText } from '../../../host/text-width.js';
 import { formatCount, formatElapsed, formatLatency, formatShare } from '../../../stdx/figures.js';
 import { formatSize } from '../../../stdx/size.js';
 import { formatRate } from '../../text/format.js';
 import type { Trend } from '../../state/history.js';
-import { span, type Line } from '../../text/span.js';
+import { span } from '../../text/span.js';
+import { Field } from '../../widgets/Boxes.js';
 import { figureColumn, nameColumn, textColumn } from '../../widgets/columns.js';
-import { spark, type Sample } from '../../widgets/Sparkline.js';
+import { Sparkline, type Sample } from '../../widgets/Sparkline.js';
 import type { Column } from '../../widgets/Table.js';
 import { nodeStateSpan } from '../node-state.js';
 
@@ -18,7 +19,6 @@ export interface NodeColumnContext {
   readonly isWide: boolean;
   /** Hint counts by target node id. */
   readonly hints: ReadonlyMap<string, number>;
-  readonly levels: readonly string[];
   trend(name: string): Trend;
 }
 
@@ -34,7 +34,7 @@ export function nodeColumns(context: NodeColumnContext): readonly Column<NodeVie
       min: nodes.some(({ link }) => isRefusal(link)) ? 12 : 11,
       max: 13,
       drop: 0,
-      cell: (node) => [nodeStateSpan(node, elapsedMs)],
+      cell: (node) => nodeStateSpan(node, elapsedMs),
       sort: ({ state }) => state,
     },
   ];
@@ -94,11 +94,17 @@ function operationColumns(context: NodeColumnContext): readonly Column<NodeView>
     min: isWide ? 11 : 6,
     max: isWide ? 24 : 6,
     drop: 1,
-    cell: (node, width): Line => {
-      const p99 = padText(formatLatency(node.report?.[id].p99Ms), 6, 'right');
-      if (!isWide) return [span(p99)];
-      const options = { levels: context.levels };
-      return [span(`${p99} `), ...spark(samples(context.trend(node.name)), width - 7, options)];
+    cell: (node, width) => {
+      const p99 = formatLatency(node.report?.[id].p99Ms);
+      if (!isWide) return span(p99);
+      return (
+        <Box columnGap={1}>
+          <Field width={6} align="right">
+            {p99}
+          </Field>
+          <Sparkline samples={samples(context.trend(node.name))} width={width - 7} />
+        </Box>
+      );
     },
     sort: ({ report }) => report?.[id].p99Ms,
   });

@@ -1,13 +1,16 @@
-import { heldCopy, type OwnersView, type OwnerView } from '../../../core/views/ring-views.js';
-import { padText } from '../../../host/text-width.js';
+import { Box } from 'ink';
+import type { ReactNode } from 'react';
+import { heldCopy, type OwnersView } from '../../../core/views/ring-views.js';
 import { formatSize } from '../../../stdx/size.js';
+import { nodeRows } from '../../state/rows.js';
+import type { Lookup } from '../../state/state.js';
 import { formatToken } from '../../text/format.js';
-import type { Area } from '../../state/layout.js';
-import { clean, span, type Line } from '../../text/span.js';
-import { shownFacts, type Lookup, type State } from '../../state/state.js';
-import type { Theme } from '../../terminal/theme.js';
-import { rule } from '../../widgets/Rule.js';
+import { Field, Line } from '../../widgets/Boxes.js';
+import { widest } from '../../widgets/columns.js';
+import { Rule } from '../../widgets/Rule.js';
+import { Text } from '../../widgets/Text.js';
 import { stateMark, stateSpan } from '../node-state.js';
+import type { StateProps } from '../view.js';
 
 const MAX_OWNERS = 5;
 
@@ -18,68 +21,72 @@ export function lookupRows(lookup: Lookup | undefined, height: number): number {
   return 1 + Math.max(1, Math.min(owners, MAX_OWNERS, height - 8));
 }
 
-/** Renders the owners of the looked-up key and the record that each one holds. */
-export function lookupLines(state: State, area: Area, theme: Theme): readonly Line[] {
-  const { lookup } = state;
-  if (lookup === undefined) return [];
-  const rows = lookupRows(lookup, area.height) - 1;
-  const namespace = lookup.owners?.namespace ?? 'default';
+/** The owners of the looked-up key and the record that each one holds. */
+export function Owners({ state, lookup }: StateProps & { readonly lookup: Lookup }): ReactNode {
+  const { key, owners, error } = lookup;
+  const namespace = owners?.namespace ?? 'default';
   // A key that seems lost is more often in another namespace.
-  const isAbsent = lookup.owners?.replicas.some(({ copy }) => copy === 'missing') === true;
-  const place = namespace === 'default' && !isAbsent ? '' : ` in ${clean(namespace)}`;
-  const title: Line = [span(`key ${clean(lookup.key)}${place}`, 'bold')];
-  if (lookup.error !== undefined) {
-    return [rule(area.width, theme.glyphs, { title }), [span(` ${clean(lookup.error)}`, 'bad')]];
-  }
-  const { owners } = lookup;
-  if (owners === undefined) {
-    return [rule(area.width, theme.glyphs, { title }), [span(' querying owners', 'dim')]];
-  }
-  const lines = replicaLines(owners, state).slice(0, rows);
-  return [rule(area.width, theme.glyphs, { title, note: summary(owners) }), ...lines];
-}
-
-/** Renders each owner's record. One that is older than another's is marked as stale. */
-export function replicaLines({ replicas, atMs }: OwnersView, state: State): readonly Line[] {
-  const names = Math.max(...replicas.map(({ node }) => node.length), 2);
-  const newest = replicas.reduce((max, { version = '' }) => (version > max ? version : max), '');
-  return replicas.map((owner, i) =>
-    ownerLine(current(owner, state), { rank: i + 1, names, atMs, newest }),
+  const isAbsent = owners?.replicas.some(({ copy }) => copy === 'missing') === true;
+  const place = namespace === 'default' && !isAbsent ? '' : ` in ${namespace}`;
+  return (
+    <>
+      <Rule title={`key ${key}${place}`} note={owners && <Quorum owners={owners} />} />
+      {owners === undefined ? (
+        <Line role={error === undefined ? 'dim' : 'bad'}>{error ?? 'querying owners'}</Line>
+      ) : (
+        <Replicas state={state} owners={owners} />
+      )}
+    </>
   );
 }
 
-function summary({ token, quorum, alive, replicas, home }: OwnersView): Line {
+function Quorum({ owners }: { readonly owners: OwnersView }): ReactNode {
+  const { token, quorum, alive, replicas, home } = owners;
   const around = ((token >>> 0) / 2 ** 32) * 100;
-  const reached = alive >= quorum;
-  return [
-    span(`${formatToken(token)} ${around.toFixed(1)}%  `, 'dim'),
-    span(`quorum ${quorum} ${home === undefined ? `of ${replicas.length}` : `in ${clean(home)}`} `),
-    span(reached ? 'reachable' : 'NOT reachable', reached ? 'ok' : 'bad'),
-  ];
+  return (
+    <Text>
+      <Text role="dim">{`${formatToken(token)} ${around.toFixed(1)}%  `}</Text>
+      quorum {quorum} {home === undefined ? `of ${replicas.length}` : `in ${home}`}{' '}
+      {alive >= quorum ? <Text role="ok">reachable</Text> : <Text role="bad">NOT reachable</Text>}
+    </Text>
+  );
 }
 
-/** Combines an owner's record, which was fetched once, with the node's live state. */
-function current(owner: OwnerView, state: State): OwnerView {
-  const node = shownFacts(state).tick?.status.nodes.find(({ name }) => name === owner.node);
-  return node === undefined ? owner : { ...owner, state: node.state, forMs: node.forMs };
-}
-
-function ownerLine(
-  owner: OwnerView,
-  { rank, names, atMs, newest }: { rank: number; names: number; atMs: number; newest: string },
-): Line {
-  const copy = (owner.version ?? newest) < newest ? 'stale' : heldCopy(owner, atMs);
-  const size = owner.sizeBytes === undefined ? '' : formatSize(owner.sizeBytes);
-  const word = stateSpan(owner.state, owner.forMs);
-  const wrong = copy === 'missing' || copy === 'corrupt' || copy === 'stale';
-  return [
-    span(' '),
-    stateMark(owner.state),
-    span(` ${rank} `, 'accent'),
-    span(`${padText(clean(owner.node), names)} ${padText(owner.role, 7)} `),
-    span(`${padText(word.text, 10)} `, word.role),
-    span(`${padText(copy, 9)} `, wrong ? 'warn' : undefined),
-    span(`${padText(size, 8, 'right')} `),
-    span(clean(owner.error?.message ?? owner.version ?? ''), 'dim'),
-  ];
+/** Each owner's record. One that is older than another's is marked as stale. */
+export function Replicas({
+  state,
+  owners,
+}: StateProps & { readonly owners: OwnersView }): ReactNode {
+  const { replicas, atMs } = owners;
+  const names = widest(replicas, ({ node }) => node, { min: 2, max: 16 });
+  const newest = replicas.reduce((max, { version = '' }) => (version > max ? version : max), '');
+  return replicas.map((owner, at) => {
+    // The record was fetched once, but the node's state is live.
+    const node = nodeRows(state).byName.get(owner.node) ?? owner;
+    const [mark, word] = [stateMark(node.state), stateSpan(node.state, node.forMs)];
+    const copy = (owner.version ?? newest) < newest ? 'stale' : heldCopy(owner, atMs);
+    const isWrong = copy === 'missing' || copy === 'corrupt' || copy === 'stale';
+    return (
+      <Box key={at} paddingLeft={1} columnGap={1} flexShrink={0}>
+        <Field width={1} role={mark.role}>
+          {mark.text}
+        </Field>
+        <Field width={String(replicas.length).length} role="accent">
+          {at + 1}
+        </Field>
+        <Field width={names}>{owner.node}</Field>
+        <Field width={7}>{owner.role}</Field>
+        <Field width={10} role={word.role}>
+          {word.text}
+        </Field>
+        <Field width={9} role={isWrong ? 'warn' : undefined}>
+          {copy}
+        </Field>
+        <Field width={8} align="right">
+          {owner.sizeBytes !== undefined && formatSize(owner.sizeBytes)}
+        </Field>
+        <Text role="dim">{owner.error?.message ?? owner.version}</Text>
+      </Box>
+    );
+  });
 }

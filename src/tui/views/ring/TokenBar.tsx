@@ -1,10 +1,12 @@
-import type { RingView } from '../../../core/views/ring-views.js';
-import { span, type Line, type Role, type Span } from '../../text/span.js';
+import { Box, Spacer } from 'ink';
+import type { ReactNode } from 'react';
+import type { OwnersView, RingView } from '../../../core/views/ring-views.js';
+import { span, type Role } from '../../text/span.js';
+import { Field, Stack } from '../../widgets/Boxes.js';
+import { ChartRow, Text, useGlyphs } from '../../widgets/Text.js';
 
 const SPACE = 2 ** 32;
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
-/** More nodes than this share letters. */
-export const LETTER_COUNT = LETTERS.length;
 
 /** The letter and colour of the n-th node of the ring; letters repeat after 62 nodes. */
 export function ringLetter(index: number): { readonly letter: string; readonly role: Role } {
@@ -19,20 +21,47 @@ export function mostlyPrimary(ring: RingView, width: number): readonly (number |
   return ring.ranges.length > 0 ? fromRanges(ring, width) : fromStrips(ring, width);
 }
 
-/** The token space as one line: each cell is lettered and coloured by its primary. */
-export function tokenBar(ring: RingView, width: number, lit: ReadonlySet<string>): Line {
-  const spans: Span[] = [];
-  for (const index of mostlyPrimary(ring, width)) {
-    const node = index === undefined ? undefined : ring.nodes[index];
-    if (index === undefined || node === undefined) {
-      spans.push(span(' '));
-      continue;
-    }
+interface TokenBarProps {
+  readonly ring: RingView;
+  readonly width: number;
+  /** The owners of a key that was looked up. */
+  readonly owners: OwnersView | undefined;
+}
+
+/** The token space under a scale. Each cell is lettered and coloured by its primary. */
+export function TokenBar({ ring, width, owners }: TokenBarProps): ReactNode {
+  const { pointer } = useGlyphs();
+  const lit = new Set(owners?.replicas.map(({ node }) => node));
+  const cells = mostlyPrimary(ring, width).map((index) => {
+    if (index === undefined) return span(' ');
     const { letter, role } = ringLetter(index);
-    const other = lit.size > 0 && !lit.has(node.name);
-    spans.push(span(letter, other ? 'dim' : role));
-  }
-  return spans;
+    return span(letter, lit.size > 0 && !lit.has(ring.nodes[index]!.name) ? 'dim' : role);
+  });
+  return (
+    <Stack paddingLeft={1} width={width + 1} aria-hidden>
+      <Box>
+        {['0%', '25%', '50%'].map((mark) => (
+          <Field key={mark} width={Math.floor(width / 4)} role="dim">
+            {mark}
+          </Field>
+        ))}
+        <Text role="dim">75%</Text>
+        <Spacer />
+        <Text role="dim">100%</Text>
+      </Box>
+      <ChartRow cells={cells} />
+      {owners === undefined ? (
+        <Text role="dim">
+          each letter is the primary replica for most of that part
+          {ring.nodes.length > LETTERS.length && '; nodes share letters'}
+        </Text>
+      ) : (
+        <Box paddingLeft={tokenCell(owners.token, width)}>
+          <Text role="accent">{pointer}</Text>
+        </Box>
+      )}
+    </Stack>
+  );
 }
 
 /** The cell that contains a token, in a bar of `width` cells. */

@@ -1,19 +1,18 @@
 import type { PlanNodeView } from '../../../core/rebalance/topology-views.js';
 import type { RingNodeView } from '../../../core/views/ring-views.js';
-import { padText } from '../../../host/text-width.js';
 import { formatShare } from '../../../stdx/figures.js';
 import { MIN_WIDE_COLUMNS } from '../../state/layout.js';
-import { span, type Line, type Role } from '../../text/span.js';
+import { span, type Role } from '../../text/span.js';
 import { figureColumn, nameColumn } from '../../widgets/columns.js';
-import { largest, level } from '../../widgets/Sparkline.js';
+import { largest, Sparkline } from '../../widgets/Sparkline.js';
 import type { Column } from '../../widgets/Table.js';
-import { stateSpan } from '../node-state.js';
+import { Text } from '../../widgets/Text.js';
+import { stateRole } from '../node-state.js';
 import { afterSpan } from '../jobs/plan-node-columns.js';
 
 export interface RingColumnContext {
   readonly nodes: readonly RingNodeView[];
   readonly width: number;
-  readonly levels: readonly string[];
   readonly letter: (name: string) => { readonly letter: string; readonly role: Role };
   /** The node's position among the owners of the looked-up key, starting at 1. */
   readonly rank: (name: string) => number | undefined;
@@ -45,7 +44,7 @@ function identityColumns(
       min: 1,
       max: 1,
       drop: 0,
-      cell: ({ name }) => [span(letter(name).letter, letter(name).role)],
+      cell: ({ name }) => span(letter(name).letter, letter(name).role),
     },
     nameColumn(nodes, { id: 'node', text: ({ name }) => name }),
     {
@@ -58,8 +57,12 @@ function identityColumns(
       // Omit the duration to leave room for the strip. Other views show it.
       cell: ({ name, state }) => {
         const owner = rank(name);
-        const word = span(state, stateSpan(state, 0).role);
-        return owner === undefined ? [word] : [word, span(` ${owner}`, 'accent')];
+        if (owner === undefined) return span(state, stateRole(state));
+        return (
+          <Text role={stateRole(state)}>
+            {state} <Text role="accent">{owner}</Text>
+          </Text>
+        );
       },
       sort: ({ state }) => state,
     },
@@ -79,17 +82,14 @@ function afterColumns({ after }: RingColumnContext): readonly Column<RingNodeVie
       min: 6,
       max: 6,
       drop: 0,
-      cell: ({ name }) => [afterSpan(after.get(name))],
+      cell: ({ name }) => afterSpan(after.get(name)),
       sort: ({ name }) => after.get(name)?.holdsAfter,
     },
   ];
 }
 
-function stripColumn(
-  { nodes, levels, after }: RingColumnContext,
-  isWide: boolean,
-): Column<RingNodeView> {
-  const max = largest(nodes.flatMap(({ strip }) => strip));
+function stripColumn({ nodes, after }: RingColumnContext, isWide: boolean): Column<RingNodeView> {
+  const max = largest(nodes.map(({ strip }) => largest(strip)));
   return {
     id: 'strip',
     title: 'SHARE OF EACH PART',
@@ -97,12 +97,16 @@ function stripColumn(
     min: isWide ? 30 : 20,
     max: 40,
     drop: 0,
-    cell: ({ name, state, primary, strip }, width): Line => {
-      if (primary === 0)
-        return [span(padText(withoutRanges(state, after?.get(name)), width), 'dim')];
-      const parts = squeeze(strip, width).map((share) => level(share, max, levels));
-      return [span(parts.join(''), 'info')];
-    },
+    cell: ({ name, state, primary, strip }, width) =>
+      primary === 0 ? (
+        span(withoutRanges(state, after?.get(name)), 'dim')
+      ) : (
+        <Sparkline
+          samples={squeeze(strip, width)}
+          width={Math.min(width, strip.length)}
+          max={max}
+        />
+      ),
   };
 }
 

@@ -5,12 +5,11 @@ import type { NamedSecurity } from '../../../../src/core/security/security-summa
 import type { StatusView } from '../../../../src/core/views/status-views.js';
 import { missingTrust } from '../../../../src/node/security/sampled-checks.js';
 import { securityAlerts } from '../../../../src/node/security/security-alerts.js';
-import { frame } from '../../../../src/tui/screen/Screen.js';
-import { plain } from '../../../../src/tui/text/span.js';
 import { makeTheme } from '../../../../src/tui/terminal/theme.js';
 import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import { fakeTick } from '../../../support/tui/fake-cluster.js';
 import { Bench } from '../../tui/states.js';
+import { frame, plain } from '../../tui/themes.js';
 
 const DAY_MS = 86_400_000;
 const tick = fakeTick({ nodes: 3, second: 0 });

@@ -8,12 +8,10 @@ import {
   preparedTick,
   withPreparedResponses,
 } from '../../../../src/server/grpc/large-responses.js';
-import { frame } from '../../../../src/tui/screen/Screen.js';
-import { plain } from '../../../../src/tui/text/span.js';
 import { BootedCluster } from '../../../support/cluster/booted-cluster.js';
 import { fakeTick, SIX_NODES } from '../../../support/tui/fake-cluster.js';
 import { Bench } from '../states.js';
-import { THEMES } from '../themes.js';
+import { frame, plain, THEMES } from '../themes.js';
 
 const text = ({ state }: Bench): string => frame(state, THEMES.mono).map(plain).join('\n');
 
@@ -32,11 +30,24 @@ describe('the Gossip view', () => {
     expect(text(bench)).toMatch(/← n3 got \d, sent \d/);
     expect(bench.state.facts.tick?.activity?.exchanges).toHaveLength(GOSSIP_LIMITS.keptContacts);
     cluster.kill('n2');
-    expect(await after(10)).toMatch(/suspect → \d probes failed → down in 2 of 2, within/);
-    for (const part of [/n2 failed/, /n2 no reply, nor via n3/, /probes +x/, /suspect 1.5 ─+.*█/])
+    expect(await after(10)).toMatch(/suspect → \d probe rounds failed → down in 2 of 2, within/);
+    for (const part of [
+      /n2 failed/,
+      /n2 no reply, nor via n3/,
+      /probes +x/,
+      /suspect 1.5 ·+.*[╭│]/,
+    ])
       expect(text(bench)).toMatch(part);
+    // Long afterwards, the verdict is still in sight and the axis has grown with phi.
+    const late = await after(70);
+    expect(late).toMatch(/probes +[x\d ]+┊[^]*n3 sees +━+\?+x+┊x+[^]*down ▲/);
+    expect(Number(/ phi ([\d.]+) /.exec(late)?.[1])).toBeGreaterThan(20);
+    const marks = Array.from(/probes +([x\d ]+)┊/.exec(late)?.[1]?.replaceAll(' ', '') ?? '');
+    const marked = marks.reduce((sum, mark) => sum + (Number(mark) || 1), 0);
+    expect(late).toContain(`${marked} probe rounds failed`);
+    expect(late.match(/n2 no reply/g)).toHaveLength(marked);
     await cluster.start('n2');
-    expect(await after(3)).toMatch(/── n2 up[^]*n3 sees +━+\?+x+━+/);
+    expect(await after(3)).toMatch(/── n2 up[^]*n3 sees +x+━+/);
   });
 
   it('draws phi and the verdicts for a node of an older release', () => {

@@ -1,9 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../../src/tui/screen/Screen.js';
-import { plain } from '../../../../src/tui/text/span.js';
 import { makeTheme } from '../../../../src/tui/terminal/theme.js';
 import { fakeTick } from '../../../support/tui/fake-cluster.js';
 import { MISSED_WRITES, seasoned, type Bench } from '../states.js';
+import { frame, plain } from '../themes.js';
 
 const theme = makeTheme({ color: false, ascii: true });
 const lines = ({ state }: Bench): readonly string[] => frame(state, theme).map(plain);

@@ -1,6 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../../src/tui/screen/Screen.js';
-import { plain } from '../../../../src/tui/text/span.js';
 import { makeTheme } from '../../../../src/tui/terminal/theme.js';
 import {
   fakeEvent,
@@ -10,10 +8,11 @@ import {
 } from '../../../support/tui/fake-cluster.js';
 import { fakeRepair, fakeTopology, JOINS, LEAVES } from '../../../support/tui/fake-plan.js';
 import { A_PLAN, atJobs, seasoned, STAGED, type Bench } from '../states.js';
+import { frame, plain } from '../themes.js';
 
 const theme = makeTheme({ color: false, ascii: true });
 const lines = ({ state }: Bench): readonly string[] =>
-  frame(state, theme).map((line) => plain(line).trimEnd());
+  frame(state, theme).map((line) => plain(line));
 const text = (bench: Bench): string => lines(bench).join('\n');
 const lineOf = (bench: Bench, start: RegExp): string =>
   lines(bench).find((line) => start.test(line)) ?? '';

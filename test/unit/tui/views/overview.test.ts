@@ -1,9 +1,7 @@
 import { expect, it } from 'vitest';
-import { frame } from '../../../../src/tui/screen/Screen.js';
-import { plain } from '../../../../src/tui/text/span.js';
 import { fakeTick, SIX_NODES } from '../../../support/tui/fake-cluster.js';
 import { Bench } from '../states.js';
-import { THEMES } from '../themes.js';
+import { frame, plain, THEMES } from '../themes.js';
 
 it('the overview lists the largest namespaces that fit', () => {
   const tick = fakeTick(SIX_NODES);

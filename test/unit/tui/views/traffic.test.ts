@@ -1,9 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { frame } from '../../../../src/tui/screen/Screen.js';
-import { plain } from '../../../../src/tui/text/span.js';
 import { open } from '../open-dashboard.js';
 import { busy, type Bench } from '../states.js';
-import { snapshot, THEMES } from '../themes.js';
+import { frame, plain, snapshot, THEMES } from '../themes.js';
 
 function text({ state }: Bench): string {
   return frame(state, THEMES.mono).map(plain).join('\n');
@@ -17,7 +15,7 @@ describe('the Hot and Routers views', () => {
     ['routers', 120, 15],
   ] as const)('draw %s at %ix%i', async (view, columns, rows) => {
     const lines = frame(busy([columns, rows], view).state, THEMES.mono);
-    await expect(snapshot(lines, 'mono')).toMatchFileSnapshot(
+    await expect(snapshot(lines)).toMatchFileSnapshot(
       `../frames/${view}-${columns}x${rows}-mono.txt`,
     );
   });
