@@ -203,7 +203,8 @@ export class AccessGate {
       // The client may have left during the password check, and the handler would never learn it.
       if (arrival.call.cancelled) return;
       const { call, pausedMs } = arrival;
-      if (pausedMs > 0 && !deductWait(call, pausedMs, this.#parts.clock.wallMs()))
+      const mayBeStale = pausedMs > 0 && !onlyReads(arrival, requested);
+      if (mayBeStale && !deductWait(call, pausedMs, this.#parts.clock.wallMs()))
         throw staleInput(pausedMs);
       const wantsNotice = arrival.call.metadata.get(NOTICE_HEADER).length > 0;
       this.#callers.set(arrival.call, admittedCaller(caller, requested.need, wantsNotice));
@@ -272,6 +273,12 @@ function requestedBy(caller: Caller, { method, rule, call: { request } }: Arriva
   // Only `Forward` has this rule.
   const forward = request as ForwardRequest;
   return { node: forward.node, ...forwardedCallOf(forward) };
+}
+
+/** A late read undoes nothing, so a pause is no reason to refuse it. */
+function onlyReads({ rule }: Arrival, { method, need: { action } }: RequestedCall): boolean {
+  if (rule === 'per-operation') return method === 'Get' || method === 'Exists';
+  return action === 'describe' || action === 'view-cluster' || action === 'read';
 }
 
 function outcomeOf({ node, method }: RequestedCall, response: unknown): Partial<ObservedCall> {

@@ -6,9 +6,10 @@ import {
   type MethodDefinition,
 } from '@grpc/grpc-js';
 import { service as healthService } from 'grpc-health-check';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
+import { PauseWatch } from '../../../src/env/pause-watch.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
 import { decodeError } from '../../../src/rpc/wire/error-message.js';
 import { versionToBytes } from '../../../src/rpc/wire/version-bytes.js';
@@ -19,6 +20,7 @@ import {
   type ClientPort,
   type ClientPortOptions,
 } from '../../support/rpc/grpc-fixtures.js';
+import { STATUS } from '../../support/views/every-field.js';
 
 const VERSION = { ms: 1_767_225_600_123, logical: 7, writerHi: 0xdead_beef, writerLo: 1 };
 const KEY = utf8Encode('k');
@@ -91,6 +93,21 @@ describe('the client port, called by a generic gRPC client,', () => {
       );
     });
   }
+
+  it('serves reads and views that waited through a pause, but no write', async () => {
+    const paused = vi.spyOn(PauseWatch.prototype, 'longestSince').mockReturnValue(60_000);
+    closing.push(() => paused.mockRestore());
+    const { port, kv } = await open({
+      execute: (_, done) => done(FOUND),
+      admin: { status: async () => STATUS },
+    });
+    expect(await call(kv, KvService.get, ADDRESSED)).toMatchObject({ found: true });
+    expect(await call(kv, KvService.exists, ADDRESSED)).toMatchObject({ found: true });
+    expect(await port.connection.status(5_000)).toEqual(STATUS);
+    const deleted = call(kv, KvService.delete, { ...ADDRESSED, version: new Uint8Array(0) });
+    await expect(deleted).rejects.toThrow('stood still');
+    await expect(port.connection.hints('purge', 'n2', 5_000)).rejects.toThrow('stood still');
+  });
 
   it('serves unary reads and writes in the default namespace at its default level', async () => {
     const { port, kv } = await open({
