@@ -1,4 +1,4 @@
-import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it, vi } from 'vitest';
 import { textOf } from '../../support/docs/pages.js';
@@ -65,7 +65,6 @@ async function check(command: string, shown: string): Promise<void> {
 it('each command of the tutorial prints what the page shows', async () => {
   mkdirSync(join(stage.dir, 'bin'));
   symlinkSync(join(ROOT, 'bin/run.js'), join(stage.dir, 'bin/kv'));
-  cpSync(join(ROOT, 'examples/products.csv'), join(stage.dir, 'examples/products.csv'));
   expect(await stage.command(['dev', 'up', '--fresh'])).toMatchObject({ code: 0 });
 
   let addedNode: StagedProcess | undefined;
