@@ -3,7 +3,12 @@ import { invocationOf, parseCommand } from '../../support/cli/parse-command.js';
 import { kvCommandsIn, proseOf, shellBlocksOf, USER_PAGES } from '../../support/docs/pages.js';
 
 /** Operators paste from the sentences of these pages, so their commands must be complete. */
-const RUNBOOKS = ['docs/incidents.md', 'docs/operations.md', 'docs/deployment.md', 'docs/upgrading.md'];
+const RUNBOOKS = [
+  'docs/incidents.md',
+  'docs/operations.md',
+  'docs/deployment.md',
+  'docs/upgrading.md',
+];
 
 /** Sample values for the placeholders that a flag would reject. */
 const VALUES: Readonly<Record<string, string>> = {
