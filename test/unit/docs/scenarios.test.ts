@@ -49,7 +49,7 @@ describe('docs/scenarios.md', () => {
     const forms = rowsUnder('Faults').flatMap(([some]) => some.slice(0, 2));
     const lines = forms.filter((form) => !/^[-+]/.test(form)).map(lineOf);
     const kinds = lines.map((line) => parseScenario(`at 1s ${line}`).faults[0]?.fault.kind);
-    expect(new Set(kinds).size).toBe(21);
+    expect(new Set(kinds).size).toBe(22);
     const verbs = [...new Set(lines.map((line) => line.split(' ')[0]))];
     const refused = (): unknown => parseScenario('at 1s explode n1');
     expect(refused).toThrow(`expected a fault: ${verbs.join(', ')}`);
@@ -58,6 +58,7 @@ describe('docs/scenarios.md', () => {
   it('lists the actual defaults', () => {
     const scenario: Record<string, unknown> = { ...parseScenario('') };
     scenario.graceMs ??= 'set by the seed';
+    scenario.hosts ??= 'one for each node';
     scenario.racks ??= 1;
     scenario.dcs ??= 1;
     const named: Record<string, string> = { about: 'description', grace: 'graceMs' };
