@@ -471,6 +471,7 @@ export class KvNode {
   async #awaitWork(): Promise<void> {
     await this.#cluster.peerMemory.close();
     await this.#cluster.membership.idle();
+    await this.#cluster.metadata.idle();
     await this.tasks.idle();
   }
 

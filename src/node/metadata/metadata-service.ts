@@ -124,6 +124,11 @@ export class LogService implements MetadataService {
     this.#logReplica.stop();
   }
 
+  /** Resolves when the pulls and the upkeep have ended. Call it after `stop`. */
+  async idle(): Promise<void> {
+    await this.#tasks.idle();
+  }
+
   current(): ClusterView | undefined {
     return this.#logReplica.view();
   }
