@@ -18,6 +18,7 @@ import type { ClusterOptions } from '../cli/connect.js';
 import { EXIT, ExitWith } from '../cli/errors/exit-codes.js';
 import { FailoverClient } from '../cli/failover-client.js';
 import { durationFlag } from '../cli/flags.js';
+import { withRecordedJobs } from '../cli/job/job-records.js';
 import { FILTER_FLAGS, filteredStatus, type NodeFilter } from '../cli/node/node-filter.js';
 import type { Warning } from '../cli/output/envelope.js';
 import { otherClusters, statusFacts } from '../cli/output/results.js';
@@ -101,7 +102,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     const failOn = flags['fail-on'];
     if (!flags.watch && flags.until === undefined) {
       const [view, clusters] = await this.withClient(flags, (client) =>
-        Promise.all([client.status({ complete: this.wantsJson }), this.#clusters(client)]),
+        Promise.all([this.#fetch(client), this.#clusters(client)]),
       );
       await this.#show(view, { exit: exitOf(view, failOn), clusters });
       return;
@@ -122,6 +123,10 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     const options = super.clusterOptions();
     if (options.clusterChoice === 'first') return options;
     return { ...options, clusterChoice: 'majority-or-first' };
+  }
+
+  async #fetch(client: KvClient): Promise<StatusView> {
+    return await withRecordedJobs(client, await client.status({ complete: this.wantsJson }));
   }
 
   /** The client does not poll the default endpoints itself. */
@@ -159,7 +164,10 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
       return await run((signal) =>
         watchStatus(
           {
-            fetch: () => client.status({ complete: this.wantsJson }),
+            fetch: async () => {
+              const view = await client.status({ complete: this.wantsJson });
+              return await client.use((one) => withRecordedJobs(one, view));
+            },
             intervalMs: flags.interval ?? INTERVAL_MS,
             until,
             nodes: flags.nodes,

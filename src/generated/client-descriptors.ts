@@ -1221,6 +1221,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"initial_nodes","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":4,"jsonName":"initialNodes","proto3Optional":true},
             {"name":"levels","number":30,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Levels","jsonName":"levels"},
             {"name":"routers","number":31,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Routers","oneofIndex":5,"jsonName":"routers","proto3Optional":true},
+            {"name":"jobs","number":41,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RecordedJobs","oneofIndex":6,"jsonName":"jobs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_plan"},
@@ -1229,6 +1230,32 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_healing"},
             {"name":"_initial_nodes"},
             {"name":"_routers"},
+            {"name":"_jobs"},
+          ],
+        },
+        {
+          name: "RecordedJobs",
+          field: [
+            {"name":"rows","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.JobProgress","jsonName":"rows"},
+          ],
+        },
+        {
+          name: "JobProgress",
+          field: [
+            {"name":"job","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"job"},
+            {"name":"kind","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"kind"},
+            {"name":"state","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"state"},
+            {"name":"step","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"step"},
+            {"name":"share","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"share","proto3Optional":true},
+            {"name":"done","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"done"},
+            {"name":"total","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"total"},
+            {"name":"unit","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"unit"},
+            {"name":"about","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"about"},
+            {"name":"node","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"node"},
+            {"name":"problem","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"problem"},
+          ],
+          oneofDecl: [
+            {"name":"_share"},
           ],
         },
         {

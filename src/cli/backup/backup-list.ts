@@ -1,3 +1,4 @@
+import { isLockName } from '../../core/metadata/restart-lease.js';
 import { addedBytesOf } from '../../host/backup/added-bytes.js';
 import type { StoredBackup } from '../../host/backup/read-backups.js';
 import type { RestoreHold } from '../../host/backup/restore-holds.js';
@@ -50,7 +51,7 @@ export async function backupRows(backups: readonly StoredBackup[]): Promise<read
       cluster: summary?.metadata.clusterName,
       upTo: summary && new Date(summary.upToMs).toISOString(),
       scheduled: summary?.isScheduled === true,
-      namespaces: summary?.namespaces ?? [],
+      namespaces: summary?.namespaces.filter((name) => !isLockName(name)) ?? [],
       allNamespaces: summary?.namespaces.length === summary?.metadata.namespaces.length,
       nodes: parts.map(({ node }) => node.name),
       members: summary === undefined ? 0 : summary.parts.length + summary.absent.length,

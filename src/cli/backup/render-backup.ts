@@ -1,5 +1,6 @@
 import { isBucket, type BackupSpec } from '../../core/backup/backup-spec.js';
 import {
+  bytesLeft,
   scheduleStateText,
   type BackupJobView,
   type BackupPartView,
@@ -61,11 +62,6 @@ function partLines({ parts, order }: BackupJobView, options: RenderOptions): rea
   );
 }
 
-function bytesLeft(part: BackupPartView, { to }: BackupSpec): number {
-  const { bytes, linkedBytes, copiedBytes, reusedBytes } = part;
-  return Math.max(0, bytes * (to === undefined ? 1 : 2) - linkedBytes - copiedBytes - reusedBytes);
-}
-
 function placeLines({ dir, to, namespaces, keyId }: BackupSpec): readonly string[] {
   const where = (path: string): string => (isBucket(path) ? path : `${path} on each node`);
   return [
@@ -77,7 +73,7 @@ function placeLines({ dir, to, namespaces, keyId }: BackupSpec): readonly string
 }
 
 /** Describes a running backup in one line. */
-export function progressText({ id, parts, order, tookMs, waitingFor }: BackupJobView): string {
+function progressText({ id, parts, order, tookMs, waitingFor }: BackupJobView): string {
   const sum = (of: (part: BackupPartView) => number): number =>
     parts.reduce((total, part) => total + of(part), 0);
   const copied = sum(({ copiedBytes }) => copiedBytes);

@@ -7,6 +7,7 @@ import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { KvError } from '../../core/errors.js';
 import type { HotQuery, HotView } from '../../core/hot/hot-views.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import type { Sibling } from '../../core/operations.js';
 import type { TopologyView } from '../../core/rebalance/topology-views.js';
 import type { OnNotice } from '../../core/releases.js';
@@ -110,7 +111,7 @@ export class DashboardSource implements TickSource {
 
   async namespaces(node: SourceNode | undefined): Promise<readonly string[]> {
     const { namespaces } = await this.#query(node, (one, ms) => one.namespaces(ms));
-    return namespaces.map(({ name }) => name);
+    return userNamespaces(namespaces).map(({ name }) => name);
   }
 
   async scan(options: ScanOptions, node: SourceNode | undefined): Promise<KeyPage> {

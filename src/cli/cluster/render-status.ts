@@ -8,6 +8,7 @@ import type { NodeView, OperationView } from '../../core/views/node-views.js';
 import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { usageTexts } from '../../core/views/usage-views.js';
+import { jobLine } from '../../wording/job-progress.js';
 import {
   centreVerdicts,
   operationsVerdict,
@@ -122,7 +123,14 @@ function verdictLines(view: StatusView, options: RenderOptions): readonly string
     ...clockLines(view),
     ...healingLines(view.healing, options),
     ...planChangeLines(view, options),
+    ...jobLines(view, options),
   ];
+}
+
+/** A restore has an alert, so only a restart needs a line. */
+function jobLines({ jobs }: StatusView, { width }: RenderOptions): readonly string[] {
+  const restarts = jobs?.rows.filter(({ kind }) => kind === 'restart') ?? [];
+  return restarts.flatMap((job) => wrapText(cleanText(jobLine(job)), width));
 }
 
 /** Number of namespaces to list, unless the output is wide. */

@@ -5,8 +5,6 @@ import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanSummary, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { cleanText } from '../output/show-key.js';
 
-const JOB = /^p-(\d{1,15})$/;
-
 /** Returns the running plan, which must have this id. @throws KvError KV_USAGE, KV_PLAN_REFUSED */
 export function planOfJob(view: Pick<TopologyView, 'plan' | 'ended'>, job: string): PlanView {
   const { plan } = view;
@@ -51,15 +49,7 @@ export function endedText(plan: EndedPlan): string {
 }
 
 function unknownJob(job: string): KvError {
-  if (job.startsWith('r-'))
-    return new KvError('KV_USAGE', `${job} is a repair: use the repair commands`, {
-      hints: [`kv repair status ${job}`],
-    });
-  const isPlan = JOB.test(job);
-  const message = isPlan
-    ? `plan ${job} is not running: it has ended or never existed`
-    : `job ${job} not found`;
-  return new KvError('KV_USAGE', message, {
-    hints: ['kv job list', ...(isPlan ? ['kv events --kind metadata'] : [])],
+  return new KvError('KV_USAGE', `plan ${job} is not running: it has ended or never existed`, {
+    hints: ['kv job list', 'kv events --kind metadata'],
   });
 }

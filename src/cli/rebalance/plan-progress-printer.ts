@@ -1,9 +1,11 @@
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
+import { jobLine, planJob } from '../../wording/job-progress.js';
 import type { Printer } from '../base-command.js';
 import { LiveText } from '../output/live-text.js';
+import { cleanText } from '../output/show-key.js';
 import { progressOf } from './render-plan.js';
-import { planFrame, planLine, planWaits } from './render-plan-progress.js';
+import { planFrame, planWaits } from './render-plan-progress.js';
 
 type Running = TopologyView & { readonly plan: PlanView };
 
@@ -41,7 +43,9 @@ export class PlanProgressPrinter {
   }
 
   async #document({ plan, preview }: Running): Promise<void> {
-    const document = { event: 'progress', job: jobOf(plan), ...plan, nodes: preview?.nodes ?? [] };
+    const progress = { ...plan.progress, ...planJob(plan, preview) };
+    const nodes = preview?.nodes ?? [];
+    const document = { event: 'progress', job: jobOf(plan), ...plan, nodes, progress };
     await this.#printer.output.data(`${JSON.stringify(document)}\n`);
   }
 
@@ -55,7 +59,7 @@ export class PlanProgressPrinter {
     this.#line = key;
     this.#printedMs = nowMs;
     const why = hasChanged ? '' : `  ${waits.join('; ')}`;
-    await this.#printer.output.note(`${planLine({ plan, preview })}${why}\n`);
+    await this.#printer.output.note(`${cleanText(jobLine(planJob(plan, preview)))}${why}\n`);
   }
 }
 

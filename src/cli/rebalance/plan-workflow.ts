@@ -5,6 +5,7 @@ import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
 import { blockersOf, undecidedAsWarnings } from '../../core/rebalance/plan-blockers.js';
+import { idlePlanJob } from '../../wording/job-progress.js';
 import { commitCommand, needsDecision, strictestPassingChecks } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
@@ -95,9 +96,13 @@ export async function withPlan<T>(
 export function askYes(
   printer: Printer,
   what: string,
-  flags: Pick<PlanFlags, 'yes' | 'no-input'>,
+  flags: Partial<Pick<PlanFlags, 'yes' | 'no-input'>>,
 ): Promise<void> {
-  return confirmYes({ what, given: flags.yes === true, interactive: printer.mayPrompt(flags) });
+  return confirmYes({
+    what,
+    given: flags.yes === true,
+    interactive: printer.mayPrompt({ 'no-input': false, ...flags }),
+  });
 }
 
 /** @throws KvError KV_NOT_CONFIRMED */
@@ -225,10 +230,11 @@ export async function printEnd(
 ): Promise<void> {
   const joiners = changes.filter(({ kind }) => kind === 'join' || kind === 'replace');
   const names = joiners.map(({ node }) => node).join(' ');
+  const progress = idlePlanJob(job, end, changesText(changes));
   await printer.print({
     cluster,
     viewedFrom: at.viewedFrom,
-    result: { dryRun: false, job, end, epoch: at.epoch, changes },
+    result: { dryRun: false, job, end, epoch: at.epoch, changes, progress },
     exit: end === 'done' ? undefined : cancelledExit,
     text: ({ paint }) => {
       if (end === 'done') return `${paint('ok', 'Done')} ${job}: ${changesText(changes)}\n`;

@@ -1,13 +1,11 @@
-import { pausedText, percent, planWaits as waitsOf, movedText } from '../../wording/plan-text.js';
-import { jobOf } from '../../core/rebalance/topology-plan.js';
+import { planWaits as waitsOf } from '../../wording/plan-text.js';
 import type { PlanNodeView, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import { clipText } from '../../host/text-width.js';
 import { document } from '../output/lines.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
-import { changesText } from './plan-text.js';
-import { nodeColumns, planHead, progressOf } from './render-plan.js';
+import { nodeColumns, planHead } from './render-plan.js';
 
 type Running = TopologyView & { readonly plan: PlanView };
 
@@ -41,16 +39,4 @@ function isBusy({ gains, report }: PlanNodeView, { id }: PlanView): boolean {
 /** Returns the reasons a plan is waiting, as reported by its driver or else by the nodes. */
 export function planWaits({ plan, preview }: Pick<Running, 'plan' | 'preview'>): readonly string[] {
   return waitsOf(plan, preview?.nodes ?? []).map(cleanText);
-}
-
-/** Renders a plan's progress as one line, for output that is not a terminal. */
-export function planLine({ plan, preview }: Pick<Running, 'plan' | 'preview'>): string {
-  const { share, ...bytes } = progressOf(plan, preview);
-  return [
-    jobOf(plan),
-    plan.step,
-    ...(share === undefined ? [] : [percent(share)]),
-    ...(bytes.movedBytes === 0 ? [] : [movedText(bytes)]),
-    ...(plan.paused ? [cleanText(pausedText(plan))] : [changesText(plan.changes)]),
-  ].join('  ');
 }

@@ -7,14 +7,16 @@ import type { NodeView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { parseAddress } from '../../host/host-port.js';
 import { countOf, namesText } from '../../stdx/wording.js';
+import { repairJob } from '../../wording/job-progress.js';
 import type { Printer } from '../base-command.js';
 import { Interrupted } from '../errors/exit-codes.js';
+import { printProgress, type FoundJob } from '../job/found-job.js';
 import { missingWarnings, type MissingPart, type Warning } from '../output/envelope.js';
 import { adviceLines } from '../output/lines.js';
 import { ReaderGone } from '../output/output.js';
 import { Progress } from '../output/progress.js';
-import type { FoundRepair } from './known-repairs.js';
-import { renderRepairJob, repairProgress } from './render-repair.js';
+import { endedText, knownRepair, type FoundRepair } from './known-repairs.js';
+import { renderRepairJob } from './render-repair.js';
 import { repairsOfAll } from './repairs-of-all.js';
 
 const POLL_MS = 250;
@@ -48,7 +50,7 @@ export async function followRepair(
   let last = found;
   try {
     while (last.job.state === 'running') {
-      await printProgress(printer, last.job, progress);
+      await printProgress(printer, progress, { progress: repairJob(last.job), details: last.job });
       await sleep(POLL_MS, undefined, { signal });
       last =
         (await pollRepair(client, last)) ??
@@ -65,23 +67,23 @@ export async function followRepair(
   }
 }
 
+type RepairContext = Partial<StatusView> & {
+  readonly missing?: readonly MissingPart[];
+  readonly hasReported?: Warning | undefined;
+};
+
 /**
- * Prints a repair's result. A failed or interrupted repair exits like KV_UNAVAILABLE, unless the
+ * Builds a repair's result. A failed or interrupted repair exits like KV_UNAVAILABLE, unless the
  * caller passes its own warning.
  */
-export async function printRepair(
-  printer: Printer,
-  job: RepairJobView,
-  about: Partial<StatusView> & {
-    readonly missing?: readonly MissingPart[];
-    readonly hasReported?: Warning | undefined;
-  },
-): Promise<void> {
+export function repairResult(job: RepairJobView, about: RepairContext): FoundJob {
   const { missing = [], hasReported } = about;
-  await printer.print({
+  const progress = repairJob(job);
+  return {
     cluster: about.cluster,
     viewedFrom: job.node,
-    result: { ...job, dryRun: false },
+    progress,
+    result: { ...job, dryRun: false, progress },
     partial: missing,
     warnings: [
       ...(hasReported === undefined ? [] : [hasReported]),
@@ -90,17 +92,18 @@ export async function printRepair(
     ],
     exit: UNDONE.has(job.state) && hasReported === undefined ? FAILED_EXIT : undefined,
     text: (options) => renderRepairJob(job, options),
-  });
+  };
 }
 
-async function printProgress(
-  printer: Printer,
-  job: RepairJobView,
-  progress: Progress,
-): Promise<void> {
-  if (printer.format === 'ndjson')
-    await printer.output.data(`${JSON.stringify({ event: 'progress', ...job })}\n`);
-  else await progress.print(() => repairProgress(job));
+/** Cancels even a finished repair, because its final state may not have been persisted. */
+export async function cancelRepair(client: KvClient, id: string): Promise<FoundJob> {
+  const all = await repairsOfAll(client, id);
+  const { endpoint, job } = knownRepair(all, id);
+  const { jobs } = await client.repair(endpoint, { action: 'cancel', job: job.id });
+  const after = jobs[0] ?? job;
+  const message = endedText(job, after);
+  const hasReported = message === '' ? undefined : { code: 'KV_REPAIR_ENDED', message };
+  return repairResult(after, { hasReported, ...all.status });
 }
 
 /** Polls an unresponsive node long enough for it to restart. @throws KvError KV_UNREACHABLE */

@@ -106,29 +106,6 @@ export function renderRepairJobs({ found, missing }: KnownRepairs, options: Rend
   return document([...renderTable(COLUMNS, jobs, options)]);
 }
 
-/** Formats a repair's progress as one line. */
-export function repairProgress(job: RepairJobView): string {
-  const { done, ranges, differing, sent, sentBytes, step } = job;
-  const share = ranges === 0 ? 100 : Math.floor((100 * done) / ranges);
-  const moved = sent === 0 ? '' : `  ${countOf(sent, 'key')} ${formatSize(sentBytes)}`;
-  const head = `${job.id} ${step.padEnd(8)}`;
-  const tail = `${done}/${ranges} ${share}%  ${countOf(differing, 'slot')} differed${moved}`;
-  const bar = barOf(share, LINE_WIDTH - head.length - tail.length - 2);
-  const why = stuckTexts(job)[0];
-  return `${[head, bar, tail].filter((part) => part !== '').join(' ')}${why === undefined ? '' : `  ! ${why}`}`;
-}
-
-/** Leaves the terminal's last column empty. */
-const LINE_WIDTH = 79;
-
-/** Draws a progress bar if it fits. */
-function barOf(share: number, room: number): string {
-  const length = Math.min(10, room - 2);
-  if (length < 3) return '';
-  const filled = Math.floor((length * share) / 100);
-  return `[${'#'.repeat(filled)}${'.'.repeat(length - filled)}]`;
-}
-
 /** Explains why a repair is stalled or has failed. */
 function stuckTexts(job: RepairJobView): readonly string[] {
   return cleaned(repairProblem(job));

@@ -11,6 +11,7 @@ import {
 import type { NamespaceChange, NamespaceView } from '../../core/views/namespace-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
+import type { RingResponses } from '../ring/ring-snapshot.js';
 import { stepsOf, stepText, type StepUnit } from './restart-steps.js';
 import { takeSurvey, waitFor, type Survey, type SurveyParts } from './survey.js';
 
@@ -42,7 +43,7 @@ export interface LockParts extends SurveyParts {
 }
 
 /** Returns the unfinished runs, oldest first. A lock from a backup says nothing about this cluster. */
-export function runsIn({ namespaces, described, status }: Survey): readonly RunRecord[] {
+export function runsIn({ namespaces, described, status }: RingResponses): readonly RunRecord[] {
   return namespaces.namespaces.flatMap((namespace) => {
     const run = restartRecordOf(namespace);
     if (run === undefined || namespace.restore !== undefined) return [];

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
 import { nodeShares } from '../../core/ring/node-shares.js';
 import { copiesMade, ownerMovements } from '../../core/ring/owner-movements.js';
@@ -53,7 +54,7 @@ export function diffView(snapshot: RingSnapshot, namespace: string | undefined):
   const ring = namespaceRing(snapshot, namespace);
   const { frame } = ring;
   if (frame.pending === undefined) return { frame, moves: undefined, otherNamespaces: [] };
-  const names = snapshot.now.namespaces.map(({ name }) => name);
+  const names = userNamespaces(snapshot.now.namespaces).map(({ name }) => name);
   return {
     frame,
     moves: movesOf(ring.pieces, {

@@ -4,37 +4,16 @@ import { hex32 } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
+import { jobLine, storageJob } from '../../wording/job-progress.js';
 import { document } from '../output/lines.js';
 import { fewOf, isTooLong, renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
 
-const BAR = 24;
-
-/**
- * Formats a job's progress as one line: `n1 compact [#####.....]  1.2 GiB of 4.0 GiB  30%  eta 2m`.
- */
+/** Formats a job's progress as one line. */
 export function progressOf(job: StorageJobView): string {
-  const { node, kind, totalBytes, doneBytes, parts, doneParts } = job;
-  if (parts === 0) return `${node} ${kind} starting`;
-  const share = shareOf(job);
-  const full = Math.floor(share * BAR);
-  const bar = '#'.repeat(full) + '.'.repeat(BAR - full);
-  const of =
-    totalBytes === 0
-      ? `${doneParts} of ${parts} parts`
-      : `${formatSize(doneBytes)} of ${formatSize(totalBytes)}`;
-  return `${node} ${kind} [${bar}]  ${of}  ${Math.floor(share * 100)}%${etaOf(job, share)}`;
-}
-
-function etaOf({ tookMs }: StorageJobView, share: number): string {
-  return share < 0.02 ? '' : `  eta ${formatDuration((tookMs * (1 - share)) / share)}`;
-}
-
-function shareOf({ totalBytes, doneBytes, parts, doneParts }: StorageJobView): number {
-  if (totalBytes > 0) return Math.min(1, doneBytes / totalBytes);
-  return parts === 0 ? 0 : doneParts / parts;
+  return cleanText(jobLine(storageJob(job)));
 }
 
 /** Renders jobs of one kind, one row per node. */
@@ -118,7 +97,7 @@ function rangeOf({ range }: StorageJobView): string {
 }
 
 function doneOf(job: StorageJobView): string {
-  return job.state === 'none' ? UNKNOWN : formatShare(job.state === 'done' ? 1 : shareOf(job));
+  return job.state === 'none' ? UNKNOWN : formatShare(storageJob(job).share ?? 0);
 }
 
 function sizeOf(bytes: number): string {

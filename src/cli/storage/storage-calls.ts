@@ -5,6 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { StorageJobRequest, StorageJobView } from '../../core/views/storage-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { namesText } from '../../stdx/wording.js';
+import { storageJob } from '../../wording/job-progress.js';
 import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import { queryEach, queryNodes, type QueriedNode, type NodeResponses } from '../each-node.js';
 import { Interrupted } from '../errors/exit-codes.js';
@@ -115,6 +116,11 @@ export function storageFacts(
     partial: missing,
     warnings: missingWarnings(missing),
   };
+}
+
+/** Adds the progress that `kv job` shows to a job's JSON. */
+export function withProgress(job: StorageJobView): object {
+  return job.state === 'none' ? job : { ...job, progress: storageJob(job) };
 }
 
 const POLL_MS = 300;

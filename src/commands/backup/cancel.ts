@@ -3,6 +3,7 @@ import { jobLines, keptLines } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { missingWarnings } from '../../cli/output/envelope.js';
 import { document } from '../../cli/output/lines.js';
+import { backupJob } from '../../wording/job-progress.js';
 
 /** Cancels the running backup. */
 export default class BackupCancel extends ClientCommand {
@@ -23,7 +24,7 @@ export default class BackupCancel extends ClientCommand {
     await this.print({
       cluster: status.cluster,
       viewedFrom: status.viewedFrom,
-      result: { job },
+      result: { job, progress: job && backupJob(job) },
       partial: missing,
       warnings: missingWarnings(missing),
       text: (options) => {

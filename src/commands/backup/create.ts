@@ -1,13 +1,15 @@
 import { Flags } from '@oclif/core';
 import { viewerBackupCaller, followBackup, throwIfFailed } from '../../cli/backup/backup-calls.js';
 import { nodeDirArg, SPEC_FLAGS, specOf } from '../../cli/backup/backup-flags.js';
-import { absenceWarnings, jobLines, progressText } from '../../cli/backup/render-backup.js';
+import { absenceWarnings, jobLines } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { Interrupted } from '../../cli/errors/exit-codes.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import { Progress } from '../../cli/output/progress.js';
+import { cleanText } from '../../cli/output/show-key.js';
 import type { BackupJobView } from '../../core/backup/backup-views.js';
 import { assert } from '../../stdx/assert.js';
+import { backupJob, jobLine } from '../../wording/job-progress.js';
 
 /** Backs up the cluster. */
 export default class BackupCreate extends ClientCommand {
@@ -44,7 +46,7 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
     const spec = specOf(args.dir, flags);
     const progress = new Progress(this);
     const seen = (running: BackupJobView): Promise<void> =>
-      progress.print(() => progressText(running));
+      progress.print(() => cleanText(jobLine(backupJob(running))));
     let outcome = 'nothing was done';
     const { cluster, job } = await this.withClient(flags, async (client, signal) => {
       const status = await client.status();
@@ -69,7 +71,7 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
     await this.print({
       cluster,
       viewedFrom: job.driver,
-      result: job,
+      result: { ...job, progress: backupJob(job) },
       warnings: absenceWarnings(job.absent),
       text: (options) =>
         document(

@@ -3,6 +3,7 @@ import { absenceWarnings, jobLines, scheduleLines } from '../../cli/backup/rende
 import { ClientCommand } from '../../cli/client-command.js';
 import { missingWarnings } from '../../cli/output/envelope.js';
 import { document } from '../../cli/output/lines.js';
+import { backupJob } from '../../wording/job-progress.js';
 
 /** Shows the running or latest backup. */
 export default class BackupStatus extends ClientCommand {
@@ -25,7 +26,7 @@ export default class BackupStatus extends ClientCommand {
     await this.print({
       cluster: status.cluster,
       viewedFrom: status.viewedFrom,
-      result: { job, scheduled: status.backup },
+      result: { job, scheduled: status.backup, progress: job && backupJob(job) },
       partial: missing,
       warnings: [
         ...missingWarnings(missing),

@@ -29,7 +29,7 @@ export default class ClusterRestart extends ClientCommand {
 
 COMMAND follows --, runs on this machine without a shell, and must stop and start the nodes. It gets the lists KV_RESTART_NODES, KV_RESTART_HOSTS and KV_RESTART_ADDRESSES as environment variables. KV_RESTART_NODE, KV_RESTART_HOST, KV_RESTART_RACK and KV_RESTART_DC are set if the step has only one. Its output goes to standard error.
 
-The run stops at the first failure (exit 75) or timeout (124). Run it again, on any machine, to continue. Its lock, an empty namespace whose name starts with kv-restart, refuses a second run (exit 6).`;
+The run stops at the first failure (exit 75) or timeout (124). Run it again, on any machine, to continue. Its lock refuses a second run (exit 6). \`kv job list\` shows the run, and \`kv job cancel\` abandons one that has stopped.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --by rack --dry-run',

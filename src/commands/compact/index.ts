@@ -10,6 +10,7 @@ import {
   RANGE_FLAG,
   runStorageJob,
   storageFacts,
+  withProgress,
 } from '../../cli/storage/storage-calls.js';
 import { failedExit } from '../../cli/storage/storage-verdict.js';
 
@@ -55,7 +56,7 @@ Nodes compact one at a time, or 16 at a time above 32 members. Ctrl-C detaches; 
             ].join('\n'),
         });
     await this.print({
-      ...storageFacts(found, { detached: flags.detach, jobs: found.responses }),
+      ...storageFacts(found, { detached: flags.detach, jobs: found.responses.map(withProgress) }),
       exit: failedExit(found.responses) ?? missingExit(found.missing),
       text: (options) => renderJobs(found.responses, options),
     });

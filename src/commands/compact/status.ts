@@ -1,6 +1,11 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { renderJobs } from '../../cli/storage/render-storage-jobs.js';
-import { NODE_FLAG, queryStorage, storageFacts } from '../../cli/storage/storage-calls.js';
+import {
+  NODE_FLAG,
+  queryStorage,
+  storageFacts,
+  withProgress,
+} from '../../cli/storage/storage-calls.js';
 
 /** Shows compaction progress. */
 export default class CompactStatus extends ClientCommand {
@@ -21,7 +26,7 @@ export default class CompactStatus extends ClientCommand {
     );
     const isNone = found.responses.every(({ state }) => state === 'none');
     await this.print({
-      ...storageFacts(found, { jobs: found.responses }),
+      ...storageFacts(found, { jobs: found.responses.map(withProgress) }),
       text: (options) =>
         isNone
           ? 'no compaction has been requested since these nodes started\n'

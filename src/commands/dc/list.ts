@@ -1,5 +1,6 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { dcViews, renderDcs } from '../../cli/dc/dc-list.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 
 /** Lists the cluster's data centres. */
 export default class DcList extends ClientCommand {
@@ -24,7 +25,7 @@ An empty data centre has no nodes, but a namespace still names it. \`kv dc retir
           client.askAny((node, ms) => node.namespaces(ms)),
         ]),
     );
-    const dcs = dcViews(nodes, namespaces);
+    const dcs = dcViews(nodes, userNamespaces(namespaces));
     await this.print({
       cluster,
       viewedFrom,

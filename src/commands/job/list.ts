@@ -1,16 +1,14 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { missingWarnings } from '../../cli/output/envelope.js';
+import { listJobs, renderJobRows, withRanges } from '../../cli/job/job-list.js';
 import { endedText } from '../../cli/rebalance/plan-job.js';
-import { jobRows, renderJobRows } from '../../cli/rebalance/render-plan-jobs.js';
-import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
 import type { TopologyView } from '../../core/rebalance/topology-views.js';
 
 /** Lists running jobs. */
 export default class JobList extends ClientCommand {
-  static override readonly summary = 'list running plans and repairs';
+  static override readonly summary = 'list all long work that has not finished';
 
   static override readonly description =
-    'A plan (p-..) changes the ring and belongs to the cluster. A repair (r-..) belongs to the node that drives it. Manage repairs with `kv repair status`, `watch` and `cancel`.';
+    'Lists plans (p-12), repairs (r-7c1e), storage jobs (compact-n2, flush-n2, verify-n2), backups (by their id), rolling restarts (restart-5e1c) and restores (restore-9f3a). The other `kv job` commands take these ids.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -19,20 +17,12 @@ export default class JobList extends ClientCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(JobList);
-    const { view, repairs } = await this.withClient(flags, async (client) => ({
-      view: await client.askAny((node, ms) => node.topology(ms)),
-      repairs: await repairsOfAll(client, undefined),
-    }));
-    const { found, missing } = repairs;
-    const jobs = jobRows(
-      view,
-      found.map(({ job }) => job),
-    );
+    const { topology: view, jobs, missing, warnings } = await this.withClient(flags, listJobs);
     await this.print({
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,
-      result: { jobs, ended: view.ended },
-      warnings: missingWarnings(missing),
+      result: { jobs: jobs.map(withRanges), ended: view.ended },
+      warnings,
       partial: missing,
       text: (options) => `${renderJobRows(jobs, missing, options)}${endedLines(view)}`,
     });

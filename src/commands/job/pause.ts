@@ -1,13 +1,11 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { JOB_ARG, pauseOrResume } from '../../cli/rebalance/job-actions.js';
-import { withPlan } from '../../cli/rebalance/plan-workflow.js';
+import { JOB_ARG, serveJob } from '../../cli/job/job-verbs.js';
 
-/** Pauses a plan. */
+/** Pauses a job. */
 export default class JobPause extends ClientCommand {
   static override readonly summary = 'pause a plan; no data moves until you resume it';
 
-  static override readonly description =
-    'The plan stays at its current step, and the cluster keeps serving requests.';
+  static override readonly description = `The plan stays at its current step, and the cluster keeps serving requests. Other kinds of job cannot pause: the command exits with 2, and says what to do instead.`;
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> p-12'];
 
@@ -17,6 +15,6 @@ export default class JobPause extends ClientCommand {
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(JobPause);
-    await withPlan(this, flags, (session) => pauseOrResume(session, args.job, 'pause'));
+    await serveJob(this, flags, { verb: 'pause', id: args.job });
   }
 }

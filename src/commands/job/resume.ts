@@ -1,12 +1,11 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { JOB_ARG, pauseOrResume } from '../../cli/rebalance/job-actions.js';
-import { withPlan } from '../../cli/rebalance/plan-workflow.js';
+import { JOB_ARG, serveJob } from '../../cli/job/job-verbs.js';
 
-/** Resumes a plan. */
+/** Resumes a job. */
 export default class JobResume extends ClientCommand {
   static override readonly summary = 'resume a paused plan';
 
-  static override readonly description = 'The plan continues from where it was paused.';
+  static override readonly description = `The plan continues from where it was paused. To continue a rolling restart or a restore, run its command again.`;
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> p-12'];
 
@@ -16,6 +15,6 @@ export default class JobResume extends ClientCommand {
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(JobResume);
-    await withPlan(this, flags, (session) => pauseOrResume(session, args.job, 'resume'));
+    await serveJob(this, flags, { verb: 'resume', id: args.job });
   }
 }

@@ -1,8 +1,7 @@
 import { Args } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { callRestore } from '../../cli/restore/restore-writer.js';
-import { unfinishedRestore } from '../../core/backup/restore-state.js';
+import { abandonRestore } from '../../cli/restore/abandon-restore.js';
 import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 
@@ -23,19 +22,11 @@ export default class NamespaceAbandonRestore extends ClientCommand {
     const { cluster, namespace, backup } = await this.withClient(flags, async (client) => {
       const view = await client.namespaces();
       const found = namespaceNamed(view.namespaces, args.name);
-      const unfinished = unfinishedRestore(found);
+      const unfinished = await abandonRestore(client, [found], view.epoch);
       if (unfinished === undefined)
         throw new KvError('KV_USAGE', `namespace ${found.name} has no unfinished restore`, {
           hints: ['kv namespace list'],
         });
-      const change = {
-        step: 'abandon',
-        namespaceIds: [found.id],
-        worker: 1,
-        epoch: view.epoch,
-        ...unfinished,
-      };
-      await callRestore(client, (calls, ms) => calls.change(change, ms));
       return { cluster: view.cluster, namespace: found.name, backup: unfinished.backup };
     });
     const text = cleanText(`abandoned the restore of ${namespace} from backup ${backup}`);

@@ -1,6 +1,7 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { sizedNamespaces } from '../../cli/namespace/namespace-sizes.js';
 import { renderNamespaces } from '../../cli/namespace/render-namespaces.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 
 /** Lists the cluster's namespaces. */
 export default class NamespaceList extends ClientCommand {
@@ -18,12 +19,13 @@ KEYS and SIZE estimate one copy of the live keys and values; - means that no nod
   async run(): Promise<void> {
     const { flags } = await this.parse(NamespaceList);
     const view = await this.withClient(flags, sizedNamespaces);
-    const { cluster, viewedFrom, epoch, namespaces } = view;
+    const { cluster, viewedFrom, epoch } = view;
+    const namespaces = userNamespaces(view.namespaces);
     await this.print({
       cluster,
       viewedFrom,
       result: { epoch, namespaces },
-      text: (options) => renderNamespaces(view, options),
+      text: (options) => renderNamespaces({ ...view, namespaces }, options),
     });
   }
 }

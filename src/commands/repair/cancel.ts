@@ -1,8 +1,6 @@
 import { Args } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { endedText, knownRepair } from '../../cli/repair/known-repairs.js';
-import { printRepair } from '../../cli/repair/follow-repair.js';
-import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
+import { cancelRepair } from '../../cli/repair/follow-repair.js';
 
 /** Stops a repair. */
 export default class RepairCancel extends ClientCommand {
@@ -20,15 +18,6 @@ export default class RepairCancel extends ClientCommand {
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(RepairCancel);
-    await this.withClient(flags, async (client) => {
-      const all = await repairsOfAll(client, args.repair);
-      const { endpoint, job } = knownRepair(all, args.repair);
-      // Cancel even a finished repair, because its final state may not have been persisted.
-      const { jobs } = await client.repair(endpoint, { action: 'cancel', job: job.id });
-      const after = jobs[0] ?? job;
-      const message = endedText(job, after);
-      const shown = message === '' ? undefined : { code: 'KV_REPAIR_ENDED', message };
-      await printRepair(this, after, { hasReported: shown, ...all.status });
-    });
+    await this.print(await this.withClient(flags, (client) => cancelRepair(client, args.repair)));
   }
 }

@@ -8,7 +8,7 @@ import {
   renderRepairPlan,
   type ShownRepairPlan,
 } from '../../cli/repair/render-repair.js';
-import { endpointOf, followRepair, printRepair } from '../../cli/repair/follow-repair.js';
+import { endpointOf, followRepair, repairResult } from '../../cli/repair/follow-repair.js';
 import { tokenRangeFlag } from '../../cli/storage/token-range.js';
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
@@ -104,10 +104,8 @@ export default class Repair extends ClientCommand {
       `Repair ${job.id} started on ${job.node}. Ctrl-C detaches; the repair continues.`,
     );
     const endpoint = endpointOf(viewing(status));
-    await printRepair(
-      this,
-      await followRepair(this, { endpoint, job }, { client, signal }),
-      status,
+    await this.print(
+      repairResult(await followRepair(this, { endpoint, job }, { client, signal }), status),
     );
   }
 

@@ -3,7 +3,7 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { missingWarnings } from '../../cli/output/envelope.js';
 import { knownRepair } from '../../cli/repair/known-repairs.js';
 import { renderRepairJobs } from '../../cli/repair/render-repair.js';
-import { printRepair } from '../../cli/repair/follow-repair.js';
+import { repairResult } from '../../cli/repair/follow-repair.js';
 import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
 
 /** Shows a repair's progress. */
@@ -29,7 +29,7 @@ export default class RepairStatus extends ClientCommand {
     if (args.repair !== undefined || all.found.length > 0) {
       // An unreachable node may have a newer repair.
       const missing = args.repair === undefined ? all.missing : [];
-      await printRepair(this, knownRepair(all, args.repair).job, { ...all.status, missing });
+      await this.print(repairResult(knownRepair(all, args.repair).job, { ...all.status, missing }));
       return;
     }
     await this.print({

@@ -2,7 +2,7 @@ import { Args } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { EXIT } from '../../cli/errors/exit-codes.js';
 import { knownRepair } from '../../cli/repair/known-repairs.js';
-import { followRepair, printRepair } from '../../cli/repair/follow-repair.js';
+import { followRepair, repairResult } from '../../cli/repair/follow-repair.js';
 import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
 
 /** Watches a repair until it finishes. */
@@ -28,6 +28,6 @@ export default class RepairWatch extends ClientCommand {
       const one = knownRepair(all, args.repair);
       return { status: all.status, job: await followRepair(this, one, { client, signal }) };
     });
-    await printRepair(this, job, status);
+    await this.print(repairResult(job, status));
   }
 }

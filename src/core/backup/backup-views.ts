@@ -80,3 +80,9 @@ export function furtherPart<P extends PartProgress>(before: P | undefined, now: 
   const doneOf = (part: P): number => part.linkedBytes + part.copiedBytes + part.reusedBytes;
   return before !== undefined && doneOf(before) > doneOf(now) ? before : now;
 }
+
+/** Returns the bytes that a node has still to link or copy. */
+export function bytesLeft(part: BackupPartView, { to }: BackupSpec): number {
+  const { bytes, linkedBytes, copiedBytes, reusedBytes } = part;
+  return Math.max(0, bytes * (to === undefined ? 1 : 2) - linkedBytes - copiedBytes - reusedBytes);
+}

@@ -14,6 +14,7 @@ import type {
 } from './cluster-metadata.js';
 import { isName, NAME_RULE } from './names.js';
 import { effectiveReplication, ringMembers } from './replication.js';
+import { isLockName } from './restart-lease.js';
 
 /** The namespace for requests that specify none. It always exists. */
 export const DEFAULT_NAMESPACE: Namespace = {
@@ -39,7 +40,8 @@ export function namespaceNamed<N extends Pick<Namespace, 'name'>>(
 }
 
 /** Builds the error for a namespace that does not exist. */
-export function unknownNamespace(names: readonly string[], name: string): KvError {
+export function unknownNamespace(all: readonly string[], name: string): KvError {
+  const names = all.filter((one) => !isLockName(one));
   const near = nearest(name, names);
   const advice =
     near === undefined

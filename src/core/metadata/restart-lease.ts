@@ -34,6 +34,16 @@ export function isLockName(name: string): boolean {
   return NAME.test(name);
 }
 
+/** Leaves out kv's own bookkeeping. Whatever shows namespaces to a user lists only these. */
+export function userNamespaces<N extends Pick<Namespace, 'name'>>(all: readonly N[]): readonly N[] {
+  return all.filter(({ name }) => !isLockName(name));
+}
+
+/** Returns the id of a run's job. A run that continues another keeps its start time, and so its id. */
+export function restartId({ sinceMs }: Pick<RestartRecord, 'sinceMs'>): string {
+  return `restart-${(sinceMs % 0x10000).toString(16).padStart(4, '0')}`;
+}
+
 /**
  * Packs a lease into one number, which the lock stores as its default TTL. The lease's end is
  * rounded down to a second.

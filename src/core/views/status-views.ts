@@ -1,6 +1,7 @@
 import type { ScheduleView } from '../backup/backup-views.js';
 import type { HealingView } from '../rebalance/healing-view.js';
 import type { PlannedChangeView, PlanView } from '../rebalance/topology-views.js';
+import type { RecordedJobs } from './job-views.js';
 import type { LevelsView } from './level-views.js';
 import type { BrokenLinks } from './link-failures.js';
 import type { NodeView, OperationView } from './node-views.js';
@@ -105,4 +106,6 @@ export interface StatusView {
   readonly healing?: HealingView | undefined;
   /** Absent unless a router has reported within the last minute. */
   readonly routers?: RoutersView | undefined;
+  /** Absent unless a rolling restart or a restore is unfinished. */
+  readonly jobs?: RecordedJobs | undefined;
 }

@@ -10,6 +10,7 @@ import { mapped } from '../../env/incremental.js';
 import { formatAddress } from '../../stdx/address.js';
 import { safeSum } from '../../stdx/size.js';
 import type { Steps } from '../../stdx/steps.js';
+import { recordedJobs } from '../../wording/job-progress.js';
 import { scheduleView } from '../backup/schedule-status.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { clusterUsage } from '../reports/usage-view.js';
@@ -39,6 +40,9 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
   const reports = nodes.flatMap(({ nodeId }) => context.results.get(nodeId)?.report ?? []);
   const copies = fewestCopies(metadata);
   const isWaiting = missingNodes(metadata) > 0;
+  const { namespaces, members } = metadata;
+  const recorded = recordedJobs({ namespaces, members, nodes, atMs: context.atMs });
+  const rows = recorded.filter(({ state }) => state !== 'done');
   return {
     clusterId: metadata.clusterId,
     cluster: metadata.clusterName,
@@ -62,6 +66,7 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
     backup: scheduleView(metadata, context.atMs),
     healing: healingView(context),
     routers: routersView(context.results),
+    jobs: rows.length === 0 ? undefined : { rows },
     ...plannedViews(metadata, {
       stateOf: context.stateOf,
       reportOf: (nodeId) => context.results.get(nodeId)?.report,

@@ -8,6 +8,7 @@ import {
 } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { PACE } from '../../core/pace-limits.js';
 import type { BackupFiles, Retention, Transfer } from '../../env/backup-files.js';
 import type { NodeEnv } from '../../env/env.js';
@@ -371,14 +372,14 @@ export class BackupPart {
   #checkNamespaces({ metadata, namespaces }: BackupSummary): void {
     const now = this.#env.metadata.current()?.metadata;
     if (now === undefined || now.epoch <= metadata.epoch) return;
-    const added = now.namespaces.find(({ id }) => id > metadata.epoch);
+    const added = userNamespaces(now.namespaces).find(({ id }) => id > metadata.epoch);
     if (this.spec.namespaces.length === 0 && added !== undefined)
       throw new KvError(
         'KV_EPOCH_CHANGED',
         `namespace ${added.name} was created as the backup began; try again`,
       );
     const kept = new Set(now.namespaces.map(({ id }) => id));
-    for (const { id, name } of metadata.namespaces)
+    for (const { id, name } of userNamespaces(metadata.namespaces))
       if (!kept.has(id) && namespaces.includes(name))
         throw new KvError(
           'KV_EPOCH_CHANGED',

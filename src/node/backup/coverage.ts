@@ -2,6 +2,7 @@ import type { AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { ownerQuorums } from '../../core/rebalance/owner-quorums.js';
 import { rangesOfOwner } from '../../core/rebalance/owner-ranges.js';
 import { namesText } from '../../stdx/wording.js';
@@ -17,7 +18,7 @@ export function coverageProblem(
 ): KvError | undefined {
   const ids = new Set(absent.map(({ nodeId }) => nodeId));
   const quorumsOf = ownerQuorums(view.metadata);
-  const uncovered = namespaces.filter((namespace) =>
+  const uncovered = userNamespaces(namespaces).filter((namespace) =>
     [...ids].some((absentId) =>
       rangesOfOwner(view, namespace, absentId).some(({ owners }) =>
         quorumsOf(namespace, owners).some(
@@ -37,7 +38,10 @@ export function coverageProblem(
     uncovered.map(({ name }) => name),
     { separator: ', ' },
   );
-  const others = uncovered.length < namespaces.length ? '; --namespace can back up the others' : '';
+  const others =
+    uncovered.length < userNamespaces(namespaces).length
+      ? '; --namespace can back up the others'
+      : '';
   return new KvError(
     'KV_UNAVAILABLE',
     `${reasons}, so quorum writes to ${names} could be missing${others}`,

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { linkWarning } from '../../core/rebalance/link-need.js';
 import { undecidedAsWarnings } from '../../core/rebalance/plan-blockers.js';
 import { joinCommand } from '../../wording/plan-text.js';
@@ -39,9 +40,9 @@ export async function reportWaiting(
   const { opened, nodes } = node.admin.describe();
   const dc = nodes.findLast(({ name }) => name === node.name)?.dc ?? '';
   if (!view.staged.some((change) => isJoinOf(change, node.name))) {
-    const [warning] = node.admin.namespaces
-      .view()
-      .namespaces.flatMap((one) => linkWarning(one) ?? []);
+    const [warning] = userNamespaces(node.admin.namespaces.view().namespaces).flatMap(
+      (one) => linkWarning(one) ?? [],
+    );
     if (!opened && warning !== undefined)
       print(
         `${warning}\ntry: kv dc list ${at}\n     kv dc add ${dc} --decide copy-local --dry-run ${at}`,

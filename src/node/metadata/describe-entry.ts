@@ -1,3 +1,4 @@
+import { restartId, restartRecordOf } from '../../core/metadata/restart-lease.js';
 import { hasLimits, limitsText } from '../../core/rate-limit.js';
 import { restoreText } from '../../core/backup/restore-state.js';
 import { describeBackupChange } from '../../core/backup/schedule.js';
@@ -35,6 +36,32 @@ export function entryEvent(entry: MetadataEntry, text: string): NewEvent {
   const message = `epoch ${epoch}: ${text}${author ?? ''}`;
   const reason = PLAN_CHANGES.includes(entry.change.kind) ? 'plan' : 'entry';
   return { kind: 'metadata', severity: 'info', reason, message };
+}
+
+/**
+ * Returns the events for an entry that changes the lock of a rolling restart, or undefined for any
+ * other entry. They speak of the restart, and the renewals of its lease have none.
+ */
+export function restartEvents(
+  entry: MetadataEntry,
+  before: ClusterMetadata | undefined,
+): readonly NewEvent[] | undefined {
+  const { change } = entry;
+  const known = before?.namespaces ?? [];
+  const isOld = change.kind === 'alter-namespace' || change.kind === 'drop-namespace';
+  const old = isOld ? known.find(({ id }) => id === change.id) : undefined;
+  const lock = change.kind === 'create-namespace' ? change.namespace : old;
+  const run = lock && restartRecordOf(lock);
+  if (lock === undefined || run === undefined) return undefined;
+  // A run that continues another creates its lock, and then drops the old one.
+  const isShared = known.some(
+    (one) => one !== old && restartRecordOf(one)?.sinceMs === run.sinceMs,
+  );
+  const event = (verb: string) => [entryEvent(entry, `rolling restart ${restartId(run)} ${verb}`)];
+  if (change.kind === 'create-namespace') return event(isShared ? 'continues' : 'begins');
+  if (change.kind !== 'alter-namespace') return isShared ? [] : event('ends');
+  const { phase } = restartRecordOf({ name: lock.name, defaultTtlMs: change.defaultTtlMs }) ?? run;
+  return phase === 'running' ? [] : event('is interrupted');
 }
 
 /**

@@ -35,7 +35,7 @@ import { assert } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import type { ContextParts } from '../services.js';
-import { entryEvent, describeChange } from './describe-entry.js';
+import { entryEvent, describeChange, restartEvents } from './describe-entry.js';
 import { MetadataJournal, type JournalStep } from './metadata-journal.js';
 
 export interface LogReplicaOptions extends ContextParts<
@@ -188,14 +188,14 @@ export class LogReplica {
       for (const entry of entries) {
         checkSame(entry, state);
         if (entry.epoch !== epochOf(state.log) + 1) continue;
-        if (applied.length > 0) yield;
+        if (audited.length > 0) yield;
         if (entry.change.kind === 'stage-rebalance')
           yield* each(state.log.state?.members ?? [], tokensAfter(entry.change.moves));
         const previous = state.log.state;
         state = learn(state, entry);
         assert(state.log.state !== undefined, 'a log with an entry has a state');
         const text = describeChange(entry, state.log.state, previous);
-        applied.push(entryEvent(entry, text));
+        applied.push(...(restartEvents(entry, previous) ?? [entryEvent(entry, text)]));
         audited.push([entry, text]);
       }
       const log = yield* trimLog(state.log, LIMITS.metadataEntriesKept);

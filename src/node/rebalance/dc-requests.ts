@@ -13,6 +13,7 @@ import {
   wantedReplication,
   followsCluster,
 } from '../../core/metadata/replication.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { majority } from '../../core/metadata/voters.js';
 import { afterCancellingAdd, isCancellable } from '../../core/rebalance/dc-entries.js';
 import { forgottenIn } from '../../core/rebalance/forgotten.js';
@@ -166,7 +167,7 @@ function refuseUndecided(
   const spared = lose.find((name) => !only.includes(namespaceNamed(state.namespaces, name)));
   if (spared !== undefined)
     throw new KvError('KV_USAGE', `${spared} has replicas outside ${dc}: leave it out of --lose`);
-  const names = only.map(({ name }) => name);
+  const names = userNamespaces(only).map(({ name }) => name);
   const isRetired = action === 'retire-dc';
   const open = isRetired ? (to === undefined ? names : []) : names.filter((n) => !lose.includes(n));
   const there = `${namesText(open, { separator: ', ' })} ${open.length === 1 ? 'is' : 'are'} stored only in ${dc}`;

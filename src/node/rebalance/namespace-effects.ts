@@ -1,5 +1,6 @@
 import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
 import { effectiveReplication, ringMembers } from '../../core/metadata/replication.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { forgottenBy } from '../../core/rebalance/forgotten.js';
 import {
   countIn,
@@ -58,7 +59,7 @@ export function effectsOf({ before, begun, changes }: StartedPlan): readonly Nam
   const livingDcs = new Set(living.map(({ dc }) => dc));
   const dcs = dcsOf(before);
   const added = dcsOf(end).filter((dc) => !dcs.includes(dc));
-  return end.namespaces.map((namespace) => {
+  return userNamespaces(end.namespaces).map((namespace) => {
     const { id } = namespace;
     const was = before.namespaces.find((one) => one.id === id) ?? namespace;
     const [now, after] = [placedOf(before, was), placedOf(end, namespace)];

@@ -6,6 +6,7 @@ import {
   effectiveReplication,
   ringMembers,
 } from '../../core/metadata/replication.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { forgottenBy } from '../../core/rebalance/forgotten.js';
 import { adaptChanges } from '../../core/rebalance/later-changes.js';
 import { departingIn } from '../../core/rebalance/plan-entries.js';
@@ -195,7 +196,7 @@ function copiesAfter(state: ClusterMetadata, changes: readonly PlannedChange[]):
   const changed = new Set(
     changes.flatMap((change) => (change.kind === 'replication' ? [change.namespace] : [])),
   );
-  const fewer = state.namespaces.flatMap((namespace) => {
+  const fewer = userNamespaces(state.namespaces).flatMap((namespace) => {
     const planned = after.namespaces.find(({ id }) => id === namespace.id) ?? namespace;
     const left = effectiveReplication(after, planned);
     const centres = Object.entries(effectiveReplication(state, namespace));
@@ -298,7 +299,9 @@ function* hostChecks(
   const crowded: Move[] = [];
   for (const move of moves) if ((yield* countRanges([move], isCrowded)) > 0) crowded.push(move);
   if (crowded.length === 0) return [];
-  const names = crowded.flatMap(({ namespaces }) => namespaces.map(({ name }) => name)).join(' ');
+  const names = crowded
+    .flatMap(({ namespaces }) => userNamespaces(namespaces).map(({ name }) => name))
+    .join(' ');
   const message = `${yield* countRanges(crowded, isCrowded)} ranges of ${names} will have several replicas on one host, which then fail together: add a host`;
   return [{ name: 'nodes', passed: false, message }];
 }

@@ -1,3 +1,4 @@
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { lostForGoodText } from '../../wording/recovery-text.js';
 import type { RecoveryReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
@@ -136,7 +137,9 @@ export class Recovery {
     const alone = groups.filter((group) => !isShared(group));
     const ids = new Set(alone.map(({ namespace }) => namespace));
     const namespaces = this.#parts.metadata.current()?.metadata.namespaces ?? [];
-    const aloneIn = namespaces.filter(({ id }) => ids.has(id)).map(({ name }) => name);
+    const aloneIn = userNamespaces(namespaces)
+      .filter(({ id }) => ids.has(id))
+      .map(({ name }) => name);
     return { alone: rangesOf(alone), aloneIn };
   }
 

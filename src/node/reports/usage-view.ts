@@ -1,5 +1,6 @@
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { UsageView } from '../../core/views/usage-views.js';
 import type { Metrics } from '../../env/metrics.js';
@@ -11,7 +12,7 @@ export function localUsage(
   view: ClusterView | undefined,
   counts: Pick<KeyCounts, 'of'>,
 ): UsageView | undefined {
-  const namespaces = (view?.metadata.namespaces ?? []).flatMap(({ id, name }) => {
+  const namespaces = userNamespaces(view?.metadata.namespaces ?? []).flatMap(({ id, name }) => {
     const tally = counts.of(id);
     return tally === undefined ? [] : [{ name, ...tally }];
   });
@@ -45,7 +46,7 @@ export function clusterUsage(
   reports: readonly NodeReport[],
 ): UsageView | undefined {
   const sums = new Map(
-    view.metadata.namespaces.map((namespace) => [
+    userNamespaces(view.metadata.namespaces).map((namespace) => [
       namespace.name,
       { shares: readShares(view, namespace), keys: 0, bytes: 0, rings: 0 },
     ]),

@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { forgottenMembers } from '../../core/rebalance/forgotten.js';
 import type { Token } from '../../core/ring/token.js';
 import type { LevelsView } from '../../core/views/level-views.js';
@@ -50,7 +51,7 @@ function* countLevels(view: ClusterView, vantage: Vantage): Steps<readonly Level
   const plans = new ReplicaPlanCache(view, vantage.coordinator);
   const samples = new Map<object, readonly Token[]>();
   const groups = new Map<string, LevelsView & { namespaces: string[] }>();
-  for (const namespace of view.metadata.namespaces) {
+  for (const namespace of userNamespaces(view.metadata.namespaces)) {
     const owners = view.ownerMapOf(namespace);
     const tokens = samples.get(owners) ?? (yield* sampleTokens(view, namespace, unavailable));
     samples.set(owners, tokens);

@@ -1,5 +1,6 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import {
   isCountedByCentre,
   ownerQuorums,
@@ -83,8 +84,9 @@ function* countRanges(view: ClusterView, lacking: UnservedBy): Steps<RangesView>
     if (worst !== 'noQuorum' && states.some(({ isReadOnly }) => isReadOnly)) readOnly += 1;
   }
   const affected = new Set([...without].flat());
-  const names = view.metadata.namespaces.filter((one) => affected.has(one)).map(({ name }) => name);
-  const isAll = names.length === view.metadata.namespaces.length;
+  const all = userNamespaces(view.metadata.namespaces);
+  const names = all.filter((one) => affected.has(one)).map(({ name }) => name);
+  const isAll = names.length === all.length;
   return { total, ...counts, readOnly, noQuorumIn: isAll ? [] : names };
 }
 

@@ -1,6 +1,7 @@
 import { leavesIn } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { PACE } from '../../core/pace-limits.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
@@ -46,7 +47,9 @@ export async function tombstonesView(
     node,
     atMs: clock.wallMs(),
     graceMs: settings.graceMs,
-    namespaces: await Promise.all(namespaces.map((one) => ofNamespace(parts, view, one))),
+    namespaces: await Promise.all(
+      userNamespaces(namespaces).map((one) => ofNamespace(parts, view, one)),
+    ),
   };
 }
 

@@ -444,3 +444,31 @@ describe('a rolling restart', () => {
     },
   );
 });
+
+describe('a rolling restart as a job', () => {
+  it('shows in the status and the events, and its lock does not', async () => {
+    const operator = await Operator.of(3);
+    const look = async () => {
+      const client = operator.connect('n3');
+      const { status } = await operator.cluster.run(takeSurvey(client));
+      const events = await operator.cluster.run(
+        client.use((one) => one.askAny((node, ms) => node.events({ limit: 200 }, ms))),
+      );
+      expect(JSON.stringify([status, events])).not.toContain('kv-restart');
+      const told = events.flatMap(
+        ({ message }) => /restart-\w{4} ([a-z ]*[a-z])/.exec(message)?.[1] ?? [],
+      );
+      return { rows: status.jobs?.rows, told };
+    };
+    await operator.failAtSecond();
+    const stopped = await look();
+    expect(stopped.rows).toMatchObject([
+      { state: 'interrupted', step: 'at n2', done: 1, total: 3 },
+    ]);
+    expect(stopped.told).toEqual(['begins', 'is interrupted']);
+    await operator.freeze();
+    const again = await look();
+    expect(again.rows).toMatchObject([{ job: stopped.rows?.[0]?.job, state: 'running' }]);
+    expect(again.told).toEqual([...stopped.told, 'continues']);
+  });
+});

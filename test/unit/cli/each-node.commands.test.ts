@@ -62,7 +62,7 @@ describe('a storage command', () => {
   });
 
   it.each([
-    [[], 'n1 compact starting'],
+    [[], 'compact-n1 starting'],
     [['-q'], ''],
   ])('shows progress unless it is quiet: %j', async (flags, message) => {
     let nowMs = 0;

@@ -239,7 +239,36 @@ export interface StatusResponse {
   /** The levels that the responding node can meet. Empty while it can use every replica. */
   readonly levels: readonly Levels[];
   /** Absent unless a router has reported within the last minute. */
-  readonly routers?: Routers | undefined;
+  readonly routers?:
+    | Routers
+    | undefined;
+  /** Absent unless a rolling restart or a restore is unfinished. */
+  readonly jobs?: RecordedJobs | undefined;
+}
+
+/** The unfinished jobs that a command drives and the metadata records. */
+export interface RecordedJobs {
+  readonly rows: readonly JobProgress[];
+}
+
+/** The progress of long work. */
+export interface JobProgress {
+  readonly job: string;
+  /** One of: restart, restore. A client skips a row that has a word which it does not know. */
+  readonly kind: string;
+  /** One of: running, interrupted, unfinished. */
+  readonly state: string;
+  readonly step: string;
+  /** From 0 to 1; absent if unknown. */
+  readonly share?: number | undefined;
+  readonly done: number;
+  readonly total: number;
+  /** What `done` and `total` count. One of: node, share. */
+  readonly unit: string;
+  readonly about: string;
+  readonly node: string;
+  /** What blocks the job, or empty. */
+  readonly problem: string;
 }
 
 /** The automatic removal of a dead machine. */
@@ -3065,6 +3094,7 @@ function createBaseStatusResponse(): StatusResponse {
     initialNodes: undefined,
     levels: [],
     routers: undefined,
+    jobs: undefined,
   };
 }
 
@@ -3144,6 +3174,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.routers !== undefined) {
       Routers.encode(message.routers, writer.uint32(250).fork()).join();
+    }
+    if (message.jobs !== undefined) {
+      RecordedJobs.encode(message.jobs, writer.uint32(330).fork()).join();
     }
     return writer;
   },
@@ -3359,6 +3392,228 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.routers = Routers.decode(reader, reader.uint32());
+            continue;
+          }
+          case 41: {
+            if (tag !== 330) {
+              break;
+            }
+
+            message.jobs = RecordedJobs.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRecordedJobs(): RecordedJobs {
+  return { rows: [] };
+}
+
+export const RecordedJobs: MessageFns<RecordedJobs> = {
+  encode(message: RecordedJobs, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.rows) {
+      JobProgress.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecordedJobs {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecordedJobs() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.rows.push(JobProgress.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseJobProgress(): JobProgress {
+  return {
+    job: "",
+    kind: "",
+    state: "",
+    step: "",
+    share: undefined,
+    done: 0,
+    total: 0,
+    unit: "",
+    about: "",
+    node: "",
+    problem: "",
+  };
+}
+
+export const JobProgress: MessageFns<JobProgress> = {
+  encode(message: JobProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.job !== "") {
+      writer.uint32(10).string(message.job);
+    }
+    if (message.kind !== "") {
+      writer.uint32(18).string(message.kind);
+    }
+    if (message.state !== "") {
+      writer.uint32(26).string(message.state);
+    }
+    if (message.step !== "") {
+      writer.uint32(34).string(message.step);
+    }
+    if (message.share !== undefined) {
+      writer.uint32(41).double(message.share);
+    }
+    if (message.done !== 0) {
+      writer.uint32(49).double(message.done);
+    }
+    if (message.total !== 0) {
+      writer.uint32(57).double(message.total);
+    }
+    if (message.unit !== "") {
+      writer.uint32(66).string(message.unit);
+    }
+    if (message.about !== "") {
+      writer.uint32(74).string(message.about);
+    }
+    if (message.node !== "") {
+      writer.uint32(82).string(message.node);
+    }
+    if (message.problem !== "") {
+      writer.uint32(90).string(message.problem);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): JobProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseJobProgress() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.job = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.state = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.step = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.share = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.done = reader.double();
+            continue;
+          }
+          case 7: {
+            if (tag !== 57) {
+              break;
+            }
+
+            message.total = reader.double();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.unit = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.about = reader.string();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.node = reader.string();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.problem = reader.string();
             continue;
           }
         }

@@ -41,12 +41,10 @@ describe('a plan that has ended', () => {
     expect(planEnd([{ ...join, node: 'n5' }], { nodes, namespaces: [] })).toBe('cancelled');
   });
 
-  it('cannot be looked up as a running job, and neither can a repair', () => {
+  it('cannot be looked up as a running job', () => {
     const running = runningPlan();
     expect(planOfJob(running, 'p-43')).toBe(running.plan);
     const find = (job: string) => () => planOfJob(noPlan, job);
     expect(find('p-43')).toThrow('plan p-43 is not running');
-    expect(find('r-7c1e')).toThrow('r-7c1e is a repair');
-    expect(find('x')).toThrow('job x not found');
   });
 });

@@ -7,8 +7,9 @@ import {
   planChangeCommands,
   planChangeLines,
 } from '../../../../src/cli/rebalance/render-plan-change.js';
-import { jobRows, renderJobRows } from '../../../../src/cli/rebalance/render-plan-jobs.js';
-import { planFrame, planLine } from '../../../../src/cli/rebalance/render-plan-progress.js';
+import { planJobs, renderJobRows } from '../../../../src/cli/job/job-list.js';
+import { planFrame } from '../../../../src/cli/rebalance/render-plan-progress.js';
+import { jobLine } from '../../../../src/wording/job-progress.js';
 import { stagedCommands } from '../../../../src/wording/plan-text.js';
 import type { PlanCheck } from '../../../../src/core/rebalance/topology-views.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
@@ -36,7 +37,8 @@ const status: StatusView = {
       : node,
   ),
 };
-const jobs = jobRows(running, []);
+const jobs = planJobs(running);
+const planLine = (view: Parameters<typeof planJobs>[0]): string => jobLine(planJobs(view)[0]!);
 
 const views: Readonly<Record<string, (options: RenderOptions) => string>> = {
   'plan-none': (options) => renderPlan(noPlan, { checks: 'strict', next: NEXT }, options),
@@ -104,9 +106,13 @@ describe('plan output', () => {
   });
 
   it('is one line without a terminal', () => {
-    expect(planLine(running)).toBe('p-43  write-both  62%  161 GiB  n6 joins, n5 leaves');
+    expect(planLine(running)).toEqual(
+      expect.stringMatching(
+        /^p-43 write-both \[#{6}\.{4}\] 62% {2}\d+ of \d+ ranges {2}161 GiB {2}n6 joins/,
+      ),
+    );
     expect(planLine(runningPlan({ step: 'prepare' }, { ranges: 0, movedBytes: 0 }))).toBe(
-      'p-43  prepare  n6 joins, n5 leaves',
+      'p-43 prepare  n6 joins, n5 leaves',
     );
   });
 
@@ -117,7 +123,7 @@ describe('plan output', () => {
       node.node === 'n1' ? { ...node, report: lagging } : node,
     );
     const line = planLine({ plan, preview: { ...preview, nodes } });
-    expect(line).toContain('62%  161 GiB');
+    expect(line).toMatch(/ 62% .* 161 GiB/);
   });
 
   it('describes each kind of staged change', () => {

@@ -4,9 +4,9 @@ import {
   renderRepairJob,
   renderRepairJobs,
   renderRepairPlan,
-  repairProgress,
 } from '../../../../src/cli/repair/render-repair.js';
 import type { RepairJobView, RepairPlanView } from '../../../../src/core/repair/repair-views.js';
+import { jobLine, repairJob } from '../../../../src/wording/job-progress.js';
 import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 
 const PLAN: RepairPlanView = {
@@ -139,27 +139,12 @@ describe('repair output', () => {
     const stuck = { ...JOB, idleMs: 61_000 };
     const why = 'no progress for 1m1s: stuck syncing records (0x6b210000 n1 n2 n4)';
     expect(renderRepairJob(stuck, PLAIN_OPTIONS)).toContain(`  ! ${why}\n`);
-    expect(repairProgress(stuck)).toContain(`! ${why}`);
+    expect(jobLine(repairJob(stuck))).toContain(`! ${why}`);
     expect(renderRepairJob({ ...stuck, step: 'members', at: '' }, PLAIN_OPTIONS)).toContain(
       '  ! no progress for 1m1s: stuck at members\n',
     );
     const failing = { ...JOB, problem: 'n2 is unreachable' };
     expect(renderRepairJob(failing, PLAIN_OPTIONS)).toContain('  ! n2 is unreachable\n');
-  });
-
-  it('fits progress on one line', () => {
-    expect(repairProgress(JOB)).toBe(
-      'r-7c1e sync     [######....] 402/640 62%  40 slots differed  2114 keys 38 MiB',
-    );
-    const max = {
-      ...JOB,
-      step: 'complete',
-      ranges: 1920,
-      done: 1920,
-      sentBytes: 1023 * 1024 ** 2,
-    };
-    for (const count of [1, 1000, 104_857, 1_048_576])
-      expect(repairProgress({ ...max, differing: count, sent: 9 * count }).length).toBeLessThan(80);
   });
 
   it('contains no escape sequences from untrusted text', () => {
@@ -172,7 +157,7 @@ describe('repair output', () => {
     };
     const shown =
       renderRepairJob(evil, PLAIN_OPTIONS) + renderRepairJobs(known(evil), PLAIN_OPTIONS);
-    expect(shown + repairProgress(evil)).not.toContain('\u001B');
+    expect(shown).not.toContain('\u001B');
   });
 });
 

@@ -63,9 +63,11 @@ describe('a watched storage job', () => {
   });
 
   it('shows its progress on one line', () => {
-    expect(progressOf({ ...running, parts: 0, doneParts: 0 })).toBe('n1 verify starting');
+    expect(progressOf({ ...running, parts: 0, doneParts: 0 })).toBe(
+      'verify-n1 starting  all records',
+    );
     expect(progressOf(running)).toBe(
-      'n1 verify [######..................]  1 of 4 parts  25%  eta 12s',
+      'verify-n1 running [##........] 25%  1 of 4 parts  eta 12s  all records',
     );
   });
 });

@@ -3,6 +3,7 @@ import JobCancel from '../../../../src/commands/job/cancel.js';
 import { KvError } from '../../../../src/core/errors.js';
 import type { EndedPlan } from '../../../../src/core/metadata/cluster-metadata.js';
 import { noPlan, runningPlan } from '../../../support/views/example-plans.js';
+import { DESCRIBE } from '../../../support/views/every-field.js';
 import { runCommand } from '../../cli/run-command.js';
 
 it.each([
@@ -14,6 +15,7 @@ it.each([
     const ended: EndedPlan = { id: 43, end, epoch: 50, changes: ['n6 joins'] };
     const views = [runningPlan(), { ...noPlan, ended: [ended] }];
     const nodes = {
+      describe: async () => DESCRIBE,
       topology: async () => views.shift() ?? noPlan,
       changeTopology: async () => {
         throw new KvError('KV_EPOCH_CHANGED', 'plan 43 is not running');

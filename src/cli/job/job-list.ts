@@ -1,0 +1,129 @@
+import type { KvClient } from '../../client/client.js';
+import type { AdminCalls } from '../../core/admin-calls.js';
+import { expected, KvError } from '../../core/errors.js';
+import { jobOf } from '../../core/rebalance/topology-plan.js';
+import type { TopologyView } from '../../core/rebalance/topology-views.js';
+import { isActive, type JobView } from '../../core/views/job-views.js';
+import { UNKNOWN, formatKnownSize } from '../../stdx/figures.js';
+import {
+  backupJob,
+  idlePlanJob,
+  planJob,
+  recordedJobs,
+  repairJob,
+  storageJob,
+} from '../../wording/job-progress.js';
+import { changesText, percent } from '../../wording/plan-text.js';
+import { queryEach, type QueriedNode } from '../each-node.js';
+import { missingWarnings, type MissingPart, type Warning } from '../output/envelope.js';
+import { document } from '../output/lines.js';
+import { fewOf, renderLongTable } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
+import { cleanText } from '../output/show-key.js';
+import type { Column } from '../output/table.js';
+import { silentText } from '../repair/known-repairs.js';
+import { responsesOf } from '../ring/fetch-ring.js';
+import { recordsOf } from './job-records.js';
+
+/** The unfinished jobs of a cluster, and what could not be asked. */
+export interface JobListing {
+  readonly topology: TopologyView;
+  readonly jobs: readonly JobView[];
+  readonly missing: readonly MissingPart[];
+  readonly warnings: readonly Warning[];
+}
+
+/** Lists the cluster's own jobs first, then those that single nodes drive. @throws KvError */
+export async function listJobs(client: KvClient): Promise<JobListing> {
+  const [topology, ring] = await client.askAny((node, ms) =>
+    Promise.all([node.topology(ms), responsesOf(node, ms)]),
+  );
+  const refused: MissingPart[] = [];
+  const selection = { among: ring.status.nodes, name: undefined };
+  const { responses, missing } = await queryEach(selection, (node) =>
+    jobsOfNode(client, node, refused),
+  );
+  const recorded = recordedJobs(recordsOf(ring)).filter(({ state }) => state !== 'done');
+  const jobs = [...planJobs(topology), ...recorded, ...responses.flat().filter(isActive)];
+  return { topology, jobs, missing, warnings: missingWarnings([...missing, ...refused]) };
+}
+
+/** Returns the running plan, and the one that it has interrupted. */
+export function planJobs({ plan, preview }: Pick<TopologyView, 'plan' | 'preview'>): JobView[] {
+  if (plan === undefined) return [];
+  const { interrupted: other } = plan;
+  const waiting = other && idlePlanJob(jobOf(other), 'interrupted', changesText(other.changes));
+  return [planJob(plan, preview), ...(waiting === undefined ? [] : [waiting])];
+}
+
+/** A damaged store or an older release may refuse one kind, which must not hide the others. */
+async function jobsOfNode(
+  client: KvClient,
+  { name, endpoint }: QueriedNode,
+  refused: MissingPart[],
+): Promise<readonly JobView[]> {
+  const ask = async (call: (node: AdminCalls, ms: number) => Promise<readonly JobView[]>) => {
+    const result = await client.askNode(endpoint, call).catch(expected);
+    if (!(result instanceof KvError)) return result;
+    refused.push({ node: name, error: { code: result.code, message: result.message } });
+    return [];
+  };
+  const { jobs: repairs } = await client.repair(endpoint, { action: 'jobs', job: undefined });
+  const others = await Promise.all([
+    // Polling the job itself would renew the lease of an abandoned verification.
+    ask(async (node, ms) => (await node.storage(ms)).jobs.map(storageJob)),
+    ask(async (node, ms) => {
+      const job = (await node.backup?.({ action: 'status' }, ms))?.job;
+      return job === undefined ? [] : [backupJob(job)];
+    }),
+  ]);
+  return [...repairs.map(repairJob), ...others.flat()];
+}
+
+/** Adds the fields that `kv job list --json` had before jobs counted other units. */
+export function withRanges(view: JobView): object {
+  const [rangesDone, ranges] = view.unit === 'range' ? [view.done, view.total] : [0, 0];
+  return { ...view, ranges, rangesDone };
+}
+
+/** Renders one row per job. If there are none, also names the nodes that did not respond. */
+export function renderJobRows(
+  rows: readonly JobView[],
+  missing: readonly MissingPart[],
+  options: RenderOptions,
+): string {
+  if (rows.length === 0) {
+    const unknown = missing.length === 0 ? '' : `; ${cleanText(silentText(missing))}`;
+    return document([`no running jobs${unknown}`]);
+  }
+  // Every node may be compacting at once, and must not push out the cluster's own jobs.
+  const rank = ({ job, node }: JobView): number => Number(node === '' || !job.endsWith(`-${node}`));
+  const problems = rows.filter(({ problem }) => problem !== '');
+  return document([
+    ...renderLongTable({ columns: COLUMNS, rank, first: "the cluster's own" }, rows, options),
+    ...fewOf(
+      problems.map(({ job, problem }) => [cleanText(`! ${job}: ${problem}`)]),
+      options,
+    ),
+  ]);
+}
+
+const COLUMNS: readonly Column<JobView>[] = [
+  { title: 'JOB', cell: ({ job }) => job },
+  { title: 'KIND', cell: ({ kind }) => kind, drop: 2 },
+  { title: 'STATE', cell: ({ state }) => state, role: (job) => (isActive(job) ? 'dim' : 'warn') },
+  { title: 'STEP', cell: ({ step }) => step || UNKNOWN },
+  {
+    title: 'DONE',
+    align: 'right',
+    cell: ({ share }) => (share === undefined ? UNKNOWN : percent(share)),
+  },
+  {
+    title: 'MOVED',
+    align: 'right',
+    cell: ({ movedBytes }) => formatKnownSize(movedBytes),
+    drop: 1,
+  },
+  { title: 'ON', cell: ({ node }) => node || UNKNOWN },
+  { title: 'WHAT', cell: ({ about }) => about },
+];

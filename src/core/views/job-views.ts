@@ -1,0 +1,52 @@
+export const JOB_KINDS = [
+  ...['plan', 'repair', 'flush', 'compact', 'verify'],
+  ...['backup', 'restart', 'restore'],
+] as const;
+
+export type JobKind = (typeof JOB_KINDS)[number];
+
+/**
+ * `resumed`: running again after its driver restarted. `interrupted`: stopped before its end.
+ * `unfinished`: running or stopped, which the cluster cannot tell apart for a restore.
+ */
+export const JOB_STATES = [
+  ...['running', 'resumed', 'paused', 'interrupted', 'unfinished'],
+  ...['done', 'failed', 'cancelled'],
+] as const;
+
+export const JOB_UNITS = ['range', 'byte', 'part', 'node', 'share'] as const;
+
+/** The progress of any kind of long work. */
+export interface JobView {
+  /** The id that `kv job` takes. */
+  readonly job: string;
+  readonly kind: JobKind;
+  readonly state: (typeof JOB_STATES)[number];
+  /** What the job is doing now, or empty. */
+  readonly step: string;
+  /** 0..1; undefined if unknown. */
+  readonly share?: number | undefined;
+  /** Counted in `unit`. The total is 0 while it is unknown. */
+  readonly done: number;
+  readonly total: number;
+  readonly unit: (typeof JOB_UNITS)[number];
+  readonly movedBytes?: number | undefined;
+  /** The estimated time until the job ends. */
+  readonly leftMs?: number | undefined;
+  /** A short description, such as `n4 joins` or `every range`. */
+  readonly about: string;
+  /** The node that drives the job; empty if none does. */
+  readonly node: string;
+  /** What blocks the job, or why it failed; otherwise empty. */
+  readonly problem: string;
+}
+
+/** The unfinished jobs that a command drives and the metadata records: restarts and restores. */
+export interface RecordedJobs {
+  readonly rows: readonly JobView[];
+}
+
+/** Whether a job makes progress, or may, without an operator's action. */
+export function isActive({ state }: Pick<JobView, 'state'>): boolean {
+  return state === 'running' || state === 'resumed' || state === 'unfinished';
+}
