@@ -1,4 +1,5 @@
-import { countIn, dcsNeedingLink } from '../../core/rebalance/link-need.js';
+import { countIn } from '../../core/metadata/replication.js';
+import { dcsNeedingLink } from '../../core/rebalance/link-need.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { compareNames } from '../../stdx/compare-names.js';

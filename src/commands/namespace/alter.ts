@@ -17,8 +17,8 @@ import { carryOut, withPlan, type PlanSession } from '../../cli/rebalance/plan-w
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import { sameCopies } from '../../core/metadata/replication.js';
-import { countIn, dcsIn } from '../../core/rebalance/link-need.js';
+import { countIn, sameCopies } from '../../core/metadata/replication.js';
+import { dcsIn } from '../../core/rebalance/link-need.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 

@@ -15,6 +15,22 @@ interface ReplicatedState {
   readonly settings: Pick<ClusterSettings, 'defaultReplicationFactor'>;
 }
 
+/**
+ * Returns the replica count of one data centre. It reads only own properties, because a data centre
+ * may be named `constructor`.
+ */
+export function countIn(copies: Readonly<Record<string, number>>, dc: string): number {
+  return Object.hasOwn(copies, dc) ? (copies[dc] ?? 0) : 0;
+}
+
+function wantedIn(
+  { settings }: ReplicatedState,
+  { replication }: Pick<Namespace, 'replication'>,
+  dc: string,
+): number {
+  return replication === undefined ? settings.defaultReplicationFactor : countIn(replication, dc);
+}
+
 const nodesByDc = memoize((members: ReplicatedState['members']) => {
   const nodes = new Map<string, number>();
   for (const { dc } of ringMembers({ members })) nodes.set(dc, (nodes.get(dc) ?? 0) + 1);
@@ -30,11 +46,9 @@ export function effectiveReplication(
   namespace: Pick<Namespace, 'replication'>,
 ): Readonly<Record<string, number>> {
   const nodes = nodesByDc(state.members);
-  const wanted = (dc: string): number =>
-    namespace.replication === undefined
-      ? state.settings.defaultReplicationFactor
-      : (namespace.replication[dc] ?? 0);
-  return Object.fromEntries([...nodes].map(([dc, count]) => [dc, Math.min(wanted(dc), count)]));
+  return Object.fromEntries(
+    [...nodes].map(([dc, count]) => [dc, Math.min(wantedIn(state, namespace, dc), count)]),
+  );
 }
 
 /** Returns a namespace's replication, with the cluster default spelled out for each data centre. */
@@ -64,10 +78,8 @@ export function copiesByCentre(
   namespace: Pick<Namespace, 'replication'>,
 ): readonly CentreCopies[] {
   const kept = effectiveReplication(state, namespace);
-  const { replication } = namespace;
-  const fallback = replication === undefined ? state.settings.defaultReplicationFactor : 0;
-  const dcs = Object.keys({ ...kept, ...replication });
-  return dcs.map((dc) => ({ dc, wanted: replication?.[dc] ?? fallback, kept: kept[dc] ?? 0 }));
+  const dcs = Object.keys({ ...kept, ...namespace.replication });
+  return dcs.map((dc) => ({ dc, wanted: wantedIn(state, namespace, dc), kept: countIn(kept, dc) }));
 }
 
 /** Whether no operator has chosen the data centres of a namespace. */
@@ -81,5 +93,5 @@ export function sameCopies(
   b: Readonly<Record<string, number>>,
 ): boolean {
   const dcs = new Set([...Object.keys(a), ...Object.keys(b)]);
-  return [...dcs].every((dc) => (a[dc] ?? 0) === (b[dc] ?? 0));
+  return [...dcs].every((dc) => countIn(a, dc) === countIn(b, dc));
 }

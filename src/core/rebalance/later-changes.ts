@@ -1,6 +1,6 @@
 import type { ClusterMetadata, Namespace } from '../metadata/cluster-metadata.js';
 import { memberOf } from '../metadata/member-of.js';
-import { effectiveReplication, ringMembers } from '../metadata/replication.js';
+import { countIn, effectiveReplication, ringMembers } from '../metadata/replication.js';
 import { afterMoves } from '../ring/rebalance.js';
 import { stateAfter } from './planned-state.js';
 import type { PlannedChange } from './topology-plan.js';
@@ -64,7 +64,7 @@ export function lackOfReplicas(
 ): string | undefined {
   const { name, home } = namespace;
   const kept = effectiveReplication(after, namespace);
-  if (home !== undefined && (kept[home] ?? 0) === 0)
+  if (home !== undefined && countIn(kept, home) === 0)
     return `namespace ${name} would have no replicas in its home data centre, ${home}: move its home first`;
   if (Object.values(kept).some((count) => count > 0)) return undefined;
   return `namespace ${name} would have no replicas: no nodes remain in its data centres`;

@@ -1,6 +1,7 @@
 import { compareNames } from '../../stdx/compare-names.js';
 import { countOf } from '../../stdx/wording.js';
 import type { Namespace } from '../metadata/cluster-metadata.js';
+import { countIn } from '../metadata/replication.js';
 import { majority } from '../metadata/voters.js';
 
 /** Replicas per data centre. */
@@ -24,14 +25,6 @@ export function dcsIn(copies: ReplicaCounts): readonly string[] {
   return Object.keys(copies)
     .filter((dc) => countIn(copies, dc) > 0)
     .sort(compareNames);
-}
-
-/**
- * Returns the replica count of one data centre. It reads only own properties, because a data centre
- * may be named `constructor`.
- */
-export function countIn(copies: ReplicaCounts, dc: string): number {
-  return Object.hasOwn(copies, dc) ? (copies[dc] ?? 0) : 0;
 }
 
 /** Returns the replicas in all data centres. */

@@ -1,4 +1,5 @@
 import { eachIndex, Lazy, type Steps } from '../../stdx/steps.js';
+import { countIn } from '../metadata/replication.js';
 import { replicaTableOf, type ReplicaTable } from './replica-table.js';
 import type { Ring, TokenRange } from './ring.js';
 import { distanceBetween, RING_SIZE, type Token } from './token.js';
@@ -56,7 +57,7 @@ export class Placement {
   }
 
   static *#place(ring: Ring, replication: Replication): Steps<Placement> {
-    return new Placement(ring, yield* replicaTableOf(ring, (dc) => replication[dc] ?? 0));
+    return new Placement(ring, yield* replicaTableOf(ring, (dc) => countIn(replication, dc)));
   }
 
   static lazy(ring: Ring, replication: Replication): Lazy<Placement> {

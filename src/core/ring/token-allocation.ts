@@ -1,6 +1,7 @@
 import { assert } from '../../stdx/assert.js';
 import { allSteps, each, eachIndex, type Steps } from '../../stdx/steps.js';
 import { LIMITS } from '../limits.js';
+import { countIn } from '../metadata/replication.js';
 import { JoinShares } from './join-shares.js';
 import type { Replication } from './placement.js';
 import type { Ring } from './ring.js';
@@ -67,7 +68,7 @@ function* sharesWith(allocation: Allocation, peers: readonly number[]): Steps<Jo
   const { ring, joiner, count, replication } = allocation;
   const places = [...peers.map((i) => ring.members[i]!), joiner];
   const chain = new TokenChain(yield* settledSlots(ring, peers), peers.length, count);
-  const copies = Math.max(1, Math.min(replication[joiner.dc] ?? 0, peers.length));
+  const copies = Math.max(1, Math.min(countIn(replication, joiner.dc), peers.length));
   return yield* new JoinShares(dataCentreOf(joiner.dc, places), chain, copies).settle();
 }
 

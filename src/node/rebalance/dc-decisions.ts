@@ -5,9 +5,13 @@ import type {
   NamespaceEdit,
 } from '../../core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import { wantedReplication, followsCluster, sameCopies } from '../../core/metadata/replication.js';
 import {
   countIn,
+  wantedReplication,
+  followsCluster,
+  sameCopies,
+} from '../../core/metadata/replication.js';
+import {
   dcsBeginningToNeedLink,
   dcsIn,
   type ReplicaCounts,

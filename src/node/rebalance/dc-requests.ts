@@ -8,6 +8,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import {
+  countIn,
   effectiveReplication,
   ringMembers,
   wantedReplication,
@@ -17,7 +18,7 @@ import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { majority } from '../../core/metadata/voters.js';
 import { afterCancellingAdd, isCancellable } from '../../core/rebalance/dc-entries.js';
 import { forgottenIn } from '../../core/rebalance/forgotten.js';
-import { countIn, dcsIn, type ReplicaCounts } from '../../core/rebalance/link-need.js';
+import { dcsIn, type ReplicaCounts } from '../../core/rebalance/link-need.js';
 import { departingIn, planRunningError } from '../../core/rebalance/plan-entries.js';
 import { stateAfter } from '../../core/rebalance/planned-state.js';
 import { jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';

@@ -1,9 +1,8 @@
 import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
-import { effectiveReplication, ringMembers } from '../../core/metadata/replication.js';
+import { countIn, effectiveReplication, ringMembers } from '../../core/metadata/replication.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { forgottenBy } from '../../core/rebalance/forgotten.js';
 import {
-  countIn,
   dcsBeginningToNeedLink,
   dcsIn,
   dcsNeedingLink,

@@ -3,6 +3,7 @@ import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-vie
 import { memberOf } from '../../core/metadata/member-of.js';
 import {
   copiesByCentre,
+  countIn,
   effectiveReplication,
   ringMembers,
 } from '../../core/metadata/replication.js';
@@ -203,7 +204,7 @@ function copiesAfter(state: ClusterMetadata, changes: readonly PlannedChange[]):
     const isChanged = changed.has(namespace.id);
     // Extra replicas in one data centre do not help readers in another.
     return centres.flatMap(([dc, now]) => {
-      const next = left[dc] ?? 0;
+      const next = countIn(left, dc);
       if (next >= now) return [];
       const copies = `${next} ${next === 1 ? 'replica' : 'replicas'}${centres.length > 1 ? ` in ${dc}` : ''}`;
       const text = `namespace ${namespace.name} ${isChanged ? 'will' : 'would'} have ${copies}, not ${now}`;
@@ -327,7 +328,7 @@ function* removalAdvice(view: ClusterView, moves: readonly Move[]): Steps<readon
   const keepsReplicas = namespaces.every((namespace) => {
     const left = effectiveReplication(after, namespace);
     const now = Object.entries(effectiveReplication(metadata, namespace));
-    return now.every(([dc, count]) => (left[dc] ?? 0) >= count);
+    return now.every(([dc, count]) => countIn(left, dc) >= count);
   });
   if (!keepsReplicas) return [];
   const removal = gainsOf(

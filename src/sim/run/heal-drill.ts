@@ -1,5 +1,5 @@
 import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metadata.js';
-import { effectiveReplication, ringMembers } from '../../core/metadata/replication.js';
+import { countIn, effectiveReplication, ringMembers } from '../../core/metadata/replication.js';
 import { healingPlan } from '../../core/rebalance/topology-plan.js';
 import type { Random } from '../../env/random.js';
 import { destroysRecords, machinesOf } from '../faults/fault-parts.js';
@@ -140,5 +140,5 @@ export class HealDrill {
 /** Whether the node's data centre has more nodes than replicas. */
 function isSpare(state: ClusterMetadata, { dc }: Member): boolean {
   const nodes = ringMembers(state).filter((one) => one.dc === dc).length;
-  return state.namespaces.every((one) => (effectiveReplication(state, one)[dc] ?? 0) < nodes);
+  return state.namespaces.every((one) => countIn(effectiveReplication(state, one), dc) < nodes);
 }
