@@ -58,7 +58,7 @@ export function checkNamespaceName(name: string): void {
   if (!isName(name) || !/^[A-Za-z0-9_]/.test(name) || name === '__proto__')
     throw new KvError(
       'KV_USAGE',
-      `namespace ${JSON.stringify(name)} is not a valid name: use ${NAME_RULE}, starting with a letter or digit`,
+      `namespace ${JSON.stringify(name)} is not a valid name: use ${NAME_RULE}, starting with a letter, a digit or _`,
     );
 }
 
