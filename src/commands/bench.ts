@@ -9,7 +9,7 @@ import {
 } from '../cli/bench/bench-cluster.js';
 import { BENCH_FLAGS } from '../cli/bench/bench-flags.js';
 import type { JobSetup, Load } from '../cli/bench/bench-job.js';
-import { BenchJobs, type Measured } from '../cli/bench/bench-jobs.js';
+import { BenchJobs, type PhaseResults } from '../cli/bench/bench-jobs.js';
 import { benchReport, progressText } from '../cli/bench/bench-report.js';
 import { runPhases } from '../cli/bench/phases.js';
 import { MIXES } from '../cli/bench/workload.js';
@@ -169,8 +169,8 @@ Exits with 1 after a wrong read, 5 if --p99 is missed, and 75 if operations fail
     const { signal } = this.#stop;
     const jobs = new BenchJobs(setup, this.#clock, this.#stop);
     const live = new LiveText(this.quiet ? {} : process.stderr, (text) => this.output.note(text));
-    const run = async (name: string, load: Load | 'preload'): Promise<Measured> => {
-      const line = (sum: Measured): string => {
+    const run = async (name: string, load: Load | 'preload'): Promise<PhaseResults> => {
+      const line = (sum: PhaseResults): string => {
         const done =
           load === 'preload'
             ? `${sum.tally.succeeded} of ${countOf(schedule.keys, 'key')}`

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
 import { writeAtomically } from '../cli/data/atomic-file.js';
-import { exportPages, exportWriter, formatOfName, type Exported } from '../cli/data/export.js';
+import { exportPages, exportWriter, formatOfName, type ExportSize } from '../cli/data/export.js';
 import { ProgressLine } from '../cli/data/progress-line.js';
 import { FILE_FORMATS } from '../cli/data/table.js';
 import { Interrupted } from '../cli/errors/exit-codes.js';
@@ -71,7 +71,7 @@ The file appears only when it is complete. An export is not a snapshot: it may o
       keysDone = count;
       return line.update(count, share, performance.now());
     };
-    const fill = (write: (text: string) => Promise<void>): Promise<Exported> =>
+    const fill = (write: (text: string) => Promise<void>): Promise<ExportSize> =>
       this.withClient(flags, (client, signal) => {
         const pages = client.scan({ namespace, level, prefix, signal }).pages();
         return exportPages(pages, writer, { write, progress });

@@ -9,7 +9,7 @@ import {
   requireKey,
   runBatch,
   runOnKeys,
-  type Finished,
+  type FinishedKey,
 } from '../cli/keys/key-operations.js';
 import { parseKey } from '../cli/keys/keys.js';
 import { siblingCount, siblingLines } from '../cli/keys/siblings.js';
@@ -155,7 +155,7 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
 
   /** Names the keys with several siblings. @throws KvError KV_SIBLINGS if one value is required */
   async #reportSiblings(
-    items: readonly Finished<GetResult>[],
+    items: readonly FinishedKey<GetResult>[],
     needsOne: boolean,
     given: readonly string[],
   ): Promise<void> {
@@ -170,7 +170,7 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
     }
   }
 
-  async #save(file: string, item: Finished<ReadResult>, form: ValueForm): Promise<void> {
+  async #save(file: string, item: FinishedKey<ReadResult>, form: ValueForm): Promise<void> {
     if (!item.result.found) {
       process.exitCode = EXIT.notFound;
       return;

@@ -123,7 +123,7 @@ export async function findBackup(
   }
 }
 
-interface Following {
+interface FollowOptions {
   readonly signal: AbortSignal;
   readonly seen?: (job: BackupJobView) => Promise<void>;
   /** Is sent to each driver, in case the one before it did not get it. */
@@ -134,7 +134,7 @@ interface Following {
 export async function followBackup(
   client: KvClient,
   started: DrivenBackup,
-  { signal, seen, action = 'status' }: Following,
+  { signal, seen, action = 'status' }: FollowOptions,
 ): Promise<BackupJobView> {
   let { call: send, job } = started;
   let call: BackupCall = { action, id: job.id };

@@ -8,7 +8,7 @@ import type { JobReport, JobSetup, Load } from './bench-job.js';
 import { Tally } from './tally.js';
 
 /** The results of all jobs in one phase. */
-export interface Measured extends Pick<JobReport, 'elapsedMs' | 'busy'> {
+export interface PhaseResults extends Pick<JobReport, 'elapsedMs' | 'busy'> {
   readonly tally: Tally;
 }
 
@@ -42,7 +42,10 @@ export class BenchJobs {
   }
 
   /** Runs one phase, and returns what was measured until it ended or was stopped. */
-  async run(phase: Load | 'preload', onProgress: (sum: Measured) => void): Promise<Measured> {
+  async run(
+    phase: Load | 'preload',
+    onProgress: (sum: PhaseResults) => void,
+  ): Promise<PhaseResults> {
     const { signal: done } = (this.#done = new AbortController());
     const isStopped = (): boolean => this.#stop.signal.aborted;
     for (const job of this.#jobs) job.report = undefined;
@@ -89,7 +92,7 @@ export class BenchJobs {
     this.#stop.abort(new KvError('KV_IO_FAILED', message));
   }
 
-  #sum(): Measured {
+  #sum(): PhaseResults {
     const reports = this.#jobs.flatMap(({ report }) => report ?? []);
     return {
       tally: reports.reduce((sum, { tally }) => sum.merge(tally), new Tally()),

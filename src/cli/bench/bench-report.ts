@@ -9,7 +9,7 @@ import { document, flow } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
-import type { Measured } from './bench-jobs.js';
+import type { PhaseResults } from './bench-jobs.js';
 import type { Outcome, Schedule } from './phases.js';
 import { Tally } from './tally.js';
 import { WRONG_READS } from './verifier.js';
@@ -39,7 +39,7 @@ const COLUMNS: readonly Column<Row>[] = [
 ];
 
 /** Summarises a phase so far: `1200/s  p99 4.1ms  2 failed`. */
-export function progressText(measured: Measured): string {
+export function progressText(measured: PhaseResults): string {
   const { tally } = measured;
   const p99 = tally.kinds.size === 0 ? '' : `  p99 ${formatLatency(tally.all().percentile(99))}`;
   return `${formatRate(rateOf(measured))}/s${p99}${tally.failed > 0 ? `  ${tally.failed} failed` : ''}`;
@@ -86,7 +86,7 @@ function viewOf({ steps, total, schedule, spec, isComplete }: Run) {
   };
 }
 
-function rateOf({ tally, elapsedMs }: Measured): number {
+function rateOf({ tally, elapsedMs }: PhaseResults): number {
   return elapsedMs === 0 ? 0 : (1000 * tally.succeeded) / elapsedMs;
 }
 

@@ -1,5 +1,5 @@
 import type { Load } from './bench-job.js';
-import type { Measured } from './bench-jobs.js';
+import type { PhaseResults } from './bench-jobs.js';
 import { LEAST_RATE, RateSearch } from './rate-search.js';
 import { Tally } from './tally.js';
 
@@ -13,7 +13,7 @@ export interface Schedule {
   readonly jobs: number;
 }
 
-interface Step extends Measured {
+interface Step extends PhaseResults {
   readonly load: Load;
   /** Whether every operation succeeded, with a p99 below the goal. */
   readonly passed: boolean;
@@ -35,7 +35,7 @@ const CONFIRM_AT = [1, 0.85, 0.7, 0.5];
 /** Runs the warm-up, then the load or the search. */
 export async function runPhases(
   { rate, concurrency, p99, duration, warmup, jobs }: Schedule,
-  run: (name: string, load: Load) => Promise<Measured>,
+  run: (name: string, load: Load) => Promise<PhaseResults>,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const pace =

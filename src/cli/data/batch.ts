@@ -17,7 +17,7 @@ import { CONDITIONS, ExtraFields } from './extra-fields.js';
 import { invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
 import { decodingAdvice, storeOf } from './other-stores.js';
-import { Pipeline, type Settled, type Task } from './pipeline.js';
+import { Pipeline, type RowOutcome, type Task } from './pipeline.js';
 import {
   decodeBytes,
   jsonLine,
@@ -183,7 +183,7 @@ export class Batch {
     }
   }
 
-  #lineOf(settled: Settled<LineResult>): string {
+  #lineOf(settled: RowOutcome<LineResult>): string {
     const { row } = settled;
     const key = this.#keys.get(row);
     this.#keys.delete(row);

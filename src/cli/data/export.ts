@@ -56,7 +56,7 @@ function cellsOf(record: KeyRecord): readonly string[] {
 }
 
 /** The size of a finished export. */
-export interface Exported {
+export interface ExportSize {
   readonly keys: number;
   readonly bytes: number;
 }
@@ -71,7 +71,7 @@ export async function exportPages(
   pages: AsyncIterable<ScanPage>,
   writer: ExportWriter,
   { write, progress }: ExportSink,
-): Promise<Exported> {
+): Promise<ExportSize> {
   let keys = 0;
   let bytes = 0;
   const append = async (text: string): Promise<void> => {

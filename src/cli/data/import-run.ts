@@ -14,7 +14,7 @@ import { clusterClock } from './cluster-clock.js';
 import { fileError, RowError, unlessMissing } from './file-errors.js';
 import { ImportJournal, noCounts, type ImportCounts } from './import-journal.js';
 import type { ImportParts, PartRow } from './import-parts.js';
-import { Pipeline, type Settled, type Task } from './pipeline.js';
+import { Pipeline, type RowOutcome, type Task } from './pipeline.js';
 import type { KeyRecord, RecordValue } from './records.js';
 import type { RejectedOptions } from './rejected-file.js';
 import { retryWhileLimited } from './retry-while-limited.js';
@@ -286,7 +286,7 @@ class ImportRun {
     return outcome;
   }
 
-  async #report(settled: readonly Settled<RecordOutcome, PartRow>[]): Promise<void> {
+  async #report(settled: readonly RowOutcome<RecordOutcome, PartRow>[]): Promise<void> {
     const { journal } = this.#target;
     const { share: readShare, parts } = this.#source;
     const counts = { ...this.#counts };

@@ -29,7 +29,7 @@ export interface Task<T> {
 }
 
 /** What became of a row. A `rejected` row is at fault itself; a `failed` one stops the run. */
-export type Settled<T, R = Row> =
+export type RowOutcome<T, R = Row> =
   | { readonly kind: 'done'; readonly row: R; readonly result: T }
   | { readonly kind: 'rejected' | 'failed'; readonly row: R; readonly error: Error };
 
@@ -39,13 +39,13 @@ interface Stages<T, R> {
   /** Called in input order. @throws RowError */
   prepare(row: R): Task<T>;
   /** Receives the outcome of every prepared row, in input order. */
-  report(settled: readonly Settled<T, R>[]): Promise<void>;
+  report(settled: readonly RowOutcome<T, R>[]): Promise<void>;
 }
 
 /** Runs a task for each row concurrently, while reading ahead by a bounded amount. */
 export class Pipeline<T, R extends Row = Row> {
   readonly #stages: Stages<T, R>;
-  readonly #lanes = new Map<number, Promise<Settled<T, R>>>();
+  readonly #lanes = new Map<number, Promise<RowOutcome<T, R>>>();
   readonly #cancel = new AbortController();
   readonly #halted = new AbortController();
   #groups = 0;
@@ -112,7 +112,7 @@ export class Pipeline<T, R extends Row = Row> {
     });
   }
 
-  #start(row: R): Promise<Settled<T, R>> {
+  #start(row: R): Promise<RowOutcome<T, R>> {
     let task: Task<T>;
     try {
       task = this.#stages.prepare(row);
@@ -120,13 +120,13 @@ export class Pipeline<T, R extends Row = Row> {
       return Promise.resolve(this.#failure(row, error));
     }
     const { lane } = task;
-    const leave = (outcome: Settled<T, R>): Settled<T, R> => {
+    const leave = (outcome: RowOutcome<T, R>): RowOutcome<T, R> => {
       if (this.#lanes.get(lane) === settled) this.#lanes.delete(lane);
       return outcome;
     };
     const { signal } = this.#cancel;
     const running = this.#lanes.get(lane)?.then(() => task.run(signal)) ?? task.run(signal);
-    const settled: Promise<Settled<T, R>> = running.then(
+    const settled: Promise<RowOutcome<T, R>> = running.then(
       (result) => leave({ kind: 'done', row, result }),
       (error: unknown) => leave(this.#failure(row, error)),
     );
@@ -134,7 +134,7 @@ export class Pipeline<T, R extends Row = Row> {
     return settled;
   }
 
-  #failure(row: R, thrown: unknown): Settled<T, R> {
+  #failure(row: R, thrown: unknown): RowOutcome<T, R> {
     const error = asError(thrown);
     if (error instanceof RowError || (error instanceof KvError && ROW_CODES.has(error.code)))
       return { kind: 'rejected', row, error };

@@ -2,7 +2,7 @@
 const AT_ONCE = 32;
 
 /** The outcome of the operation on one key. */
-export type Settled<T> =
+export type KeyOutcome<T> =
   | { readonly kind: 'done'; readonly key: Uint8Array; readonly result: T }
   | { readonly kind: 'failed'; readonly key: Uint8Array; readonly error: unknown };
 
@@ -13,8 +13,8 @@ export type Settled<T> =
 export async function eachKey<T>(
   keys: readonly Uint8Array[],
   run: (key: Uint8Array) => Promise<T>,
-): Promise<readonly Settled<T>[]> {
-  const settled: Settled<T>[] = [];
+): Promise<readonly KeyOutcome<T>[]> {
+  const settled: KeyOutcome<T>[] = [];
   for (let from = 0; from < keys.length; from += AT_ONCE) {
     const part = keys.slice(from, from + AT_ONCE);
     settled.push(...(await Promise.all(part.map((key) => settle(key, run)))));
@@ -25,7 +25,7 @@ export async function eachKey<T>(
 async function settle<T>(
   key: Uint8Array,
   run: (key: Uint8Array) => Promise<T>,
-): Promise<Settled<T>> {
+): Promise<KeyOutcome<T>> {
   try {
     return { kind: 'done', key, result: await run(key) };
   } catch (error) {

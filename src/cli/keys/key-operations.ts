@@ -8,12 +8,12 @@ import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import type { BatchEnd, BatchJob } from '../data/batch.js';
 import { EXIT, Interrupted } from '../errors/exit-codes.js';
 import { cleanText, showKey } from '../output/show-key.js';
-import { eachKey, type Settled } from './each-key.js';
+import { eachKey, type KeyOutcome } from './each-key.js';
 import { givenFlags, type Token } from './given-flags.js';
 import { DONE, operationError, type Operation } from './operation-error.js';
 
 /** A key and its result. */
-export interface Finished<T> {
+export interface FinishedKey<T> {
   readonly key: Uint8Array;
   readonly result: T;
 }
@@ -71,7 +71,7 @@ export function requireKey<T>(given: T | undefined): T {
 export async function runOnKeys<T extends ReadResult | WriteResult>(
   caller: Caller,
   request: KeyRequest<T>,
-): Promise<readonly Finished<T>[]> {
+): Promise<readonly FinishedKey<T>[]> {
   const { flags, id } = request;
   try {
     return await caller.withClient(flags, (client) => runEach(client, caller, request));
@@ -85,7 +85,7 @@ async function runEach<T extends ReadResult | WriteResult>(
   client: KvClient,
   printer: Printer,
   { kind, id, keys, flags, raw, operands = [], run }: KeyRequest<T>,
-): Promise<readonly Finished<T>[]> {
+): Promise<readonly FinishedKey<T>[]> {
   // --trace prints the whole trace, and -v its first line. JSON output has it in the result.
   const showTrace = async (key: Uint8Array, trace: TraceView | undefined): Promise<void> => {
     if (trace === undefined || printer.wantsJson) return;
@@ -142,14 +142,14 @@ export async function runBatch(
   if (note !== undefined) await caller.note(cleanText(note));
 }
 
-type Failed = Extract<Settled<unknown>, { kind: 'failed' }>;
+type FailedKey = Extract<KeyOutcome<unknown>, { kind: 'failed' }>;
 
 /**
  * Builds one error for a set of operations with failures. Uses the first unknown outcome, or else
  * the first failure. With several keys, lists them by outcome.
  */
 export function settledError(
-  settled: readonly Settled<unknown>[],
+  settled: readonly KeyOutcome<unknown>[],
   operation: Omit<Operation, 'key'>,
 ): unknown {
   const failed = settled.filter((one) => one.kind === 'failed');
@@ -177,12 +177,12 @@ export function settledError(
   });
 }
 
-function isUnknown({ error }: Failed): boolean {
+function isUnknown({ error }: FailedKey): boolean {
   return error instanceof KvError && error.outcome === 'unknown';
 }
 
 /** Formats a line such as `deleted: a b c`, unless there are no keys. */
-function keysLine(what: string, those: readonly Pick<Failed, 'key'>[]): readonly string[] {
+function keysLine(what: string, those: readonly Pick<FailedKey, 'key'>[]): readonly string[] {
   if (those.length === 0) return [];
   return [`${what}: ${namesText(those.map(({ key }) => showKey(key)))}`];
 }

@@ -7,7 +7,7 @@ import { cleanText } from '../output/show-key.js';
 import { progressOf } from './render-plan.js';
 import { planFrame, planWaits } from './render-plan-progress.js';
 
-type Running = TopologyView & { readonly plan: PlanView };
+type RunningPlan = TopologyView & { readonly plan: PlanView };
 
 /** Without a terminal, how often to print why a plan is making no progress. */
 const SILENT_MS = 10_000;
@@ -29,7 +29,7 @@ export class PlanProgressPrinter {
     });
   }
 
-  async print(view: Running): Promise<void> {
+  async print(view: RunningPlan): Promise<void> {
     const { format, quiet, noteOptions } = this.#printer;
     if (format === 'ndjson') await this.#document(view);
     else if (quiet) return;
@@ -42,14 +42,14 @@ export class PlanProgressPrinter {
     await this.#live.end();
   }
 
-  async #document({ plan, preview }: Running): Promise<void> {
+  async #document({ plan, preview }: RunningPlan): Promise<void> {
     const progress = { ...plan.progress, ...planJob(plan, preview) };
     const nodes = preview?.nodes ?? [];
     const document = { event: 'progress', job: jobOf(plan), ...plan, nodes, progress };
     await this.#printer.output.data(`${JSON.stringify(document)}\n`);
   }
 
-  async #lineOf(view: Running): Promise<void> {
+  async #lineOf(view: RunningPlan): Promise<void> {
     const { plan, preview } = view;
     const key = JSON.stringify([plan.step, plan.paused, plan.pausedFor, twentieth(view)]);
     const nowMs = performance.now();
@@ -63,7 +63,7 @@ export class PlanProgressPrinter {
   }
 }
 
-function twentieth({ plan, preview }: Running): number {
+function twentieth({ plan, preview }: RunningPlan): number {
   const { share = 0 } = progressOf(plan, preview);
   return Math.floor(share * 20);
 }

@@ -337,12 +337,12 @@ async function attach(session: PlanSession, { plan }: TopologyView): Promise<voi
 /** Long enough for gossip to notice that a node has gone or come. */
 const SETTLE = { tries: 30, everyMs: 500 };
 
-type Unsettled = (preview: PlanPreview) => boolean;
+type UnsettledTest = (preview: PlanPreview) => boolean;
 
 /** Repeats a preview while it waits for gossip, and returns the last one. */
 async function settled(
   preview: () => Promise<TopologyView>,
-  isUnsettled: Unsettled,
+  isUnsettled: UnsettledTest,
   signal: AbortSignal,
 ): Promise<TopologyView> {
   for (let left = SETTLE.tries; ; left--) {
@@ -352,11 +352,11 @@ async function settled(
   }
 }
 
-function fails(...names: readonly PlanCheck['name'][]): Unsettled {
+function fails(...names: readonly PlanCheck['name'][]): UnsettledTest {
   return ({ checks }) => checks.some(({ name, passed }) => names.includes(name) && !passed);
 }
 
-function joinerIsSilent({ by }: { readonly by: string }): Unsettled {
+function joinerIsSilent({ by }: { readonly by: string }): UnsettledTest {
   return ({ nodes }) =>
     nodes.some((one) => one.node === by && (one.liveness !== 'up' || one.loadBytes === undefined));
 }

@@ -7,13 +7,13 @@ import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { nodeColumns, planHead } from './render-plan.js';
 
-type Running = TopologyView & { readonly plan: PlanView };
+type RunningPlan = TopologyView & { readonly plan: PlanView };
 
 /**
  * Renders a live frame of a running plan: its progress, a row per streaming node, and what it is
  * waiting for.
  */
-export function planFrame({ plan, preview }: Running, options: RenderOptions): string {
+export function planFrame({ plan, preview }: RunningPlan, options: RenderOptions): string {
   const nodes = (preview?.nodes ?? []).filter((node) => isBusy(node, plan));
   return document([
     ...planHead(plan, preview, options),
@@ -37,6 +37,9 @@ function isBusy({ gains, report }: PlanNodeView, { id }: PlanView): boolean {
 }
 
 /** Returns the reasons a plan is waiting, as reported by its driver or else by the nodes. */
-export function planWaits({ plan, preview }: Pick<Running, 'plan' | 'preview'>): readonly string[] {
+export function planWaits({
+  plan,
+  preview,
+}: Pick<RunningPlan, 'plan' | 'preview'>): readonly string[] {
   return waitsOf(plan, preview?.nodes ?? []).map(cleanText);
 }

@@ -27,7 +27,7 @@ import {
   type TargetCluster,
   type TargetPlan,
 } from './target-namespaces.js';
-import { ownKeys, writeShare, type Checked, type WritePlan } from './write-share.js';
+import { ownKeys, writeShare, type CheckedCounts, type WritePlan } from './write-share.js';
 
 /** The worker's other processes. They report a failure through the signal of the run. */
 export interface OtherJobs {
@@ -50,7 +50,7 @@ export interface RestoreOptions extends TargetChoice {
 }
 
 /** This worker's share of one namespace. After a restore, `keys` is `verified` plus `changed`. */
-export interface RestoredNamespace extends KeyCounts, Checked {
+export interface RestoredNamespace extends KeyCounts, CheckedCounts {
   readonly name: string;
   readonly target: string;
   readonly mode: string;
@@ -78,7 +78,7 @@ interface Inspection {
   readonly isComplete: boolean;
 }
 
-type Written = Pick<RestoreReport, 'written' | 'missing'> & { checked: readonly Checked[] };
+type WrittenCounts = Pick<RestoreReport, 'written' | 'missing'> & { checked: readonly CheckedCounts[] };
 
 /** The tolerated difference between the clocks of this machine, the cluster and the backup. */
 const CLOCK_SLACK_MS = 60_000;
@@ -271,7 +271,7 @@ export class RestoreRun {
     snapshot: Snapshot,
     plans: readonly TargetPlan[],
     { cluster, earlier, resumed }: Inspection & { readonly resumed: boolean },
-  ): Promise<Written> {
+  ): Promise<WrittenCounts> {
     const { source, jobs } = this.#options;
     const writer = this.#writer;
     const mark = { backup: source.id, namespaces: plans.map(({ name }) => name) };

@@ -25,7 +25,7 @@ interface ShareTask extends WritePlan {
   readonly onProgress: OnProgress;
 }
 
-export type Checked = Pick<Comparison, 'verified' | 'changed'>;
+export type CheckedCounts = Pick<Comparison, 'verified' | 'changed'>;
 
 /**
  * Writes this process's pieces, and finds each of their keys again with a scan. Resolves when the
@@ -35,7 +35,7 @@ export type Checked = Pick<Comparison, 'verified' | 'changed'>;
  */
 export async function writeShare(
   task: ShareTask,
-): Promise<{ readonly written: number; readonly checked: readonly Checked[] }> {
+): Promise<{ readonly written: number; readonly checked: readonly CheckedCounts[] }> {
   const { snapshot, targets, version, runId } = task;
   // A namespace that was dropped and created again has none of the earlier results.
   const ids = hex32(crc32c(utf8Encode(targets.map(({ id }) => id).join())));
@@ -57,7 +57,7 @@ export async function writeShare(
       { hints: ['kv status'] },
     );
   });
-  const sum = (at: number, count: keyof Checked): number =>
+  const sum = (at: number, count: keyof CheckedCounts): number =>
     checks.reduce((total, piece) => total + piece[at]![count], 0);
   return {
     written: writes.reduce((total, one) => total + (one.runId === runId ? one.keys : 0), 0),

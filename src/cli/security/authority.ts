@@ -21,7 +21,7 @@ const TIME_ERRORS = ['CERT_HAS_EXPIRED', 'CERT_NOT_YET_VALID'];
 export type Holder = Pick<CertificateRequest, 'kind' | 'name'>;
 
 /** A new certificate, and the two files that its holder needs with it. */
-export interface Issued extends CertificateView {
+export interface IssuedCertificate extends CertificateView {
   readonly keyFile: string;
   readonly caFile: string;
 }
@@ -95,7 +95,7 @@ export class Authority {
   }
 
   /** Issues a certificate in place of the holder's previous one, and copies the files to `out`. */
-  async issue(request: CertificateRequest, out?: string): Promise<Issued> {
+  async issue(request: CertificateRequest, out?: string): Promise<IssuedCertificate> {
     const isServer = request.kind !== 'user';
     const kept = stemOf(this.dir, request);
     const stem = out === undefined ? kept : join(out, isServer ? request.kind : request.name);

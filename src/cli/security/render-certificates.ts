@@ -1,7 +1,7 @@
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
-import type { Issued } from './authority.js';
+import type { IssuedCertificate } from './authority.js';
 import type { CertificateView } from './certificate-view.js';
 
 const ROLES = {
@@ -32,7 +32,7 @@ export function certificateTable(
 }
 
 /** Describes a new certificate and lists its files. */
-export function issuedLines(issued: Issued): readonly string[] {
+export function issuedLines(issued: IssuedCertificate): readonly string[] {
   const { kind, name, cluster, expires, hosts } = issued;
   return [
     `issued a certificate for ${kind} ${name} of cluster ${cluster}, valid until ${expires.slice(0, 10)}`,

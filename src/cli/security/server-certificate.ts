@@ -1,6 +1,6 @@
 import { splitList } from '../../host/host-port.js';
 import { cleanText } from '../output/show-key.js';
-import { issueTime, type Authority, type Issued } from './authority.js';
+import { issueTime, type Authority, type IssuedCertificate } from './authority.js';
 import { openAuthority } from './find-authority.js';
 import { certificateHost, checkedName } from './names.js';
 
@@ -16,7 +16,7 @@ type IssueFlags = Parameters<typeof openAuthority>[0] & {
 
 export interface ServerCertificate {
   readonly authority: Authority;
-  readonly issued: Issued;
+  readonly issued: IssuedCertificate;
   readonly hosts: readonly string[];
   /** What the operator should know or do next. */
   readonly notes: readonly string[];

@@ -12,7 +12,7 @@ import type { UpReport } from '../../cli/dev/up-report.js';
 import { KvError } from '../../core/errors.js';
 import { errorMessage } from '../../stdx/as-error.js';
 
-interface Wanted {
+interface WantedCluster {
   readonly nodes: number | undefined;
   readonly secure: boolean;
   readonly router: boolean | undefined;
@@ -54,7 +54,10 @@ export default class DevUp extends BaseCommand {
    * Grows the running cluster to `nodes`, and adds a router. Returns undefined if none is running, or
    * if there is nothing to add, in which case the new supervisor reports the conflict.
    */
-  async #grow(dir: string, { nodes = 0, secure, router }: Wanted): Promise<DevState | undefined> {
+  async #grow(
+    dir: string,
+    { nodes = 0, secure, router }: WantedCluster,
+  ): Promise<DevState | undefined> {
     const { socket } = devPaths(dir);
     const running = await callSupervisor(socket, { op: 'status' });
     if (running !== undefined && secure) requireSecure(dir);

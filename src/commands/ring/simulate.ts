@@ -71,7 +71,7 @@ gets its own. If a plan is staged or running, the simulation starts from the rin
   }
 }
 
-interface Given {
+interface GivenFlags {
   readonly add?: string | undefined;
   readonly remove?: readonly string[] | undefined;
   readonly vnodes?: string | undefined;
@@ -81,7 +81,7 @@ interface Given {
 }
 
 /** @throws KvError KV_USAGE */
-function trialOf({ add, remove = [], vnodes, rack = [], dc, namespace }: Given): Trial {
+function trialOf({ add, remove = [], vnodes, rack = [], dc, namespace }: GivenFlags): Trial {
   if (add === undefined && remove.length === 0)
     throw new KvError('KV_USAGE', 'nothing to simulate: use --add, --remove, or both', {
       hints: ['kv ring simulate --add 1'],

@@ -6,7 +6,7 @@ import { pathFlag } from '../../cli/flags.js';
 import { describedEndpoint } from '../../cli/member-caller.js';
 import { document } from '../../cli/output/lines.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { Authority, issueTime, type Issued } from '../../cli/security/authority.js';
+import { Authority, issueTime, type IssuedCertificate } from '../../cli/security/authority.js';
 import { findAuthority, ISSUE_FLAGS } from '../../cli/security/find-authority.js';
 import { issuedLines } from '../../cli/security/render-certificates.js';
 import { callUsers, printUserChanged } from '../../cli/security/user-calls.js';
@@ -142,7 +142,7 @@ async function issue(
   authority: Authority,
   { name, certsSinceMs }: { readonly name: string; readonly certsSinceMs: number },
   { out, lifetime }: { readonly out: string | undefined; readonly lifetime: number | undefined },
-): Promise<Issued> {
+): Promise<IssuedCertificate> {
   try {
     // A user with this name may just have been deleted, by a clock that is ahead of this one.
     const nowMs =

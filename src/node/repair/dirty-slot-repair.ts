@@ -10,7 +10,7 @@ import type { GroupRepairs } from './group-repair.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
 
 /** This node's dirty slots. */
-export interface MarkedSlots {
+interface MarkedSlots {
   readonly count: number;
   /** Returns dirty slots in order, starting at `number`. */
   from(number: number, limit: number): readonly MarkedSlot[];

@@ -5,7 +5,7 @@ import { SLOT_SIZE } from '../../core/ring/token.js';
 import type { ContextParts } from '../services.js';
 
 /** This node's part in hinted handoff. */
-export interface HintTraffic {
+interface HintTraffic {
   /** Whether this node has hints for a target and can deliver them now. */
   isDraining(target: NodeId): boolean;
   /** The monotonic time at which this node last stored a hint that another sent. */

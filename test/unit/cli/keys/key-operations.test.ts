@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Settled } from '../../../../src/cli/keys/each-key.js';
+import type { KeyOutcome } from '../../../../src/cli/keys/each-key.js';
 import { givenFlags } from '../../../../src/cli/keys/given-flags.js';
 import { settledError } from '../../../../src/cli/keys/key-operations.js';
 import { KvError } from '../../../../src/core/errors.js';
@@ -11,10 +11,10 @@ const refused = new KvError('KV_UNAVAILABLE', 'all needs 3 of 3 replicas, 2 are 
 });
 const late = new KvError('KV_WRITE_TIMEOUT', 'no response', { outcome: 'unknown' });
 
-const done = (key: string): Settled<string> => ({
+const done = (key: string): KeyOutcome<string> => ({
   ...{ kind: 'done', key: utf8Encode(key), result: '' },
 });
-const failed = (key: string, error: unknown): Settled<string> => ({
+const failed = (key: string, error: unknown): KeyOutcome<string> => ({
   ...{ kind: 'failed', key: utf8Encode(key), error },
 });
 const deletion = { kind: 'delete', level: 'all', given: [], operands: [] } as const;
