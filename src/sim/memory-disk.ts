@@ -11,6 +11,7 @@ import {
 import { StoreDamage } from '../env/store-damage.js';
 import { assert } from '../stdx/assert.js';
 import { byteText } from '../stdx/byte-text.js';
+import { getOrAdd } from '../stdx/maps.js';
 import { countOf } from '../stdx/wording.js';
 import { MemoryFiles } from './memory-files.js';
 import { MemoryLogFolder } from './memory-log-folder.js';
@@ -395,18 +396,11 @@ export class MemoryDisk implements Disk {
   }
 
   #log(name: string): Log {
-    const log = this.#logs.get(name) ?? newLog(new MemoryFiles());
-    this.#logs.set(name, log);
-    return log;
+    return getOrAdd(this.#logs, name, () => newLog(new MemoryFiles()));
   }
 
   #folder(name: string): Folder {
-    let folder = this.#folders.get(name);
-    if (folder === undefined) {
-      folder = newFolder(new MemoryTable());
-      this.#folders.set(name, folder);
-    }
-    return folder;
+    return getOrAdd(this.#folders, name, () => newFolder(new MemoryTable()));
   }
 }
 

@@ -7,6 +7,7 @@ import type {
   Series,
   SeriesSpec,
 } from '../env/metrics.js';
+import { getOrAdd } from '../stdx/maps.js';
 
 export interface LogLine {
   readonly level: 'debug' | 'info' | 'warn' | 'error';
@@ -107,9 +108,7 @@ export class MetricsRecorder implements Metrics {
 
   #cellOf({ name, labels }: MetricSpec): { value: number } {
     const key = keyOf(name, labels);
-    const cell = this.#cells.get(key) ?? { value: 0 };
-    this.#cells.set(key, cell);
-    return cell;
+    return getOrAdd(this.#cells, key, () => ({ value: 0 }));
   }
 }
 

@@ -1,3 +1,4 @@
+import { getOrAdd } from '../../stdx/maps.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import { gainersOf, losersOf, type OwnerPiece } from './owner-pieces.js';
 
@@ -27,11 +28,7 @@ export function nodeShares(pieces: readonly OwnerPiece[]): (nodeId: NodeId) => N
   const add = (nodeIds: readonly (NodeId | undefined)[], to: keyof NodeShares, share: number) => {
     for (const nodeId of nodeIds) {
       if (nodeId === undefined) continue;
-      let sum = sums.get(nodeId);
-      if (sum === undefined) {
-        sum = { ...NOTHING };
-        sums.set(nodeId, sum);
-      }
+      const sum = getOrAdd(sums, nodeId, () => ({ ...NOTHING }));
       sum[to] += share;
     }
   };

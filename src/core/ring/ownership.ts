@@ -1,3 +1,4 @@
+import { groupBy } from '../../stdx/maps.js';
 import { Placement, type Replication } from './placement.js';
 import type { Ring, RingMember } from './ring.js';
 
@@ -34,12 +35,7 @@ export function imbalanceOf(shares: readonly number[]): number {
  * allocation when racks of different sizes must hold equal shares.
  */
 export function imbalanceWithinRacks(owners: readonly NodeOwnership[]): number {
-  const byRack = new Map<string, number[]>();
-  for (const { member, replicated } of owners) {
-    const rack = JSON.stringify([member.dc, member.rack]);
-    const shares = byRack.get(rack) ?? [];
-    byRack.set(rack, shares);
-    shares.push(replicated);
-  }
-  return Math.max(1, ...[...byRack.values()].map(imbalanceOf));
+  const byRack = groupBy(owners, ({ member }) => JSON.stringify([member.dc, member.rack]));
+  const shares = [...byRack.values()].map((rack) => rack.map(({ replicated }) => replicated));
+  return Math.max(1, ...shares.map(imbalanceOf));
 }

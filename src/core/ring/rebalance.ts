@@ -1,3 +1,4 @@
+import { groupBy } from '../../stdx/maps.js';
 import { memoize } from '../../stdx/memoize.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import { imbalanceOf, ownershipOf, type NodeOwnership } from './ownership.js';
@@ -108,12 +109,8 @@ function unevenest(
   target: number,
   stuck: ReadonlySet<string>,
 ): UnevenRack | undefined {
-  const racks = new Map<string, NodeOwnership[]>();
-  for (const owner of owners) {
-    if (owner.member.tokens.length === 0) continue;
-    const key = JSON.stringify([owner.member.dc, owner.member.rack]);
-    racks.set(key, [...(racks.get(key) ?? []), owner]);
-  }
+  const withTokens = owners.filter(({ member }) => member.tokens.length > 0);
+  const racks = groupBy(withTokens, ({ member }) => JSON.stringify([member.dc, member.rack]));
   let worst: (UnevenRack & { readonly imbalance: number }) | undefined;
   for (const [key, nodes] of racks) {
     const imbalance = imbalanceOf(nodes.map(({ replicated }) => replicated));

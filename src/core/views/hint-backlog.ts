@@ -1,3 +1,4 @@
+import { listAt } from '../../stdx/maps.js';
 import type { HintReport } from './hint-views.js';
 import type { NodeView } from './node-views.js';
 import type { StatusView } from './status-views.js';
@@ -47,11 +48,8 @@ export function unlistedHints({
 function backlogOf(nodes: readonly NodeView[]): readonly TargetHints[] {
   const holders = new Map<string, HolderView[]>();
   for (const { name, report } of nodes)
-    for (const { target, ...kept } of report?.hints ?? []) {
-      const known = holders.get(target) ?? [];
-      known.push({ node: name, ...kept });
-      holders.set(target, known);
-    }
+    for (const { target, ...kept } of report?.hints ?? [])
+      listAt(holders, target).push({ node: name, ...kept });
   const byId = new Map(holders.size === 0 ? [] : nodes.map((node) => [node.nodeId, node]));
   return [...holders]
     .map(([nodeId, held]) => targetOf(nodeId, held, byId.get(nodeId)))

@@ -1,3 +1,4 @@
+import { listAt } from '../../stdx/maps.js';
 import { namesText } from '../../stdx/wording.js';
 
 /**
@@ -23,10 +24,7 @@ const MAX_CLAUSES = 4;
 export function levelsText(levels: readonly LevelsView[], hasCentres: boolean): string {
   const named = hasCentres ? [...NAMED_CENTRE_LEVELS, 'serial'] : NAMED_LEVELS;
   const byClause = new Map<string, string[]>();
-  for (const view of levels) {
-    const clause = clauseOf(view, named);
-    byClause.set(clause, [...(byClause.get(clause) ?? []), ...view.namespaces]);
-  }
+  for (const view of levels) listAt(byClause, clauseOf(view, named)).push(...view.namespaces);
   const clauses = [...byClause].map(([clause, names]) =>
     byClause.size === 1 ? clause : `${clause} (${namespacesText(names)})`,
   );

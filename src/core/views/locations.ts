@@ -1,4 +1,5 @@
 import { sortedByName } from '../../stdx/compare-names.js';
+import { groupBy } from '../../stdx/maps.js';
 
 interface Located {
   readonly host: string;
@@ -70,14 +71,8 @@ function groupedBy<Node>(
   nodes: readonly Node[],
   nameOf: (node: Node) => string,
 ): readonly NamedNodes<Node>[] {
-  const groups = new Map<string, { name: string; nodes: Node[] }>();
-  for (const node of nodes) {
-    const name = nameOf(node);
-    const known = groups.get(name);
-    if (known === undefined) groups.set(name, { name, nodes: [node] });
-    else known.nodes.push(node);
-  }
-  return sortedByName([...groups.values()], ({ name }) => name);
+  const groups = [...groupBy(nodes, nameOf)].map(([name, group]) => ({ name, nodes: group }));
+  return sortedByName(groups, ({ name }) => name);
 }
 
 /** Whether grouping by host is useful: there are several, and one has several nodes. */

@@ -4,6 +4,7 @@ import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre } from '../../core/metadata/replication.js';
+import { listAt } from '../../stdx/maps.js';
 import { changesText } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import { isLate } from '../../core/repair/oldest-repair.js';
@@ -264,8 +265,7 @@ function restoreAlerts({ namespaces }: ClusterMetadata): AlertView[] {
   for (const namespace of namespaces) {
     const restore = unfinishedRestore(namespace);
     if (restore === undefined) continue;
-    const text = restoreText(restore);
-    byText.set(text, [...(byText.get(text) ?? []), namespace.name]);
+    listAt(byText, restoreText(restore)).push(namespace.name);
   }
   return [...byText].map(([text, names]) => {
     const message = `the restore of ${names.join(', ')} is ${text}`;

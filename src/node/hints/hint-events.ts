@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { getOrAdd } from '../../stdx/maps.js';
 import type { ContextParts } from '../services.js';
 import type { KeepOutcome } from './hint-store.js';
 
@@ -84,12 +85,11 @@ export class HintEvents {
   }
 
   #unreportedFor(target: NodeId): UnreportedHints {
-    let unreported = this.#unreported.get(target);
-    if (unreported === undefined) {
-      unreported = { kept: 0, refused: 0, reportedMs: Number.NEGATIVE_INFINITY };
-      this.#unreported.set(target, unreported);
-    }
-    return unreported;
+    return getOrAdd(this.#unreported, target, () => ({
+      kept: 0,
+      refused: 0,
+      reportedMs: Number.NEGATIVE_INFINITY,
+    }));
   }
 
   #emit(severity: 'info' | 'warn', message: string): void {

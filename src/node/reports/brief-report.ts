@@ -6,6 +6,7 @@ import { packLiveness } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
+import { getOrAdd } from '../../stdx/maps.js';
 import type { LivenessService, MetadataService } from '../services.js';
 import type { RouterTable } from './router-table.js';
 
@@ -102,7 +103,7 @@ const hashes = new WeakMap<readonly Member[], number>();
 
 /** Returns a fingerprint of the members' ids and their order. */
 export function membersHash(members: readonly Member[]): number {
-  const hash = hashes.get(members) ?? crc32c(utf8Encode(members.map((one) => one.nodeId).join()));
-  hashes.set(members, hash);
-  return hash;
+  return getOrAdd(hashes, members, () =>
+    crc32c(utf8Encode(members.map((one) => one.nodeId).join())),
+  );
 }

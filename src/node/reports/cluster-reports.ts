@@ -6,6 +6,7 @@ import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { nextTurn } from '../../env/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
+import { getOrAdd } from '../../stdx/maps.js';
 import type { ContextParts } from '../services.js';
 import {
   briefReport,
@@ -190,9 +191,7 @@ function resultOf(
     return { report, error: undefined, brokenLinks: reply.brokenLinks, routers };
   const viewOf = (packed: Uint8Array): ReadonlyMap<NodeId, LivenessState> => {
     const key = byteText(packed);
-    const view = views.get(key) ?? unpack(packed, members);
-    views.set(key, view);
-    return view;
+    return getOrAdd(views, key, () => unpack(packed, members));
   };
   const notUp = viewOf(reply.liveness ?? packReportedLiveness(report, members));
   const brokenLinks = reply.brokenLinks?.map(({ members: packed, ...links }) =>

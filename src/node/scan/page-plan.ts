@@ -4,6 +4,7 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import type { RingPieces } from '../../core/ring/ring-pieces.js';
 import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
+import { listAt } from '../../stdx/maps.js';
 import { describeNeed, findUnavailable, unavailable } from '../routing/explain.js';
 import type { PlannedRequest, ReplicaPlanCache } from '../routing/replica-plan-cache.js';
 import type { ReplicaRouter } from '../routing/replica-router.js';
@@ -44,10 +45,9 @@ export function planPage(options: PagePlanOptions, wanted: SlotRun): PagePlan {
     if (from > wanted.from && !hasRoom(runs, chosen)) break;
     const to = Math.min(wanted.to, endOfRange(ranges, from));
     for (const nodeId of chosen) {
-      const own = runs.get(nodeId) ?? [];
+      const own = listAt(runs, nodeId);
       const adjacent = own.at(-1)?.to === from ? own.pop() : undefined;
       own.push({ from: adjacent?.from ?? from, to });
-      runs.set(nodeId, own);
     }
     from = to;
   }

@@ -1,6 +1,7 @@
 import type { ReportedLinks } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isRefusal, type BrokenLinks } from '../../core/views/link-failures.js';
+import { listAt } from '../../stdx/maps.js';
 import type { Steps } from '../../stdx/steps.js';
 import { presentMembers, type ViewContext } from '../reports/view-context.js';
 
@@ -31,10 +32,7 @@ export function* brokenLinks(context: ViewContext, maxGroups: number): Steps<Bro
   for (const keyOf of GROUPINGS) {
     groups = new Map();
     for (const links of all) {
-      const key = keyOf(links);
-      const group = groups.get(key) ?? [];
-      group.push(links);
-      groups.set(key, group);
+      listAt(groups, keyOf(links)).push(links);
       if (groups.size > maxGroups && keyOf !== GROUPINGS.at(-1)) break;
     }
     if (groups.size <= maxGroups) break;

@@ -7,6 +7,7 @@ import type {
   Series,
   SeriesSpec,
 } from '../../env/metrics.js';
+import { getOrAdd } from '../../stdx/maps.js';
 import { BucketCounts, CountedHistogram } from './bucket-counts.js';
 
 /**
@@ -135,13 +136,4 @@ export class PrometheusMetrics implements Metrics {
     const labelNames = Object.keys(spec.labels ?? {});
     return { name: spec.name, help: spec.help, labelNames, registers: [this.registry] };
   }
-}
-
-function getOrAdd<T>(made: Map<string, T>, name: string, make: () => T): T {
-  let one = made.get(name);
-  if (one === undefined) {
-    one = make();
-    made.set(name, one);
-  }
-  return one;
 }

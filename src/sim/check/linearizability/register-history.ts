@@ -1,4 +1,5 @@
 import { compareVersions, formatVersion } from '../../../core/version/version.js';
+import { listAt } from '../../../stdx/maps.js';
 import type { HistoryOperation, HistoryVersion } from '../../workload/history.js';
 import {
   ttlStartMs,
@@ -102,11 +103,7 @@ function effectsBefore({
     operation.kind === 'write' ? contents[operation.content]! : NOTHING,
   );
   const byValue = new Map<string | undefined, number[]>();
-  for (const [effect, { value }] of contentOfEffect.entries()) {
-    const others = byValue.get(value);
-    if (others === undefined) byValue.set(value, [effect]);
-    else others.push(effect);
-  }
+  for (const [effect, { value }] of contentOfEffect.entries()) listAt(byValue, value).push(effect);
   const all = effects.map((_, effect) => effect);
   return (call) => {
     const { operation } = calls[call]!;
