@@ -7,10 +7,6 @@ export class Heap<T> {
     this.#compare = compare;
   }
 
-  get size(): number {
-    return this.#items.length;
-  }
-
   /** Returns the smallest item without removing it. */
   peek(): T | undefined {
     return this.#items[0];
@@ -31,10 +27,6 @@ export class Heap<T> {
       this.sinkFirst();
     }
     return min;
-  }
-
-  clear(): void {
-    this.#items.length = 0;
   }
 
   /** Sifts the item at `from` up. */

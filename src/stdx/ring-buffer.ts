@@ -1,6 +1,6 @@
 import { assert } from './assert.js';
 
-/** Keeps the newest `capacity` items, and counts those that it dropped. */
+/** Keeps the newest `capacity` items. */
 export class RingBuffer<T> {
   readonly #capacity: number;
   readonly #slots: T[] = [];
@@ -9,15 +9,6 @@ export class RingBuffer<T> {
   constructor(capacity: number) {
     assert(Number.isInteger(capacity) && capacity > 0, 'a ring buffer needs a capacity');
     this.#capacity = capacity;
-  }
-
-  get size(): number {
-    return this.#slots.length;
-  }
-
-  /** Number of items overwritten by newer ones. */
-  get dropped(): number {
-    return this.#pushed - this.#slots.length;
   }
 
   push(item: T): void {

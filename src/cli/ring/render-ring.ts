@@ -39,7 +39,9 @@ export function renderRing(
   planned?: PlannedRingView,
 ): string {
   const ranges =
-    planned === undefined ? rangeLines(view.ranges, options) : plannedRanges(planned, options);
+    planned === undefined
+      ? renderTable(RANGE_COLUMNS, view.ranges, options)
+      : renderTable(PLANNED_COLUMNS, planned.ranges, options);
   return document([
     ...headLines(view, options),
     ...(planned === undefined ? [] : pendingLines(planned, options)),
@@ -185,18 +187,10 @@ function diversityLines(
   );
 }
 
-function rangeLines(ranges: readonly RangeView[], options: RenderOptions): readonly string[] {
-  return renderTable(RANGE_COLUMNS, ranges, options);
-}
-
 const RANGE_COLUMNS: readonly Column<RangeView>[] = [
   ...boundColumns<RangeView>(shareOf),
   { title: 'REPLICAS', cell: ({ replicas }) => replicas.join(' ') },
 ];
-
-function plannedRanges({ ranges }: PlannedRingView, options: RenderOptions): readonly string[] {
-  return renderTable(PLANNED_COLUMNS, ranges, options);
-}
 
 const PLANNED_COLUMNS: readonly Column<RangeRow>[] = [
   ...boundColumns<RangeRow>(({ share }) => share),

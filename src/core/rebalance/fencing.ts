@@ -1,4 +1,5 @@
 import type { NodeId } from '../metadata/cluster-metadata.js';
+import { majority } from '../metadata/voters.js';
 import type { Owners } from './owners.js';
 
 /** The per-node facts that the fencing checks need. */
@@ -29,7 +30,7 @@ export function isFenced(owners: Owners, facts: OwnerFacts): boolean {
       set.every(isSettled) ||
       byCentre(set, facts).every((nodes) => {
         const missing = nodes.filter((nodeId) => !facts.does(nodeId) || facts.isForgotten(nodeId));
-        return missing.length < majorityOf(nodes.length) || missing.every(facts.isForgotten);
+        return missing.length < majority(nodes.length) || missing.every(facts.isForgotten);
       }),
   );
 }
@@ -61,8 +62,4 @@ export function byCentre(
 ): readonly (readonly NodeId[])[] {
   const centres = [...new Set(set.map(dcOf))];
   return centres.map((dc) => set.filter((nodeId) => dcOf(nodeId) === dc));
-}
-
-function majorityOf(count: number): number {
-  return Math.floor(count / 2) + 1;
 }

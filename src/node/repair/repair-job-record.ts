@@ -17,6 +17,7 @@ import {
   type RepairScope,
 } from '../../core/repair/repair-views.js';
 import { fromHex, toHex, utf8Encode } from '../../stdx/bytes.js';
+import type { RangeRepairResult } from './range-result.js';
 import { keptCursor, type RepairCursor } from './repair-cursor.js';
 
 /** Ranges processed, and how many of them differed, lacked an owner, or failed. */
@@ -25,14 +26,6 @@ interface RepairCounts {
   readonly repaired: number;
   readonly partial: number;
   readonly failed: number;
-}
-
-/** Slots that differed, records and bytes transferred, and deleted records removed. */
-interface RepairMoves {
-  readonly differing: number;
-  readonly sent: number;
-  readonly sentBytes: number;
-  readonly dropped: number;
 }
 
 /** A repair job, as persisted by the node that drives it. */
@@ -45,7 +38,8 @@ export interface RepairJobRecord {
   readonly tookMs: number;
   readonly ranges: number;
   readonly counts: RepairCounts;
-  readonly moves: RepairMoves;
+  /** Slots that differed, records and bytes transferred, and deleted records removed. */
+  readonly moves: RangeRepairResult;
   readonly problem: string;
   /** Names of the owners that were unavailable. */
   readonly away: readonly string[];

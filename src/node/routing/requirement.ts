@@ -1,5 +1,6 @@
 import type { CountedLevel } from '../../core/consistency-level.js';
 import { KvError } from '../../core/errors.js';
+import { majority } from '../../core/metadata/voters.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { OwnerSet, ReplicaPlan } from './replica-plan.js';
 
@@ -27,11 +28,6 @@ export interface RequirementQuery {
   /** The coordinator's data centre. */
   readonly localDc: string;
   readonly use: RequirementUse;
-}
-
-/** More than half. */
-function majorityOf(count: number): number {
-  return Math.floor(count / 2) + 1;
 }
 
 /**
@@ -110,7 +106,7 @@ export function withNeighbours(
         (index) =>
           !corrupt.includes(replicas[index]!.nodeId) && replicas[index]!.isForgotten !== true,
       );
-      const needed = Math.min(there.length - majorityOf(there.length) + 1, members.length);
+      const needed = Math.min(there.length - majority(there.length) + 1, members.length);
       const isImplied = needed === 0 || there.length === group.members.length;
       return isImplied ? [] : [{ dc, needed, members, of: group.of }];
     }),
@@ -170,7 +166,7 @@ function groupsOf(level: CountedLevel, set: PlannedSet, localDc: string): readon
     case 'three':
       return anywhere(leftOf(set, members, 3));
     case 'quorum':
-      return anywhere(leftOf(set, members, majorityOf(members.length)));
+      return anywhere(leftOf(set, members, majority(members.length)));
     case 'all':
       // A plan with no replicas must not satisfy the level trivially.
       return anywhere(leftOf(set, members, Math.max(1, members.length)));
@@ -194,7 +190,7 @@ function eachQuorum(set: PlannedSet, localDc: string): readonly QuorumGroup[] {
 
 function quorumIn(set: PlannedSet, dc: string): QuorumGroup {
   const members = membersIn(set, dc);
-  return { dc, needed: leftOf(set, members, majorityOf(members.length)), members, of: set.of };
+  return { dc, needed: leftOf(set, members, majority(members.length)), members, of: set.of };
 }
 
 /**

@@ -28,10 +28,6 @@ export class Findings {
     if (count < PER_RULE) this.#found.push(violation);
   }
 
-  any(): boolean {
-    return this.#found.length > 0;
-  }
-
   /** All violations by virtual time of detection. Investigate the first one first. */
   all(): readonly Violation[] {
     return this.#found.toSorted((a, b) => a.atMs - b.atMs);

@@ -139,7 +139,6 @@ it('a ring buffer keeps the most recent items', () => {
     const buffer = new RingBuffer<number>(capacity);
     for (const item of items) buffer.push(item);
     expect(buffer.toArray()).toEqual(items.slice(-capacity));
-    expect(buffer.dropped).toBe(Math.max(0, items.length - capacity));
   });
 });
 
