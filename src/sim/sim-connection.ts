@@ -1,5 +1,5 @@
 import type { ClientConnection, Endpoint } from '../client/transport.js';
-import { KvError } from '../core/errors.js';
+import { expected, KvError } from '../core/errors.js';
 import {
   isWrite,
   payloadBytes,
@@ -167,8 +167,7 @@ class SimChannel implements Connection {
           serve: (target, reply) => {
             call(target).then(reply, (error: unknown) => {
               // A bug must stop the run instead of looking like an error response.
-              if (!(error instanceof KvError)) throw error;
-              reply(error);
+              reply(expected(error));
             });
           },
           bytesOf: () => SMALL_BYTES,

@@ -1,4 +1,4 @@
-import { KvError } from '../core/errors.js';
+import { expected } from '../core/errors.js';
 import { PACE } from '../core/pace-limits.js';
 import { DATA_KEY_HEADER, DATA_KEYS, namespaceOfData } from '../core/version/data-key.js';
 import { valueBytesOf, type DecodedHead } from '../core/version/record-codec.js';
@@ -146,8 +146,7 @@ export class KeyCounts implements Derivation {
         });
       }
     } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      log.warn('could not count the stored keys', { error });
+      log.warn('could not count the stored keys', { error: expected(error) });
     }
   }
 

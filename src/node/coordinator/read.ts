@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, ReadRequest, RecordDigest } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';
@@ -407,8 +407,7 @@ export class ReadOperation implements Timed, Waiter {
         if (!this.#finished) this.#plan();
       },
       (error: unknown) => {
-        if (!(error instanceof KvError)) throw error;
-        this.#finish(error);
+        this.#finish(expected(error));
       },
     );
   }

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { AssignRequest, DataReply } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';
@@ -241,8 +241,7 @@ export class SiblingWriteOperation implements Timed, Waiter {
         if (!this.#isOver) this.start();
       },
       (error: unknown) => {
-        if (!(error instanceof KvError)) throw error;
-        this.#fail(error);
+        this.#fail(expected(error));
       },
     );
   }

@@ -1,4 +1,4 @@
-import { withClause, KvError, type ReplicaReport } from '../../core/errors.js';
+import { expected, withClause, KvError, type ReplicaReport } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
@@ -160,8 +160,7 @@ export class WriteOperation implements Timed, AttemptOwner, Waiter {
         if (!this.#finished) this.#plan();
       },
       (error: unknown) => {
-        if (!(error instanceof KvError)) throw error;
-        this.#refuse(error);
+        this.#refuse(expected(error));
       },
     );
   }

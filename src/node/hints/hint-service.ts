@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
@@ -289,8 +289,7 @@ export class HintService implements HintSink {
   /** Runs work in the background. A disk error aborts it, and a later tick retries. */
   #runInBackground(work: () => Promise<void>): void {
     void this.#tasks.track('hints', work()).catch((error: unknown) => {
-      if (!(error instanceof KvError)) throw error;
-      this.#parts.log.warn('could not read or write hints', { error });
+      this.#parts.log.warn('could not read or write hints', { error: expected(error) });
     });
   }
 

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, type KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { MetaReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -38,8 +38,7 @@ export class VoterCaller {
         return toVoterReply(reply);
       return toVoterReply(await link.meta(message, timeoutMs));
     } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      return { kind: 'silent', reason: this.#describeFailure(voter, error) };
+      return { kind: 'silent', reason: this.#describeFailure(voter, expected(error)) };
     }
   }
 

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { checkServed, writeSystemKeys, type BackgroundStore } from '../../store/api/access.js';
@@ -66,8 +66,7 @@ export class RepairJobStore {
     try {
       await this.#write(numbers.map(deletionOf));
     } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      log.warn('could not delete the corrupt repair jobs', { error });
+      log.warn('could not delete the corrupt repair jobs', { error: expected(error) });
     }
   }
 

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { LIMITS } from '../../core/limits.js';
 import { ADMIN_CALLS_SINCE, type AdminCall, type Hello } from '../../core/messages.js';
@@ -49,8 +49,7 @@ export class AdminForwarder {
         return { kind: 'response', response: await this.#parts.handleAdmin(call, remainingMs) };
       return await this.#send(member, call, remainingMs);
     } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      return { kind: 'failed', error };
+      return { kind: 'failed', error: expected(error) };
     } finally {
       this.#running -= 1;
     }

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
   ClusterMetadata,
@@ -156,8 +156,7 @@ export class SecurityAdmin {
       await link.control({ kind: 'probe' }, PROBE_MS);
       return link.remote()?.nodeId === nodeId ? [] : failed('another node has its address');
     } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      return failed(error.message);
+      return failed(expected(error).message);
     } finally {
       link.close();
     }

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, type KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { higherOf, isAbove, isSame, proposalToFinish } from '../../core/serial/paxos-rules.js';
 import type { PartitionRange } from '../../core/serial/serial-messages.js';
@@ -123,8 +123,7 @@ export class Proposer {
       try {
         await this.#attempt(batch);
       } catch (error) {
-        if (!(error instanceof KvError)) throw error;
-        await this.#retryOrFail(batch, error);
+        await this.#retryOrFail(batch, expected(error));
       }
     }
     onIdle();

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { PACE, type Pace } from '../../core/pace-limits.js';
 import type { KeyValue } from '../../core/serial/serial-messages.js';
 import {
@@ -68,8 +68,7 @@ export class Upkeep {
       await coordinator
         .settle(lane.address.namespace, lane.address.partition)
         .catch((error: unknown) => {
-          if (!(error instanceof KvError)) throw error;
-          log.debug('could not finish an open proposal; will retry', { error });
+          log.debug('could not finish an open proposal; will retry', { error: expected(error) });
         });
     });
   }

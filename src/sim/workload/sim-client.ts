@@ -1,5 +1,5 @@
 import type { ReadResult, WriteResult } from '../../client/client.js';
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import type { ClientRequest } from '../../core/operations.js';
 import type { Random } from '../../env/random.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
@@ -177,8 +177,7 @@ export class SimClient {
     try {
       return await this.#send(intent);
     } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      return error;
+      return expected(error);
     }
   }
 

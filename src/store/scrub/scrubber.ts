@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { idleRatioWhenLate, PACE, type Pace } from '../../core/pace-limits.js';
 import { RING_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
@@ -190,8 +190,7 @@ export class Scrubber {
     try {
       await this.#savePlaces();
     } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      this.#parts.env.log.debug('could not save the scrub position', { error });
+      this.#parts.env.log.debug('could not save the scrub position', { error: expected(error) });
     }
   }
 

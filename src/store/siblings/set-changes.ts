@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { invalidContext } from '../../core/siblings/context.js';
 import { decodeSet, recordOfSet, setOf } from '../../core/siblings/set-codec.js';
@@ -114,8 +114,7 @@ export class DotAssignment implements RecordUpdate {
       this.#result = this.#apply(dataKey, before);
       return this.#result;
     } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      return failed(error);
+      return failed(expected(error));
     }
   }
 
