@@ -1,5 +1,5 @@
 import { Command, Errors, type Interfaces } from '@oclif/core';
-import { KvError } from '../core/errors.js';
+import { badUsage, KvError } from '../core/errors.js';
 import { inertJson } from '../stdx/inert-text.js';
 import { readVariable, isSwitchedOn } from '../stdx/variables.js';
 import { hasUser } from './confirm.js';
@@ -270,7 +270,7 @@ export abstract class BaseCommand extends Command {
     const { error } = failure;
     if (error.code !== 'KV_USAGE' || error.hints.length > 0) return failure;
     const hints = [`kv help ${this.commandName}`];
-    return { ...failure, error: new KvError('KV_USAGE', error.message, { hints, cause: error }) };
+    return { ...failure, error: badUsage(error.message, { hints, cause: error }) };
   }
 
   /** Prints an error to standard error and, in JSON mode, an error document to standard output. */

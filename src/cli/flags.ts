@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { CONSISTENCY_LEVELS, knownLevel } from '../core/consistency-level.js';
-import { KvError } from '../core/errors.js';
+import { badUsage } from '../core/errors.js';
 import { KEY_ENCODINGS } from '../host/key-encoding.js';
 import { parsePath } from '../host/paths.js';
 import { parseDuration } from '../stdx/duration.js';
@@ -42,7 +42,7 @@ export const pathFlag = Flags.custom({
   parse: async (text, _context, { name }) => {
     const path = parsePath(text);
     if (typeof path === 'string') return path;
-    throw new KvError('KV_USAGE', `--${name}: ${JSON.stringify(text)}: ${path.wanted}`);
+    throw badUsage(`--${name}: ${JSON.stringify(text)}: ${path.wanted}`);
   },
 });
 
@@ -53,8 +53,7 @@ export const durationFlag = Flags.custom<number>({
     const ms = parseDuration(text);
     if (ms !== undefined && ms > 0) return ms;
     const variable = env === undefined ? '' : ` (or ${env})`;
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `--${name}${variable}: ${JSON.stringify(text)} is not a positive duration: use 500ms, 2s or 1h30m`,
     );
   },

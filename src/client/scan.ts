@@ -1,5 +1,5 @@
 import { canonicalLevel } from '../core/consistency-level.js';
-import { KvError } from '../core/errors.js';
+import { badUsage } from '../core/errors.js';
 import { cursorAfter, decodeCursor } from '../core/scan/scan-cursor.js';
 import { checkedFilter } from '../core/scan/scan-filter.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
@@ -177,7 +177,7 @@ function requestOf(options: ScanOptions, defaults: PageSource['options']): ScanR
     typeof ms === 'number' ? Math.min(Math.round(ms), Number.MAX_SAFE_INTEGER) : undefined;
   // An unset variable must not turn the scan of one tag into a scan of everything.
   if ((options.tag ?? undefined) !== undefined && bytes('tag').length === 0)
-    throw new KvError('KV_USAGE', 'the hash tag is empty; leave it out to scan all keys');
+    throw badUsage('the hash tag is empty; leave it out to scan all keys');
   return {
     namespace: options.namespace ?? defaults.namespace ?? 'default',
     level: canonicalLevel(options.level ?? defaults.level ?? ''),

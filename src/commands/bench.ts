@@ -23,7 +23,7 @@ import { LiveText } from '../cli/output/live-text.js';
 import { ReaderGone } from '../cli/output/output.js';
 import { cleanText } from '../cli/output/show-key.js';
 import type { KvClient } from '../client/client.js';
-import { KvError } from '../core/errors.js';
+import { badUsage, KvError } from '../core/errors.js';
 import { defaultLevelOf, levelRefusal } from '../core/mode-rules.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import { SystemClock } from '../host/system-clock.js';
@@ -71,7 +71,7 @@ Exits with 1 after a wrong read, 5 if --p99 is missed, and 75 if operations fail
     const described = await this.withClient(settings, (client) => client.describe());
     const { cluster, namespaces, valueBytesMax: max } = described;
     if (settings.valueBytes > max)
-      throw new KvError('KV_USAGE', `--value-size: the cluster accepts at most ${formatSize(max)}`);
+      throw badUsage(`--value-size: the cluster accepts at most ${formatSize(max)}`);
     const others = namespaces.map(({ name }) => name).filter((name) => name.startsWith(PREFIX));
     if (others.length > 0) {
       const message = `another benchmark is running or was killed; once it has ended, drop ${namesText(others)}`;
@@ -232,8 +232,7 @@ function settingsOf(flags: Interfaces.InferredFlags<typeof BENCH_FLAGS> & Connec
   const { mode, home, writes, duration = 30_000, warmup = 5_000 } = flags;
   const { consistency: level = defaultLevelOf(mode), 'value-size': valueBytes = 10_240 } = flags;
   const name = `${PREFIX}${timeText(Date.now()).replace(/[-:]/g, '')}.${randomBytes(3).toString('hex')}`;
-  if (home !== undefined && mode !== 'serial')
-    throw new KvError('KV_USAGE', '--home needs --mode serial');
+  if (home !== undefined && mode !== 'serial') throw badUsage('--home needs --mode serial');
   const refusal = levelRefusal({ name: 'kv-bench', mode, home }, level);
   if (refusal !== undefined) throw refusal;
   const usual = MIXES[flags.workload];

@@ -16,7 +16,7 @@ import { CONDITION_FLAGS, conditionOptions, CONTEXT_FLAG } from '../cli/keys/mod
 import { renderWritten } from '../cli/keys/render-written.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { writeWarnings, writtenItem } from '../cli/output/results.js';
-import { KvError } from '../core/errors.js';
+import { badUsage } from '../core/errors.js';
 
 /** Deletes keys. A missing key is not an error. */
 export default class Delete extends ClientCommand {
@@ -68,7 +68,7 @@ With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from
     }
     const keys = requireKey(args.key).map((text) => parseKey(text, encoding));
     if (keys.length > 1 && (conditions ?? flags['causal-context']) !== undefined)
-      throw new KvError('KV_USAGE', 'a condition, id or context applies to one key: give only one');
+      throw badUsage('a condition, id or context applies to one key: give only one');
     const id = conditions && writeId(flags.id);
     const options = {
       ...operationOptions(flags),

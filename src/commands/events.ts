@@ -25,7 +25,7 @@ import { AuditFeed, type AuditPoll } from '../cli/security/audit-feed.js';
 import { AUDIT_FLAGS, auditFilter } from '../cli/security/audit-flags.js';
 import { auditLine } from '../cli/security/render-audit.js';
 import type { KvClient } from '../client/client.js';
-import { KvError } from '../core/errors.js';
+import { badUsage, type KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { EVENT_KINDS, type EventsQuery, type EventView } from '../core/views/event-views.js';
 import type { StatusView } from '../core/views/status-views.js';
@@ -94,7 +94,7 @@ The command reads at most a million events in all, so --limit 0 may show only ea
     const nowMs = Date.now();
     const filter = { severity, kind, sinceMs: since === undefined ? 0 : nowMs - since };
     if (flags.follow && this.format === 'json')
-      throw new KvError('KV_USAGE', '--follow prints one document per event: use -o ndjson', {
+      throw badUsage('--follow prints one document per event: use -o ndjson', {
         hints: ['-o ndjson'],
       });
     const audited = auditFilter(flags, filter.sinceMs);

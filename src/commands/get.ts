@@ -25,7 +25,7 @@ import { getItem } from '../cli/output/results.js';
 import { keyCommand, showKey } from '../cli/output/show-key.js';
 import type { ReadResult } from '../client/client.js';
 import type { GetResult } from '../client/get-result.js';
-import { KvError } from '../core/errors.js';
+import { badUsage, KvError } from '../core/errors.js';
 import { errorMessage } from '../stdx/as-error.js';
 import { parseDuration } from '../stdx/duration.js';
 import { quoted } from '../stdx/nearest.js';
@@ -36,10 +36,7 @@ const maxStaleFlag = Flags.custom<number>({
   parse: async (text) => {
     const ms = text === '0' ? 0 : parseDuration(text);
     if (ms !== undefined) return ms;
-    throw new KvError(
-      'KV_USAGE',
-      `--max-stale: ${quoted(text)} is not a duration: use 500ms, 2s or 0`,
-    );
+    throw badUsage(`--max-stale: ${quoted(text)} is not a duration: use 500ms, 2s or 0`);
   },
 });
 
@@ -106,7 +103,7 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
     }
     const keys = requireKey(args.key).map((text) => parseKey(text, encoding));
     if (flags.out !== undefined && (keys.length > 1 || this.wantsJson))
-      throw new KvError('KV_USAGE', '--out takes one key and cannot be used with JSON output');
+      throw badUsage('--out takes one key and cannot be used with JSON output');
     const items = await runOnKeys(this, {
       kind: 'get',
       keys,

@@ -16,7 +16,7 @@ import { shareOf } from '../cli/restore/share-flags.js';
 import type { KvClient } from '../client/client.js';
 import { systemEnv } from '../client/grpc/system-env.js';
 import { workersText } from '../core/backup/restore-state.js';
-import { KvError } from '../core/errors.js';
+import { badUsage } from '../core/errors.js';
 
 /** Batches are spread over this many of the endpoints. */
 const COORDINATORS = 6;
@@ -99,7 +99,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
     const { as, replication, namespace: namespaces = [], without = [] } = flags;
     const { 'dry-run': dryRun, 'accept-loss': acceptsLoss } = flags;
     if (as !== undefined && namespaces.length !== 1)
-      throw new KvError('KV_USAGE', '--as renames one namespace: choose it with -n NAME');
+      throw badUsage('--as renames one namespace: choose it with -n NAME');
     const atMs = flags.at === undefined ? undefined : parseMoment(flags.at);
     const tempDir = flags['temp-dir'] ?? tmpdir();
     const request = {

@@ -10,7 +10,7 @@ import { LiveText } from '../cli/output/live-text.js';
 import { ReaderGone } from '../cli/output/output.js';
 import { cleanText } from '../cli/output/show-key.js';
 import { START_CURSOR, type ScanOptions } from '../client/scan.js';
-import { KvError } from '../core/errors.js';
+import { badUsage, KvError } from '../core/errors.js';
 import { hashTagOf } from '../core/ring/token.js';
 import { shellQuote } from '../stdx/shell-words.js';
 import { countOf } from '../stdx/wording.js';
@@ -165,8 +165,7 @@ function optionsOf(prefix: string | undefined, flags: ScanFlags): ScanOptions {
 
 function parseLimit(text: string): number {
   if (/^[1-9]\d*$/.test(text)) return Number(text);
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `--limit: ${JSON.stringify(text)} is not a whole number above 0; leave it out to list all keys`,
   );
 }

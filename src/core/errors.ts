@@ -456,6 +456,11 @@ export class KvError extends Error {
   }
 }
 
+/** Builds the error for a request, flag or argument that the caller must correct. */
+export function badUsage(message: string, options?: KvErrorOptions): KvError {
+  return new KvError('KV_USAGE', message, options);
+}
+
 /** Adds a clause to an error's message and brief. The result keeps the replicas and hints. */
 export function withClause(
   error: KvError,

@@ -1,6 +1,6 @@
 import { nearest, shortened } from '../stdx/nearest.js';
 import { parseLevel } from './consistency-level.js';
-import { KvError } from './errors.js';
+import { badUsage, KvError } from './errors.js';
 import {
   NAMESPACE_MODES,
   type NamespaceMode,
@@ -16,8 +16,7 @@ export function parseMode(text: string): NamespaceMode {
   if (mode !== undefined) return mode;
   const suggestion = nearest(text, NAMESPACE_MODES);
   const advice = suggestion === undefined ? '' : ` (did you mean ${suggestion}?)`;
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `unknown mode ${JSON.stringify(shortened(text))}${advice}; the modes are ${NAMESPACE_MODES.join(', ')}`,
   );
 }

@@ -1,4 +1,4 @@
-import { KvError } from './errors.js';
+import { badUsage } from './errors.js';
 
 /** At most `count` operations in each period, on one node. */
 export interface RateLimit {
@@ -59,8 +59,7 @@ export function hasLimits(limits: {
 export function checkLimits({ limit, keyLimit }: NamespaceLimits): void {
   for (const one of [limit, keyLimit])
     if (one !== undefined && !isValid(one))
-      throw new KvError(
-        'KV_USAGE',
+      throw badUsage(
         `a limit of ${formatRateLimit(one)} is out of range: use 1 to ${RATE_COUNT_MAX} in a second, a minute or an hour`,
       );
 }

@@ -1,5 +1,5 @@
 import { formatSize } from '../stdx/size.js';
-import { KvError } from './errors.js';
+import { badUsage, KvError } from './errors.js';
 import { keyRefusal } from './size-refusals.js';
 import { CONDITIONS_MAX, partitionRefusal, type Condition } from './transaction.js';
 import type { Version } from './version/version.js';
@@ -42,8 +42,7 @@ export function unchangedSince(
 export function snapshotRefusal(keys: readonly Uint8Array[]): KvError | undefined {
   const [first] = keys;
   if (first === undefined || keys.length > CONDITIONS_MAX)
-    return new KvError(
-      'KV_USAGE',
+    return badUsage(
       `a snapshot must have 1 to ${CONDITIONS_MAX} keys; this one has ${keys.length}`,
     );
   for (const key of keys) {

@@ -1,6 +1,6 @@
 import { equalBytes, toHex, utf8Decode, utf8Encode } from '../stdx/bytes.js';
 import { formatSize } from '../stdx/size.js';
-import { KvError } from './errors.js';
+import { badUsage, KvError } from './errors.js';
 import { quoteBytes } from './quote-bytes.js';
 import { partitionOf } from './ring/token.js';
 import { keyRefusal, valueRefusal } from './size-refusals.js';
@@ -102,9 +102,9 @@ export function transactionRefusal(
   const { conditions, writes, id } = transaction;
   const parts = [...conditions, ...writes];
   const [first] = parts;
-  if (first === undefined) return usage('the transaction is empty: add a condition or a write');
+  if (first === undefined) return badUsage('the transaction is empty: add a condition or a write');
   if (conditions.length > CONDITIONS_MAX || writes.length > WRITES_MAX)
-    return usage(
+    return badUsage(
       `a transaction can have at most ${CONDITIONS_MAX} conditions and ${WRITES_MAX} writes; this one has ${conditions.length} and ${writes.length}`,
     );
   for (const part of parts) {
@@ -126,7 +126,7 @@ export function transactionRefusal(
 /** Returns the error for two keys that cannot be in one transaction. */
 export function partitionRefusal(a: Uint8Array, b: Uint8Array): KvError | undefined {
   if (equalBytes(partitionOf(a), partitionOf(b))) return undefined;
-  return usage(
+  return badUsage(
     `${quoteBytes(a)} and ${quoteBytes(b)} do not share a hash tag: give all keys of a transaction the same {tag}`,
   );
 }
@@ -137,7 +137,7 @@ function duplicateRefusal(writes: readonly TransactionWrite[]): KvError | undefi
   for (const { key } of writes) {
     const name = toHex(key);
     if (seen.has(name))
-      return usage(`the transaction writes ${quoteBytes(key)} twice: combine the two writes`);
+      return badUsage(`the transaction writes ${quoteBytes(key)} twice: combine the two writes`);
     seen.add(name);
   }
   return undefined;
@@ -146,14 +146,10 @@ function duplicateRefusal(writes: readonly TransactionWrite[]): KvError | undefi
 function idRefusal(id: string | undefined): KvError | undefined {
   if (id === undefined) return undefined;
   // UTF-8 would turn different unpaired surrogates into the same bytes.
-  if (!id.isWellFormed()) return usage('an id must be valid Unicode text');
+  if (!id.isWellFormed()) return badUsage('an id must be valid Unicode text');
   const { length } = utf8Encode(id);
   if (length > 0 && length <= ID_BYTES_MAX) return undefined;
-  return usage(`an id must have 1 to ${ID_BYTES_MAX} bytes; this one has ${length}`);
-}
-
-function usage(message: string): KvError {
-  return new KvError('KV_USAGE', message);
+  return badUsage(`an id must have 1 to ${ID_BYTES_MAX} bytes; this one has ${length}`);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { KvError } from '../core/errors.js';
+import { badUsage } from '../core/errors.js';
 import { errorCode } from '../stdx/as-error.js';
 import { readVariable, type Variables } from '../stdx/variables.js';
 import { parseAddress, type HostPort } from './host-port.js';
@@ -48,7 +48,7 @@ export function devDir(flag: string | undefined, env: Variables): string {
 export function stateDir(env: Variables): string {
   const state = parsePath(readVariable(env, 'XDG_STATE_HOME') ?? '~/.local/state');
   if (typeof state === 'string') return resolve(state, 'kv');
-  throw new KvError('KV_USAGE', `XDG_STATE_HOME: ${state.wanted}`);
+  throw badUsage(`XDG_STATE_HOME: ${state.wanted}`);
 }
 
 /** Returns the client addresses of the local cluster's nodes, if its supervisor is running. */

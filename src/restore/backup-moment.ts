@@ -1,5 +1,5 @@
 import type { OnProgress } from '../core/backup/snapshot.js';
-import { KvError } from '../core/errors.js';
+import { badUsage, type KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { versionTimeOf, windowsOfLog, type HistoryOptions } from './backup-history.js';
 import type { BackupLogs, SegmentName } from './backup-log.js';
@@ -125,8 +125,7 @@ async function refusal(options: MomentOptions): Promise<KvError> {
   }
   const listed = windows.map((window) => [...new Set(window)].map(text).join(' to ')).join(', ');
   const problem = atMs > backup.upToMs ? 'was taken before' : 'does not hold the full history of';
-  return new KvError(
-    'KV_USAGE',
+  return badUsage(
     `--at: backup ${backup.id} ${problem} ${text(atMs)}; the nearest backups cover ${listed}`,
     { hints },
   );

@@ -8,7 +8,7 @@ import {
   usesBucket,
   type BackupSpec,
 } from '../../core/backup/backup-spec.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import type { BackupAccess } from '../../host/backup/backup-target.js';
 import { parsePath, parseS3Endpoint } from '../../host/paths.js';
 import { readSecretFile } from '../../host/secret-file.js';
@@ -30,7 +30,7 @@ const endpointFlag = Flags.custom({
   parse: async (text) => {
     const endpoint = parseS3Endpoint(text);
     if (typeof endpoint === 'string') return endpoint;
-    throw new KvError('KV_USAGE', `--s3-endpoint or KV_S3_ENDPOINT: ${endpoint.wanted}`);
+    throw badUsage(`--s3-endpoint or KV_S3_ENDPOINT: ${endpoint.wanted}`);
   },
 });
 
@@ -76,7 +76,7 @@ export const SPEC_FLAGS = {
     parse: async (text) => {
       const bytes = parseSize(text.replace(/\/s$/, ''));
       if (bytes !== undefined) return bytes;
-      throw new KvError('KV_USAGE', `--rate: ${JSON.stringify(text)} is not a size, such as 20MiB`);
+      throw badUsage(`--rate: ${JSON.stringify(text)} is not a size, such as 20MiB`);
     },
   })(),
 };
@@ -99,15 +99,14 @@ export function specOf(
 function expanded(text: string): string {
   const path = parsePath(text);
   if (typeof path === 'string') return path;
-  throw new KvError('KV_USAGE', `DIR: ${JSON.stringify(text)}: ${path.wanted}`);
+  throw badUsage(`DIR: ${JSON.stringify(text)}: ${path.wanted}`);
 }
 
 /** No node runs on Windows, so a path there says nothing about a node's directories. */
 function nodePath(path: string): string {
   if (process.platform !== 'win32' || isBucket(path)) return localPath(path);
   if (posix.isAbsolute(path)) return posix.resolve(path);
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `${JSON.stringify(path)} is not an absolute path on the nodes: use one such as /var/backups/kv`,
   );
 }
@@ -118,8 +117,7 @@ function localPath(path: string): string {
   if (isBucket(path)) return path.replace(/(?<=[^/:])\/+$/, '');
   const hasDrive = process.platform === 'win32' && /^[a-z]:/i.test(path);
   if (hasDrive || !/^[^/]+:\//.test(path)) return resolve(path);
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `${JSON.stringify(path)} is not a directory: use s3://BUCKET/PREFIX, or mount the remote storage and use its path`,
   );
 }
@@ -130,9 +128,6 @@ export const timeOfDayFlag = Flags.custom<number>({
   parse: async (text, _context, { name }) => {
     const found = /^([01]?\d|2[0-3]):([0-5]\d)$/.exec(text);
     if (found !== null) return (Number(found[1]) * 60 + Number(found[2])) * 60_000;
-    throw new KvError(
-      'KV_USAGE',
-      `--${name}: ${JSON.stringify(text)} is not a time of day, such as 02:30`,
-    );
+    throw badUsage(`--${name}: ${JSON.stringify(text)} is not a time of day, such as 02:30`);
   },
 });

@@ -1,5 +1,5 @@
 import type { BackupSegment } from '../../core/backup/manifest.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { addedBytesOf } from '../../host/backup/added-bytes.js';
 import { segmentFileName, segmentPath } from '../../host/backup/layout.js';
 import { listManifests, readSegmentList } from '../../host/backup/manifest-files.js';
@@ -71,7 +71,7 @@ export function partsToVerify(
   const unknown = nodes.find((name) => !known.has(name));
   if (unknown !== undefined) {
     const message = `--node: ${dir} has no backup with a part from ${JSON.stringify(shortened(unknown))}`;
-    throw new KvError('KV_USAGE', message, { hints });
+    throw badUsage(message, { hints });
   }
   return chosen.flatMap((backup) => {
     const parts = backup.parts.filter(({ node }) => nodes.includes(node.name));

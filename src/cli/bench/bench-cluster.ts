@@ -1,5 +1,5 @@
 import type { KvClient } from '../../client/client.js';
-import { expected, KvError } from '../../core/errors.js';
+import { badUsage, expected, KvError } from '../../core/errors.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
@@ -54,7 +54,7 @@ export function checkFits(dataBytes: number, copies: Copies, free: FreeSpace): v
     const needed = dataBytes * Math.min(count, nodes.length);
     if (needed <= room) continue;
     const sizes = `need ${formatSize(needed)} in ${dc}, which can spare ${formatSize(room)}`;
-    throw new KvError('KV_USAGE', `the replicas ${sizes}: lower --keys or --value-size`);
+    throw badUsage(`the replicas ${sizes}: lower --keys or --value-size`);
   }
 }
 

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
 import { parseDuration } from '../../stdx/duration.js';
 import { quoted } from '../../stdx/nearest.js';
@@ -20,7 +20,7 @@ const numberFlag = (
     parse: async (text, _context, { name }) => {
       const value = parse(text);
       if (value !== undefined) return value;
-      throw new KvError('KV_USAGE', `--${name}: ${quoted(text)} is not ${wanted}`);
+      throw badUsage(`--${name}: ${quoted(text)} is not ${wanted}`);
     },
   });
 

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { nearest, quoted } from '../../stdx/nearest.js';
 import { RowError } from './file-errors.js';
 import type { Fields } from './rows.js';
@@ -28,7 +28,7 @@ export function requireColumn(flag: string, name: string, columns: readonly stri
   const found = findColumn(name, columns);
   if (found !== undefined) return found;
   const advice = adviceOn(name, columns, 'columns');
-  throw new KvError('KV_USAGE', `${flag}: there is no column ${quoted(name)}; ${advice}`);
+  throw badUsage(`${flag}: there is no column ${quoted(name)}; ${advice}`);
 }
 
 function adviceOn(name: string, names: readonly string[], noun: string): string {
@@ -110,7 +110,7 @@ export function requirePath(flag: string, text: string, table: Columns): Path {
       ? adviceOn(missing, names, 'fields')
       : 'a path leads only through JSON objects and arrays';
   const message = `${flag}: ${quoted(formatPath(found))} has no field ${quoted(missing)}; ${advice}`;
-  throw new KvError('KV_USAGE', message);
+  throw badUsage(message);
 }
 
 /** Returns the fields that hold the end of a path, and its name there. @throws RowError */

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { quoted } from '../../stdx/nearest.js';
 import { formatSize } from '../../stdx/size.js';
@@ -134,7 +134,7 @@ function columnNames(
   if (problem !== undefined) throw invalidInput(`${where}: ${problem}`);
   if (header !== undefined && given !== undefined && !hasWidth(header, given.length)) {
     const message = `--columns has ${countOf(given.length, 'name')}, but the header (${where}) has ${cells.length}: name every column`;
-    throw new KvError('KV_USAGE', message);
+    throw badUsage(message);
   }
   const titles = (given ?? cells).map((title) => title.trim());
   const seen = new Set<string>();

@@ -1,7 +1,7 @@
 import { extname } from 'node:path';
 import { stringify } from 'csv-stringify/sync';
 import type { ScanPage } from '../../client/scan.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { guardFormula } from './formula-guard.js';
 import { jsonLine, recordItem, type KeyRecord } from './records.js';
 import { FILE_FORMATS, type FileFormat } from './table.js';
@@ -24,7 +24,7 @@ export function formatOfName(path: string): FileFormat {
   const format = FILE_FORMATS.find((one) => one === extension);
   if (format !== undefined) return format;
   const message = `-o ${path}: name a file that ends in .csv, .tsv, .json or .jsonl, or choose the format with --format`;
-  throw new KvError('KV_USAGE', message);
+  throw badUsage(message);
 }
 
 export function exportWriter(format: FileFormat, hasHeader = true): ExportWriter {

@@ -1,5 +1,5 @@
 import { Flags, type Interfaces } from '@oclif/core';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { KEY_ENCODINGS } from '../../host/key-encoding.js';
 import { quoted } from '../../stdx/nearest.js';
 import type { SourceOptions } from './import-source.js';
@@ -60,10 +60,7 @@ export const SOURCE_FLAGS = {
     parse: async (text) => {
       if (parseTime(`2030-01-01T00:00 ${text.toUpperCase()}`) !== undefined)
         return text.toUpperCase();
-      throw new KvError(
-        'KV_USAGE',
-        `--time-zone: ${quoted(text)} is not UTC or an offset such as +01:00`,
-      );
+      throw badUsage(`--time-zone: ${quoted(text)} is not UTC or an offset such as +01:00`);
     },
   }),
   entries: Flags.boolean({
@@ -91,8 +88,7 @@ export const SOURCE_FLAGS = {
     parse: async (text) => {
       if (text === 'tab' || text === '\\t') return '\t';
       if (/^[^"'\r\n\w]$/u.test(text)) return text;
-      throw new KvError(
-        'KV_USAGE',
+      throw badUsage(
         `--separator: ${quoted(text)} is not usable: give one character such as ';', or tab`,
       );
     },

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { invalidInput } from './file-errors.js';
 import { openSource, type ImportSource, type SourceOptions } from './import-source.js';
 import type { FileProfile, Input } from './input.js';
@@ -52,8 +52,7 @@ export class ImportParts {
   async check(paths: readonly string[]): Promise<ImportSource> {
     const given = new Set(paths);
     let leftBehind: string | undefined;
-    if (given.size < paths.length)
-      throw new KvError('KV_USAGE', 'a file is named twice: name each once');
+    if (given.size < paths.length) throw badUsage('a file is named twice: name each once');
     for (const path of paths) {
       // A repeated `parts/*` also matches the files of the earlier run.
       if (LEFT_BEHIND.test(path) && given.has(path.replace(LEFT_BEHIND, ''))) leftBehind ??= path;

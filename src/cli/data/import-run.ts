@@ -3,7 +3,7 @@ import type { Stats } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { KvClient } from '../../client/client.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { ttlRefusal } from '../../core/version/time-to-live.js';
@@ -112,7 +112,7 @@ export async function runImport(
         (one.profile?.stats.ino === file.ino && one.profile.stats.dev === file.dev),
     );
   if (earlier !== undefined && isInput(earlier))
-    throw new KvError('KV_USAGE', '--rejected names the file to import: choose another');
+    throw badUsage('--rejected names the file to import: choose another');
   const [described, { namespaces }] = await Promise.all([client.describe(), client.namespaces()]);
   const { clusterId, valueBytesMax } = described;
   const nowMs = clusterClock(described, options.nowMs);

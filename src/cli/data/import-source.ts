@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { openCsv, type CsvTableOptions } from './csv-table.js';
 import { invalidInput } from './file-errors.js';
 import type { Input } from './input.js';
@@ -72,14 +72,11 @@ async function openTable(input: Input, format: FileFormat, options: SourceOption
     const forCsv =
       numbers ?? dates ?? columns ?? separator ?? headerLine ?? quote ?? options.escape;
     if (forCsv === undefined) return await openJson(input, { format, rows, keys, entries });
-    throw new KvError('KV_USAGE', `${input.name} is JSON: remove the flags that are for CSV`);
+    throw badUsage(`${input.name} is JSON: remove the flags that are for CSV`);
   }
   const forJson = entries === true ? '--entries' : rows === undefined ? undefined : '--rows';
   if (forJson !== undefined)
-    throw new KvError(
-      'KV_USAGE',
-      `${input.name} is not JSON: remove ${forJson}, which is for JSON`,
-    );
+    throw badUsage(`${input.name} is not JSON: remove ${forJson}, which is for JSON`);
   const wanted = keys && [...keys, ...(value === undefined ? [] : [value])];
   const tab = format === 'tsv' ? '\t' : undefined;
   return await openCsv(input, { ...options, separator: separator ?? tab }, wanted);

@@ -3,7 +3,7 @@ import { createReadStream, fstatSync, type Stats } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { extname } from 'node:path';
 import type { Readable } from 'node:stream';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { requireInput } from '../shell/standard-input.js';
 import { fileError, unlessMissing } from './file-errors.js';
 import { unpacked } from './gunzip.js';
@@ -59,14 +59,13 @@ export class Input {
     if (path === '-' || path === '/dev/stdin') {
       requireInput('name a file');
       if (!process.stdin.isTTY) return new Input('standard input', process.stdin, options);
-      throw new KvError('KV_USAGE', 'standard input is a terminal: name a file, or pipe data in');
+      throw badUsage('standard input is a terminal: name a file, or pipe data in');
     }
     const stats = await unlessMissing(stat(path)).catch((cause: unknown) => {
       throw fileError(`read ${path}`, cause);
     });
-    if (stats === undefined) throw new KvError('KV_USAGE', `cannot read ${path}: no such file`);
-    if (stats.isDirectory())
-      throw new KvError('KV_USAGE', `cannot read ${path}: it is a directory`);
+    if (stats === undefined) throw badUsage(`cannot read ${path}: no such file`);
+    if (stats.isDirectory()) throw badUsage(`cannot read ${path}: it is a directory`);
     const profile =
       options.profile ??
       (stats.isFile() ? await profileFile(path, stats, options.encoding) : undefined);

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { quoted } from '../../stdx/nearest.js';
 import {
   findColumn,
@@ -76,14 +76,14 @@ export function rowMapping(input: Input, table: Table, options: MappingOptions):
 function valueMapping(input: Input, table: Table, options: ValueOptions): Mapping {
   const { key, value, keyEncoding, valueEncoding } = options;
   if (key !== undefined && value === undefined && valueEncoding !== undefined)
-    throw new KvError('KV_USAGE', '--value-encoding needs --value: name the column to decode');
+    throw badUsage('--value-encoding needs --value: name the column to decode');
   const store = storeOf(table.sample);
   if (store === undefined)
     return key === undefined || table.layout.columns.length === 0
       ? recordMapping(input, table, options)
       : columnMapping(input, table, { ...options, key });
   if (valueEncoding === undefined || (store.hasEncodedKeys === true && keyEncoding === undefined)) {
-    if (key === undefined) throw new KvError('KV_USAGE', `${input.name}: ${decodingAdvice(store)}`);
+    if (key === undefined) throw badUsage(`${input.name}: ${decodingAdvice(store)}`);
     input.warn('store', decodingAdvice(store));
   }
   const columns = key === undefined ? { key: 'key', value: store.value } : { key };
@@ -114,8 +114,7 @@ function columnMapping(
         `${flag} uses the field named ${quoted(text)}, not the nested field with that path`,
       );
     if (text === 'key' && sample.length === 1 && findColumn(text, columns) === undefined)
-      throw new KvError(
-        'KV_USAGE',
+      throw badUsage(
         `${flag}: the only row has no field "key", but ${listColumns(columns)}; ${ENTRIES_ADVICE}`,
       );
     return requirePath(flag, text, { columns, sample });
@@ -165,7 +164,7 @@ function recordMapping(input: Input, { layout, sample }: Table, options: ValueOp
     const flag = LIFETIME_FLAGS[field];
     const instead = flag === undefined ? advice : `name it with ${flag}`;
     const message = `the field ${quoted(name)} is unknown: rename it to ${quoted(field)}, or ${instead}`;
-    throw new KvError('KV_USAGE', message);
+    throw badUsage(message);
   }
   const hasValue = columns.includes('value') || columns.includes('siblings');
   const isRecords = columns.includes('key') && (hasValue || columns.every((one) => known.has(one)));
@@ -173,11 +172,11 @@ function recordMapping(input: Input, { layout, sample }: Table, options: ValueOp
   // Only --entries names a value column without a key column.
   if (dumpAdvice !== undefined && options.value !== undefined) input.warn('store', dumpAdvice);
   if (columns.length > 0 && !isRecords) {
-    if (dumpAdvice !== undefined) throw new KvError('KV_USAGE', `${input.name}: ${dumpAdvice}`);
+    if (dumpAdvice !== undefined) throw badUsage(`${input.name}: ${dumpAdvice}`);
     // Objects that share no field, such as the databases of a Redis dump, are no rows of a table.
     const shareNone = sample.reduce((sum, { names }) => sum + names.length, 0) === columns.length;
     const mayBeEntries = sample.length === 1 || shareNone || layout.rowsPath !== undefined;
-    throw new KvError('KV_USAGE', mayBeEntries ? `${advice}; ${ENTRIES_ADVICE}` : advice);
+    throw badUsage(mayBeEntries ? `${advice}; ${ENTRIES_ADVICE}` : advice);
   }
   const valuesOf = valuesReader(extra, options);
   return (fields, line) => ({

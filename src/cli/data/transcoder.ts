@@ -1,6 +1,6 @@
 import { isAscii, isUtf8 } from 'node:buffer';
 import { TextDecoder } from 'node:util';
-import { KvError } from '../../core/errors.js';
+import { badUsage, type KvError } from '../../core/errors.js';
 import { quoted } from '../../stdx/nearest.js';
 import { invalidInput } from './file-errors.js';
 
@@ -41,7 +41,7 @@ export function encodingNamed(label: string): string {
     return new TextDecoder(label.replace(/^utf16/i, 'utf-16')).encoding;
   } catch (cause) {
     const message = `--encoding: ${quoted(label)} is unknown: use a name such as utf-8, utf-16le, windows-1252 or shift_jis`;
-    throw new KvError('KV_USAGE', message, { cause });
+    throw badUsage(message, { cause });
   }
 }
 

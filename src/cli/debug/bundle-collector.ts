@@ -1,7 +1,7 @@
 import type { KvClient } from '../../client/client.js';
 import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
-import { ERRORS, expected, KvError } from '../../core/errors.js';
+import { badUsage, ERRORS, expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { observerGroups, type GossipView } from '../../core/views/gossip-views.js';
 import { livenessAt } from '../../core/views/packed-liveness.js';
@@ -110,7 +110,7 @@ export class BundleCollector {
 function explainOlder(thrown: unknown): never {
   const { code, reason } = expected(thrown);
   if (code !== 'KV_NOT_A_KV_NODE' && reason !== 'missing-method') throw thrown;
-  throw new KvError('KV_USAGE', 'its release is too old to send settings and metrics');
+  throw badUsage('its release is too old to send settings and metrics');
 }
 
 /** Lists each distinct view once, instead of every pair of nodes. */

@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
-import { isErrorCode, KvError } from '../../core/errors.js';
+import { badUsage, isErrorCode, KvError } from '../../core/errors.js';
 import { errorMessage } from '../../stdx/as-error.js';
 import type { DevState } from '../../host/dev-state.js';
 
@@ -125,7 +125,7 @@ function parseRequest(line: string): ControlRequest {
     )
       return { op, node };
   }
-  throw new KvError('KV_USAGE', 'unknown supervisor request');
+  throw badUsage('unknown supervisor request');
 }
 
 function parseReply(line: string): ControlReply {

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type { Printer } from '../base-command.js';
 import { pathFlag } from '../flags.js';
 import { adviceLines } from '../output/lines.js';
@@ -65,7 +65,7 @@ function roleOf({ state }: DevProcessView): 'ok' | 'warn' | 'bad' {
 /** Returns the directory that --dir selects. @throws KvError KV_USAGE where no node can run */
 export function clusterDir(dirFlag: string | undefined): string {
   if (process.platform === 'win32')
-    throw new KvError('KV_USAGE', 'nodes do not run on Windows: start the local cluster in WSL 2');
+    throw badUsage('nodes do not run on Windows: start the local cluster in WSL 2');
   return devDir(dirFlag, process.env);
 }
 

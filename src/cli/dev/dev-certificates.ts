@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { ADMIN_USER } from '../../core/security/security-state.js';
 import { Authority, type Holder } from '../security/authority.js';
 import { DEV_CLUSTER, DEV_ROUTER, devPaths, isSecure } from './dev-dir.js';
@@ -27,8 +27,7 @@ export function tlsFlags(dir: string, name: string): readonly string[] {
 /** Checks an existing cluster for `--secure`. @throws KvError KV_USAGE if it has no TLS */
 export function requireSecure(dir: string): void {
   if (isSecure(dir)) return;
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `the local cluster in ${dir} was created without --secure: choose another --dir, or stop it and add --fresh, which deletes its data`,
   );
 }

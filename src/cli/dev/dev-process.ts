@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, watch } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { within } from '../../env/within.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { nodePaths, type NodePaths } from './dev-dir.js';
@@ -67,7 +67,7 @@ export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
   /** @throws KvError KV_USAGE if it is not running */
   mustRun(): void {
     if (this.#child !== undefined) return;
-    throw new KvError('KV_USAGE', `${this.name} is not running`, {
+    throw badUsage(`${this.name} is not running`, {
       hints: [this.#hint(`kv dev start ${this.name}`)],
     });
   }
@@ -76,7 +76,7 @@ export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
   mustNotRun(): void {
     if (this.#child === undefined) return;
     const paused = this.#state === 'paused';
-    throw new KvError('KV_USAGE', `${this.name} ${paused ? 'is paused' : 'is already running'}`, {
+    throw badUsage(`${this.name} ${paused ? 'is paused' : 'is already running'}`, {
       hints: [this.#hint(paused ? `kv dev resume ${this.name}` : 'kv dev status')],
     });
   }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { callSupervisor } from './control-socket.js';
 import type { DevPaths } from './dev-dir.js';
 import type { DevState } from '../../host/dev-state.js';
@@ -36,8 +36,7 @@ function isChanging({ nodes }: DevState): boolean {
 /** @throws KvError KV_USAGE if the running cluster has a router, which only a restart removes */
 export function requireNoRouter({ dir, router }: DevState): void {
   if (router === undefined) return;
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `the running local cluster in ${dir} has a router: stop the cluster, and start it again with --no-router`,
     { hints: ['kv help dev down'] },
   );

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { replaceJsonNow } from '../../host/draft-file.js';
@@ -219,8 +219,7 @@ export class Supervisor {
   #refuseFewer(wanted: number, members: number): void {
     const { dir } = this.#options;
     if (wanted === 0 || wanted >= members) return;
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `this local cluster has ${members} nodes, not ${wanted}; --fresh deletes its data and starts a new one`,
       { hints: [devHint(dir, `kv dev up -n ${members}`)] },
     );
@@ -402,7 +401,7 @@ export class Supervisor {
         name,
         all.map((one) => one.name),
       );
-    throw new KvError('KV_USAGE', 'this local cluster has no router', {
+    throw badUsage('this local cluster has no router', {
       hints: [devHint(this.#options.dir, 'kv dev up --router')],
     });
   }

@@ -1,5 +1,5 @@
 import { ALERTS, isAlertCode, type AlertCode, type AlertRow } from '../../core/alert-codes.js';
-import { ERRORS, isErrorCode, KvError, type ErrorCode, type ErrorRow } from '../../core/errors.js';
+import { badUsage, ERRORS, isErrorCode, type ErrorCode, type ErrorRow } from '../../core/errors.js';
 import { nearest } from '../../stdx/nearest.js';
 import { nextCommands } from './next-commands.js';
 
@@ -29,7 +29,7 @@ export function explained(text: string): ExplainedCode {
     allCodes().map(({ code }) => code),
   );
   const advice = near === undefined ? '' : ` (did you mean ${near}?)`;
-  throw new KvError('KV_USAGE', `${text} is not an error or alert code${advice}`, {
+  throw badUsage(`${text} is not an error or alert code${advice}`, {
     hints: [near === undefined ? 'kv explain' : `kv explain ${near}`],
   });
 }

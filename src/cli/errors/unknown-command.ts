@@ -1,5 +1,5 @@
 import type { Command, Hook } from '@oclif/core';
-import { KvError } from '../../core/errors.js';
+import { badUsage, type KvError } from '../../core/errors.js';
 import { inertJson } from '../../stdx/inert-text.js';
 import { editDistance } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
@@ -94,7 +94,7 @@ export function unknownCommand(line: TypedLine, commands: Commands): KvError {
 }
 
 function usage(message: string, hints: readonly string[]): KvError {
-  return new KvError('KV_USAGE', message, { hints });
+  return badUsage(message, { hints });
 }
 
 /** Reports flags placed before the command name, other than those that the launcher moves. */

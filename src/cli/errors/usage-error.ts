@@ -1,5 +1,5 @@
 import { Errors } from '@oclif/core';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { nearest } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { isHarmless } from './advice.js';
@@ -29,7 +29,7 @@ export function usageError(thrown: unknown, accepts: Accepts): KvError | undefin
   if (thrown instanceof KvError) return unwrapped(thrown);
   if (!(thrown instanceof Errors.CLIError) || thrown instanceof Errors.ExitError) return undefined;
   const hints = [corrected(thrown, accepts) ?? `kv help ${accepts.command}`.trimEnd()];
-  return new KvError('KV_USAGE', messageOf(thrown, accepts), { hints, cause: thrown });
+  return badUsage(messageOf(thrown, accepts), { hints, cause: thrown });
 }
 
 /** Strips oclif's wrapper text from an error thrown by a flag parser. */

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { KvClient, ReadOptions, ReadResult, WriteResult } from '../../client/client.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type { TraceView } from '../../core/views/trace-views.js';
 import { namesText } from '../../stdx/wording.js';
 import type { Printer } from '../base-command.js';
@@ -60,7 +60,7 @@ export function idFacts(
 
 /** Returns the KEY argument, which only `--batch` can omit. @throws KvError KV_USAGE */
 export function requireKey<T>(given: T | undefined): T {
-  if (given === undefined) throw new KvError('KV_USAGE', 'missing KEY');
+  if (given === undefined) throw badUsage('missing KEY');
   return given;
 }
 
@@ -121,7 +121,7 @@ export async function runBatch(
   job: BatchJob,
 ): Promise<void> {
   if (files[1] !== undefined)
-    throw new KvError('KV_USAGE', '--batch takes one file, or none to read standard input');
+    throw badUsage('--batch takes one file, or none to read standard input');
   const [{ Batch }, { Input }, { settleFirst }] = await Promise.all([
     import('../data/batch.js'),
     import('../data/input.js'),

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { KeyEncoding } from '../../host/key-encoding.js';
 import { fromHex, utf8Encode } from '../../stdx/bytes.js';
@@ -29,14 +29,14 @@ export function parseKey(text: string, encoding: KeyEncoding): Uint8Array {
  */
 export function argumentBytes(text: string, advice: string): Uint8Array {
   if (!text.includes(REPLACEMENT)) return utf8Encode(text);
-  throw new KvError('KV_USAGE', `an argument is not valid UTF-8: ${advice}`);
+  throw badUsage(`an argument is not valid UTF-8: ${advice}`);
 }
 
 function decode(text: string, encoding: KeyEncoding): Uint8Array {
   if (encoding === 'utf8') return argumentBytes(text, 'pass the key with --key-encoding hex');
   const bytes = encoding === 'hex' ? fromHex(text.replace(/^0x/i, '')) : fromBase64(text);
   if (bytes !== undefined) return bytes;
-  throw new KvError('KV_USAGE', `the key ${JSON.stringify(text)} is not valid ${encoding}`);
+  throw badUsage(`the key ${JSON.stringify(text)} is not valid ${encoding}`);
 }
 
 /**

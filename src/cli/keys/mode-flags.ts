@@ -1,6 +1,6 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import type { ConditionOptions } from '../../client/input/transaction-input.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import {
   COMPARISONS,
   parseCounter,
@@ -141,10 +141,7 @@ export function parseTransaction(flags: TransactionFlags, encoding: KeyEncoding)
 export function integerIn(text: string): bigint {
   const number = parseCounter(text);
   if (number !== undefined) return number;
-  throw new KvError(
-    'KV_USAGE',
-    `${quoted(text)} is not a 64-bit integer: use a whole number, such as 5 or -100`,
-  );
+  throw badUsage(`${quoted(text)} is not a 64-bit integer: use a whole number, such as 5 or -100`);
 }
 
 /** A base64 key with its padding, followed by the separator. */
@@ -160,7 +157,7 @@ function pairIn(
   const at = padded?.length ?? text.indexOf('=');
   if (at >= 0) return [parseKey(text.slice(0, at), encoding), text.slice(at + 1)];
   const form = String(TRANSACTION_FLAGS[name].helpValue);
-  throw new KvError('KV_USAGE', `--${name}: ${quoted(text)} has no "=": use ${form}`);
+  throw badUsage(`--${name}: ${quoted(text)} has no "=": use ${form}`);
 }
 
 function comparisonIn(text: string, encoding: KeyEncoding): Condition {
@@ -170,8 +167,7 @@ function comparisonIn(text: string, encoding: KeyEncoding): Condition {
   // A mistyped operator, such as =>, would otherwise become part of the key.
   const isMistyped = encoding === 'utf8' && /[!<>=]$/.test(key);
   if (comparison === undefined || isMistyped)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `--if: ${quoted(text)} does not compare a key with an integer: use 'KEY>=100' in quotes, or --if-value for text`,
     );
   return {
@@ -185,8 +181,7 @@ function comparisonIn(text: string, encoding: KeyEncoding): Condition {
 function versionIn(text: string): Version {
   const version = parseVersion(text);
   if (version !== undefined) return version;
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `--if-version: ${quoted(text)} is not a version: read the key with --json and copy its version`,
   );
 }

@@ -1,6 +1,6 @@
 import { createReadStream, fstatSync, readFileSync, type Stats } from 'node:fs';
 import { isatty } from 'node:tty';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { errorCode, errorMessage } from '../../stdx/as-error.js';
 import { formatSize } from '../../stdx/size.js';
@@ -46,7 +46,7 @@ export async function readValue(
   const { argument, file } = source;
   const given = [argument, source.literal, file].filter((one) => one !== undefined);
   if (given.length > 1)
-    throw new KvError('KV_USAGE', 'use only one of VALUE, --value and --file', { hints: HINTS });
+    throw badUsage('use only one of VALUE, --value and --file', { hints: HINTS });
   if (file !== undefined) return await readAll(createReadStream(file), `the file ${file}`);
   const text = source.literal ?? (argument === '-' ? undefined : argument);
   if (text !== undefined) {
@@ -101,7 +101,7 @@ function sizeText({ length }: Uint8Array): string {
 }
 
 function missing(why: string): KvError {
-  return new KvError('KV_USAGE', `no VALUE was given, and ${why}`, { hints: HINTS });
+  return badUsage(`no VALUE was given, and ${why}`, { hints: HINTS });
 }
 
 function statOf(fd: number): Stats | undefined {
@@ -172,7 +172,7 @@ function unreadable(what: string, error: unknown): KvError {
       EISDIR: 'it is a directory',
       EACCES: 'permission denied',
     };
-    return new KvError('KV_USAGE', `cannot read ${what}: ${why[code]}`, { cause: error });
+    return badUsage(`cannot read ${what}: ${why[code]}`, { cause: error });
   }
   const message = errorMessage(error);
   return new KvError('KV_IO_FAILED', `cannot read ${what}: ${message}`, { cause: error });

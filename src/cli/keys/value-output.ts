@@ -1,5 +1,5 @@
 import type { ReadResult } from '../../client/client.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { encodeKey, type KeyEncoding } from '../../host/key-encoding.js';
 import { concatBytes, toHex, utf8DecodeStrict, utf8Encode } from '../../stdx/bytes.js';
 import { inertLines } from '../../stdx/inert-text.js';
@@ -59,8 +59,7 @@ function formed(key: Uint8Array, value: Uint8Array, form: ValueForm): Uint8Array
   if (!form.onTerminal || form.raw) return value;
   const text = utf8DecodeStrict(value);
   if (text === undefined || CONTROL.test(text)) {
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `the value of ${showKey(key)} is binary (${formatSize(value.length)}), and standard output is a terminal; save it with --out FILE`,
       { hints: [keyCommand('kv get', key, { flags: [...form.given, '--hex'] })] },
     );

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { knownLevel } from '../../core/consistency-level.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, type KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
 import { isName } from '../../core/metadata/names.js';
@@ -19,7 +19,7 @@ export const NAMESPACE_FLAG = {
     env: 'KV_NAMESPACE',
     parse: async (name) => {
       if (name !== '') return name;
-      throw new KvError('KV_USAGE', '--namespace: the name must not be empty');
+      throw badUsage('--namespace: the name must not be empty');
     },
   }),
 };
@@ -47,8 +47,7 @@ export const defaultTtlFlag = Flags.custom<number>({
   parse: async (text, _context, { name }) => {
     const ms = parseDuration(text);
     if (ms !== undefined && ms > 0 && ms <= LIMITS.defaultTtlMaxMs) return ms;
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `--${name}: ${JSON.stringify(text)} is not a valid TTL: use 30s, 1h30m or 365d, up to 100 years`,
     );
   },
@@ -76,7 +75,7 @@ export function parseLimitFlag(name: string, text: string): RateLimit | 'off' {
     : parseRateLimit(`${text}/s`) === undefined
       ? `is not a rate: use a whole number from 1 to ${RATE_COUNT_MAX} and /s, /m or /h, such as 2000/s, or off`
       : `has no unit: use ${text}/s, ${text}/m or ${text}/h`;
-  throw new KvError('KV_USAGE', `--${name}: ${quoted(text)} ${problem}`);
+  throw badUsage(`--${name}: ${quoted(text)} ${problem}`);
 }
 
 /** `3`, or `dc1=3,dc2=2`. */
@@ -134,8 +133,7 @@ function copiesOf(text: string): number | undefined {
 }
 
 function malformed(text: string): KvError {
-  return new KvError(
-    'KV_USAGE',
+  return badUsage(
     `--replication: ${JSON.stringify(text)} is not a valid replica count: use 1 to ${LIMITS.replicationMax}, or a count per data centre, such as dc1=3,dc2=2`,
   );
 }

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import { centresOf } from '../../core/views/locations.js';
 import type { NodeView } from '../../core/views/node-views.js';
@@ -43,8 +43,7 @@ function inCentre(nodes: readonly NodeView[], name: string): readonly NodeView[]
   const found = centres.find((one) => one.name === name);
   if (found !== undefined) return found.nodes;
   const known = namesText(centres.map((one) => one.name));
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `no node is in data centre ${JSON.stringify(name)}: the data centres are ${known}`,
   );
 }
@@ -53,8 +52,5 @@ function inRack(nodes: readonly NodeView[], name: string): readonly NodeView[] {
   const found = nodes.filter(({ rack, dc }) => rack === name || `${dc}/${rack}` === name);
   if (found.length > 0) return found;
   const racks = namesText([...new Set(nodes.map(({ rack }) => rack))]);
-  throw new KvError(
-    'KV_USAGE',
-    `no node is in rack ${JSON.stringify(name)}: the racks are ${racks}`,
-  );
+  throw badUsage(`no node is in rack ${JSON.stringify(name)}: the racks are ${racks}`);
 }

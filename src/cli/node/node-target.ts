@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import { compareNames } from '../../stdx/compare-names.js';
@@ -25,12 +25,12 @@ export const HOST_FLAG = {
 /** @throws KvError KV_USAGE unless exactly one of the two is given */
 export function targetOf(node: string | undefined, host: string | undefined): NodeTarget {
   if (node !== undefined && host !== undefined)
-    throw new KvError('KV_USAGE', 'give either a node name or --host, not both', {
+    throw badUsage('give either a node name or --host, not both', {
       hints: ['kv node list'],
     });
   if (node !== undefined) return { node };
   if (host !== undefined) return { host };
-  throw new KvError('KV_USAGE', 'missing NODE: give a node name, or --host NAME', {
+  throw badUsage('missing NODE: give a node name, or --host NAME', {
     hints: ['kv node list'],
   });
 }

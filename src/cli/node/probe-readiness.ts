@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { isWildcard, type HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { errorCode, errorMessage } from '../../stdx/as-error.js';
@@ -18,8 +18,7 @@ const hints = ['kv help node health'];
  */
 export async function probeReadiness(listen: HostPort, timeoutMs: number): Promise<string> {
   if (listen.port === 0)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       "port 0 lets the node pick any port: pass --http-listen with the address in the node's log",
     );
   // `[::]` accepts IPv4 too, and a container without IPv6 has no `::1`.

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { joinCommand, waitingText } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';
@@ -20,8 +20,7 @@ export function joinProgress(
   const named = present.filter(({ name }) => names.includes(name));
   const unknown = names.find((name) => !named.some((node) => node.name === name));
   if (unknown !== undefined)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `no node named ${quoted(unknown)} is waiting to join: check the name, or start it with --join first`,
       { hints: [all ?? 'kv help node start'] },
     );

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, type KvError } from '../../core/errors.js';
 import { shortened } from '../../stdx/nearest.js';
 
 const MOMENT =
@@ -11,7 +11,7 @@ const MOMENT =
  */
 export function parseMoment(text: string): number {
   const refusal = (problem: string): KvError =>
-    new KvError('KV_USAGE', `--at: ${JSON.stringify(shortened(text))} ${problem}`);
+    badUsage(`--at: ${JSON.stringify(shortened(text))} ${problem}`);
   const [, date = '', minute = '', second = ':00', fraction = '', zone] =
     MOMENT.exec(text.trim()) ?? [];
   const time = `${date}T${minute}${second}`;

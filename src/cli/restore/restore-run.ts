@@ -8,7 +8,7 @@ import type {
   RestoreSource,
   Snapshot,
 } from '../../core/backup/snapshot.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
@@ -78,7 +78,9 @@ interface Inspection {
   readonly isComplete: boolean;
 }
 
-type WrittenCounts = Pick<RestoreReport, 'written' | 'missing'> & { checked: readonly CheckedCounts[] };
+type WrittenCounts = Pick<RestoreReport, 'written' | 'missing'> & {
+  checked: readonly CheckedCounts[];
+};
 
 /** The tolerated difference between the clocks of this machine, the cluster and the backup. */
 const CLOCK_SLACK_MS = 60_000;
@@ -228,8 +230,7 @@ export class RestoreRun {
         `namespace ${occupied} already holds keys, and a restore never overwrites data: use an empty cluster, or another name with -n ${as === undefined ? occupied : source.namespaces[0]?.name} --as NAME`,
       );
     if (namespaces.length + names.size - targets.length > LIMITS.namespaces)
-      throw new KvError(
-        'KV_USAGE',
+      throw badUsage(
         `the restore would exceed the limit of ${LIMITS.namespaces} namespaces: choose fewer with -n`,
       );
     return { cluster, earlier: undefined, isComplete: false };

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type { Namespace, NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
 import { checkNamespaceName, DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { limitsText } from '../../core/rate-limit.js';
@@ -102,8 +102,7 @@ function placed(
   if (unknown.length === 0) return replication;
   if (mayRename && entries.length === 1 && dcs.length === 1)
     return replicationIn(entries[0]![1], described);
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `${name} needs replicas in ${unknown.join(', ')}, but the cluster has only ${dcs.join(', ')}: place them with --replication, such as --replication 3`,
   );
 }

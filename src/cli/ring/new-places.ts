@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { ringMembers } from '../../core/metadata/replication.js';
 import type { RingLayout } from '../../core/ring/ring-layout.js';
@@ -53,7 +53,7 @@ function dataCentre(layout: Pick<RingLayout, 'members'>, wanted: string | undefi
   if (wanted === undefined && there.length === 1 && first !== undefined) return first;
   if (wanted !== undefined && there.includes(wanted)) return wanted;
   const refused = wanted === undefined ? 'a data centre is required' : `${wanted} has no nodes`;
-  throw new KvError('KV_USAGE', `--dc: ${refused}: choose from ${there.join(', ')}`);
+  throw badUsage(`--dc: ${refused}: choose from ${there.join(', ')}`);
 }
 
 /** Returns the rack with the fewest nodes, breaking ties by name. */

@@ -1,5 +1,5 @@
 import { Flags, type Interfaces } from '@oclif/core';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { AUDIT_OUTCOMES, type AuditFilter } from '../../core/security/audit-views.js';
 import { KEY_ENCODINGS } from '../../host/key-encoding.js';
 import { parseKey } from '../keys/keys.js';
@@ -43,13 +43,10 @@ export function auditFilter(flags: GivenFlags, sinceMs: number): AuditFilter | u
       (name) => flags[name],
     );
     if (stray === undefined) return undefined;
-    throw new KvError('KV_USAGE', `--${stray} filters the audit log: add --audit`);
+    throw badUsage(`--${stray} filters the audit log: add --audit`);
   }
   if (flags.kind !== undefined || flags.severity !== 'info')
-    throw new KvError(
-      'KV_USAGE',
-      'audit records have no kind or severity: use --action or --outcome',
-    );
+    throw badUsage('audit records have no kind or severity: use --action or --outcome');
   const key = typed === undefined ? undefined : parseKey(typed, flags['key-encoding']);
   const wantsData = flags.data || action?.split('.')[0] === 'data';
   // Refused operations are kept with the changes, and have no key.

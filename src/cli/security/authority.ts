@@ -2,7 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { isHolderKind } from '../../core/security/security-state.js';
 import { isAuthority, pathOf } from '../../host/security/certificate-chain.js';
 import type { CertificateRequest, KeyPair } from '../../host/security/issue-certificate.js';
@@ -62,8 +62,7 @@ export class Authority {
     this.pair = { cert: signer.toString(), key: keyPem(key) };
     this.view = certificateView(signer, file);
     this.cluster = this.#servedCluster() ?? cluster ?? this.view.cluster;
-    if (this.cluster === '')
-      throw new KvError('KV_USAGE', `${file} names no cluster: add --cluster NAME`);
+    if (this.cluster === '') throw badUsage(`${file} names no cluster: add --cluster NAME`);
   }
 
   /** What an operator must still do before the issued certificates work. */
@@ -77,8 +76,7 @@ export class Authority {
   /** @throws KvError KV_USAGE if the directory already holds an authority */
   static async create(dir: string, cluster: string): Promise<Authority> {
     if (['ca.crt', 'ca.key'].some((name) => existsSync(join(dir, name))))
-      throw new KvError(
-        'KV_USAGE',
+      throw badUsage(
         `${dir} already holds an authority, which is never overwritten: choose another name, or rotate it`,
         { hints: ['kv help cert rotate'] },
       );
@@ -203,8 +201,7 @@ function stemOf(dir: string, { kind, name }: Holder): string {
 
 function refuseOverwrite(out: string, stem: string): void {
   if (existsSync(join(out, 'ca.key')) || stem === join(out, 'ca'))
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `the copy would overwrite an authority's ca.crt in ${out}: omit --out, or choose another directory`,
     );
 }

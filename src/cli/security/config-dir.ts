@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { parsePath } from '../../host/paths.js';
 import { readVariable, type Variables } from '../../stdx/variables.js';
 
@@ -11,7 +11,7 @@ export const NO_CONTEXT = 'none';
 export function configDir(env: Variables): string {
   const home = parsePath(readVariable(env, 'XDG_CONFIG_HOME') ?? '~/.config');
   if (typeof home === 'string') return resolve(home, 'kv');
-  throw new KvError('KV_USAGE', `XDG_CONFIG_HOME: ${home.wanted}`);
+  throw badUsage(`XDG_CONFIG_HOME: ${home.wanted}`);
 }
 
 export function contextsFile(env: Variables): string {

@@ -2,7 +2,7 @@ import { existsSync, realpathSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
 import { parseEndpoints } from '../../client/input/parse-endpoints.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { ConfigFile } from '../../host/config-file.js';
 import { parsePath } from '../../host/paths.js';
 import { formatAddress } from '../../stdx/address.js';
@@ -52,8 +52,7 @@ export class Contexts {
     if (context !== undefined) return context;
     const suggestion = nearest(name, [...this.all.keys()]);
     const advice = suggestion === undefined ? '' : ` (did you mean ${suggestion}?)`;
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `there is no context ${JSON.stringify(shortened(name))} in ${this.file}${advice}`,
       { hints: ['kv context list'] },
     );

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { Flags } from '@oclif/core';
 import { devDir } from '../../host/dev-state.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { DEV_CLUSTER, devPaths, isSecure } from '../dev/dev-dir.js';
 import { durationFlag, pathFlag } from '../flags.js';
@@ -45,15 +45,14 @@ export function findAuthority({ cluster, authority }: AuthorityChoice): string {
   const all = pathsIn(authoritiesDir()).filter((dir) => existsSync(join(dir, 'ca.crt')));
   const [first, second] = all.filter((dir) => cluster === undefined || basename(dir) === cluster);
   if (second !== undefined)
-    throw new KvError('KV_USAGE', 'there are several authorities: choose one with --cluster', {
+    throw badUsage('there are several authorities: choose one with --cluster', {
       hints: all.map((dir) => `--cluster ${shellQuote(basename(dir))}`),
     });
   if (first !== undefined) return first;
   const local = devDir(undefined, process.env);
   if ((cluster ?? DEV_CLUSTER) === DEV_CLUSTER && isSecure(local)) return devPaths(local).certsDir;
   const whose = cluster === undefined ? '' : ` for the cluster ${cluster}`;
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `there is no authority${whose} in ${authoritiesDir()}: create one, or pass --authority DIR`,
     { hints: ['kv help cert init'] },
   );
@@ -69,8 +68,7 @@ export function openAuthority(choice: AuthorityChoice): Authority {
   // Without --authority, the name only selects a directory.
   if (choice.authority === undefined || (cluster ?? authority.cluster) === authority.cluster)
     return authority;
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `the authority in ${authority.dir} serves cluster ${authority.cluster}, not ${cluster ?? ''}: use one directory for each cluster`,
   );
 }

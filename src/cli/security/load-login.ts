@@ -1,6 +1,6 @@
 import { existsSync, statSync } from 'node:fs';
 import type { TlsOptions } from '../../client/credentials.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { checkUserName } from '../../core/security/security-changes.js';
 import { readTextFile } from '../../host/secret-file.js';
 import { isAuthority } from '../../host/security/certificate-chain.js';
@@ -29,7 +29,7 @@ export async function loadLogin(login: Login, env: Variables): Promise<LoadedLog
   let password = env['KV_PASSWORD']?.replace(/\r?\n?$/, '') ?? '';
   if (password === '' && hasUser()) password = await promptPassword(`Password for ${user}: `);
   if (password !== '') return { ...read, user, password };
-  throw usage(
+  throw badUsage(
     `no password for ${user}: pass --password-file FILE, or set KV_PASSWORD_FILE or KV_PASSWORD`,
   );
 }
@@ -56,13 +56,13 @@ export function loadTls(login: Login): TlsOptions | undefined {
 function checkComplete({ ca, cert, user, ...files }: Login): void {
   if (user !== undefined) checkUserName(user);
   if (cert === undefined && files['cert-key'] !== undefined)
-    throw usage("--cert-key (or --key) is a certificate's private key: add --cert FILE");
+    throw badUsage("--cert-key (or --key) is a certificate's private key: add --cert FILE");
   if (user === undefined && files['password-file'] !== undefined)
-    throw usage('--password-file holds the password to log in with: add --user NAME');
+    throw badUsage('--password-file holds the password to log in with: add --user NAME');
   if (ca !== undefined) return;
   if (user !== undefined)
-    throw usage(`the password of ${user} is sent only over TLS: add --ca FILE`);
-  if (cert !== undefined) throw usage('logging in with a certificate needs TLS: add --ca FILE');
+    throw badUsage(`the password of ${user} is sent only over TLS: add --ca FILE`);
+  if (cert !== undefined) throw badUsage('logging in with a certificate needs TLS: add --ca FILE');
 }
 
 /** The key is in the certificate's own file, or beside it. */
@@ -71,10 +71,6 @@ function keyFileOf(cert: string): string {
   const beside = cert.replace(/(\.(crt|cert?|pem))?$/, '.key');
   if (existsSync(beside)) return beside;
   throw invalid(`the key of ${cert} is not in ${beside}: pass --cert-key FILE`);
-}
-
-function usage(message: string): KvError {
-  return new KvError('KV_USAGE', message);
 }
 
 function invalid(message: string): KvError {

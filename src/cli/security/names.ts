@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import { domainToASCII } from 'node:url';
-import { KvError } from '../../core/errors.js';
+import { badUsage, type KvError } from '../../core/errors.js';
 import { isStrictName, NAME_RULE } from '../../core/metadata/names.js';
 import { isWildcard } from '../../host/host-port.js';
 import { shortened } from '../../stdx/nearest.js';
@@ -27,5 +27,5 @@ export function certificateHost(text: string): string {
 }
 
 function usage(text: string, problem: string): KvError {
-  return new KvError('KV_USAGE', `${JSON.stringify(shortened(text))} ${problem}`);
+  return badUsage(`${JSON.stringify(shortened(text))} ${problem}`);
 }

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { checkPassword } from '../../core/security/password-rules.js';
 import { ROLES } from '../../core/security/security-state.js';
 import { hasUser } from '../confirm.js';
@@ -55,13 +55,13 @@ export async function newPassword(
 ): Promise<string> {
   const file = flags['new-password-file'];
   if (file === undefined && (flags['no-input'] || !hasUser()))
-    throw new KvError('KV_USAGE', 'cannot ask for a password here: pass --new-password-file FILE');
+    throw badUsage('cannot ask for a password here: pass --new-password-file FILE');
   const password =
     file === undefined
       ? await promptPassword(`New password for ${name}: `)
       : readPasswordFile(file);
   checkPassword(password);
   if (file === undefined && (await promptPassword('Repeat it: ')) !== password)
-    throw new KvError('KV_USAGE', 'the two passwords differ; nothing was done');
+    throw badUsage('the two passwords differ; nothing was done');
   return password;
 }

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { firstCommand, replaceQuoted, type ShellWord } from '../../stdx/shell-words.js';
 
 /** The start of what sh would replace by a variable's value or a command's output. */
@@ -12,16 +12,17 @@ const SUBSTITUTION = /\$[\w{(]|`/;
 export function lineWords(line: string): readonly ShellWord[] {
   const { words, end } = firstCommand(line);
   if (/[^\r\n]/.test(line.slice(end)))
-    throw usage('a quote is not closed, or the line ends in a backslash');
+    throw badUsage('a quote is not closed, or the line ends in a backslash');
   const bare = words
     .map(({ source }) => replaceQuoted(source, (_, part) => part.charAt(0)))
     .join(' ');
   const [operator] = /[;|]|&&|(?<![^ ])(?:[<&]|\d?>)/.exec(bare) ?? [];
   if (operator !== undefined)
-    throw usage(
+    throw badUsage(
       `the shell has no ${operator} operator: give one command a line, or quote the text`,
     );
-  if (/[{[]"/.test(bare)) throw usage('JSON would lose its double quotes: put it in single quotes');
+  if (/[{[]"/.test(bare))
+    throw badUsage('JSON would lose its double quotes: put it in single quotes');
   const first = words[0]?.text;
   return words.slice(first === 'npx' ? 2 : Number(first === 'kv'));
 }
@@ -31,8 +32,4 @@ export function hasSubstitution({ source }: ShellWord): boolean {
   return SUBSTITUTION.test(
     replaceQuoted(source, (_, part) => (part.startsWith('"') ? part.replace(/\\[^]/g, ' ') : ' ')),
   );
-}
-
-function usage(message: string): KvError {
-  return new KvError('KV_USAGE', message);
 }

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 
 let isReserved = false;
 
@@ -9,6 +9,5 @@ export function reserveInput(): void {
 
 /** @throws KvError KV_USAGE inside the shell */
 export function requireInput(instead: string): void {
-  if (isReserved)
-    throw new KvError('KV_USAGE', `a command in the shell cannot read standard input: ${instead}`);
+  if (isReserved) throw badUsage(`a command in the shell cannot read standard input: ${instead}`);
 }

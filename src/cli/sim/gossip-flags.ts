@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import type { GossipEngine, GossipPlan } from './measure-gossip.js';
 import { seedRange } from './sim-flags.js';
 import { wholeWithin, within } from './within.js';
@@ -66,8 +66,7 @@ export function gossipPlan(flags: GivenFlags): GossipPlan {
 
 function lossesOf(text: string): readonly number[] {
   const words = text.split(',').map((word) => word.trim().replace(/%$/, ''));
-  if (words.length > MAX_LOSSES)
-    throw new KvError('KV_USAGE', `--loss takes at most ${MAX_LOSSES} values`);
+  if (words.length > MAX_LOSSES) throw badUsage(`--loss takes at most ${MAX_LOSSES} values`);
   return words.map((word) => within('--loss', word, LOSS_PERCENT) / 100);
 }
 

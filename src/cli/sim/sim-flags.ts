@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { Flags } from '@oclif/core';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { parsePath } from '../../host/paths.js';
 import { endOf, machinesOf } from '../../sim/faults/fault-parts.js';
 import { formatFault } from '../../sim/faults/format-scenario.js';
@@ -44,21 +44,16 @@ export function seedRange(
   if (seeds === undefined) return undefined;
   const [, first, last] = /^(\d+)\.\.(\d+)$/.exec(seeds) ?? [];
   if (first === undefined || last === undefined)
-    throw new KvError(
-      'KV_USAGE',
-      `--seeds takes a range such as 1..100, not ${JSON.stringify(seeds)}`,
-    );
+    throw badUsage(`--seeds takes a range such as 1..100, not ${JSON.stringify(seeds)}`);
   const range = { from: seedOf(first, '--seeds', '1..100'), to: seedOf(last, '--seeds', '1..100') };
-  if (range.to < range.from)
-    throw new KvError('KV_USAGE', `--seeds ends before it starts: ${seeds}`);
+  if (range.to < range.from) throw badUsage(`--seeds ends before it starts: ${seeds}`);
   return range;
 }
 
 function seedOf(text: string, flag: string, example: string): number {
   const seed = Number(text);
   if (!/^\d+$/.test(text) || seed > SEED_MAX)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `${flag} takes whole numbers from 0 to ${SEED_MAX}, such as ${example}, not ${JSON.stringify(text)}`,
     );
   return seed;
@@ -71,7 +66,7 @@ function seedOf(text: string, flag: string, example: string): number {
 export async function faultsOf(word: string): Promise<Intensity | Scenario> {
   if (INTENSITIES.includes(word)) return word as Intensity;
   const text = await textOf(word);
-  if (text.includes('\0')) throw new KvError('KV_USAGE', `${word} is not a text file`);
+  if (text.includes('\0')) throw badUsage(`${word} is not a text file`);
   try {
     return parseScenario(text);
   } catch (error) {
@@ -83,13 +78,11 @@ export async function faultsOf(word: string): Promise<Intensity | Scenario> {
 
 async function textOf(word: string): Promise<string> {
   const path = parsePath(word);
-  if (typeof path !== 'string')
-    throw new KvError('KV_USAGE', `--faults: ${JSON.stringify(word)}: ${path.wanted}`);
+  if (typeof path !== 'string') throw badUsage(`--faults: ${JSON.stringify(word)}: ${path.wanted}`);
   try {
     return decodeText(await readFile(path)).text;
   } catch (cause) {
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `--faults takes none, light, heavy, or a scenario file; ${whyNot(word, cause)}`,
       { cause },
     );
@@ -144,8 +137,7 @@ export function sizeOf(flags: SizeFlags, from: ScenarioFile | undefined): Size {
     dcs,
   };
   if (dcs !== undefined && size.nodes < DC_NODES_MIN * dcs)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `${dcs} data centres need at least ${DC_NODES_MIN * dcs} nodes, not ${size.nodes}; raise --nodes`,
     );
   if (from !== undefined) checkScenarioFits(from, size);
@@ -158,20 +150,18 @@ function dcsOf({ dcs, nodes }: SizeFlags, from: ScenarioFile | undefined): numbe
   if (dcs === RANDOM_DCS) {
     if (nodes === undefined && from === undefined) return undefined;
     const other = nodes === undefined ? 'a scenario file' : '--nodes';
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `--dcs random chooses the nodes too, so it cannot be used with ${other}; give a number, such as --dcs 2`,
     );
   }
   const count = Number(dcs);
   if (!/^\d+$/.test(dcs) || count < 1 || count > SCENARIO_LIMITS.dcs)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `--dcs takes a whole number from 1 to ${SCENARIO_LIMITS.dcs}, or random, not ${JSON.stringify(dcs)}`,
     );
   // Another number would put the machines that the faults name into other data centres.
   if (from?.scenario.dcs !== undefined && from.scenario.dcs !== count)
-    throw new KvError('KV_USAGE', `${from.file} sets dcs ${from.scenario.dcs}; remove --dcs`);
+    throw badUsage(`${from.file} sets dcs ${from.scenario.dcs}; remove --dcs`);
   return count;
 }
 
@@ -183,12 +173,11 @@ function checkScenarioFits({ file, scenario }: ScenarioFile, size: Size): void {
       (name) => !isDc(name) && !machineExists(name, size),
     );
     if (missing !== undefined)
-      throw new KvError(
-        'KV_USAGE',
+      throw badUsage(
         `${file}: "${line}" needs ${missing}, but the run has ${size.nodes} nodes and ${size.clients} clients`,
       );
     if (endOf(scheduled) > durationOf(size))
-      throw new KvError('KV_USAGE', `${file}: "${line}" ends after the ${size.minutes}-minute run`);
+      throw badUsage(`${file}: "${line}" ends after the ${size.minutes}-minute run`);
   }
 }
 
@@ -213,10 +202,10 @@ export function trafficOf(
 ): Pick<SimOptions, 'routers' | 'hotKeys'> {
   const { mode, 'hot-keys': hotKeys } = flags;
   if (hotKeys && mode !== 'lww')
-    throw new KvError('KV_USAGE', `--hot-keys needs the lww workload; remove --mode ${mode}`);
+    throw badUsage(`--hot-keys needs the lww workload; remove --mode ${mode}`);
   if (flags.routers === undefined) return { hotKeys };
   if (dcs > 1 || flags.dcs === RANDOM_DCS)
-    throw new KvError('KV_USAGE', '--routers needs a run with one data centre');
+    throw badUsage('--routers needs a run with one data centre');
   return { hotKeys, routers: wholeWithin('--routers', flags.routers, [1, ROUTERS_MAX]) };
 }
 

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 
 /** Parses a flag as a number within bounds. @throws KvError KV_USAGE quoting the value */
 export function within(
@@ -9,7 +9,7 @@ export function within(
   const value = typeof given === 'string' && given.trim() === '' ? Number.NaN : Number(given);
   if (value >= min && value <= max) return value;
   const shown = typeof given === 'string' ? JSON.stringify(given) : given;
-  throw new KvError('KV_USAGE', `${flag} takes a number from ${min} to ${max}, not ${shown}`);
+  throw badUsage(`${flag} takes a number from ${min} to ${max}, not ${shown}`);
 }
 
 /** Like `within`, for integers. @throws KvError KV_USAGE quoting the value */
@@ -20,5 +20,5 @@ export function wholeWithin(
 ): number {
   const value = within(flag, given, bounds);
   if (Number.isInteger(value)) return value;
-  throw new KvError('KV_USAGE', `${flag} takes a whole number, not ${value}`);
+  throw badUsage(`${flag} takes a whole number, not ${value}`);
 }

@@ -1,4 +1,4 @@
-import { KvError, type ErrorCode } from '../../core/errors.js';
+import { badUsage, KvError, type ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { LIMIT_PROBE_MS } from '../../core/rate-limit.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
@@ -140,8 +140,7 @@ async function attempt(
     ms,
   }: { readonly node: ClientConnection; readonly request: ScanRequest; readonly ms: number },
 ): Promise<ScanResult | KvError> {
-  if (node.scan === undefined)
-    return new KvError('KV_USAGE', 'the transport of this client cannot scan');
+  if (node.scan === undefined) return badUsage('the transport of this client cannot scan');
   ranking.recordSent(node);
   try {
     const page = await node.scan(request, ms);

@@ -1,5 +1,5 @@
 import { createConnection } from 'node:net';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { withinOrFail } from '../../env/within.js';
 import { devEndpoints } from '../../host/dev-state.js';
@@ -138,7 +138,7 @@ function chosen(given: Endpoints): ChosenEndpoints {
   const parts = typeof given === 'string' ? [given] : given;
   const endpoints = parts.flatMap((one) => (typeof one === 'string' ? parseEndpoints(one) : one));
   if (endpoints.length === 0)
-    throw new KvError('KV_USAGE', 'the endpoint list is empty: specify at least one node');
+    throw badUsage('the endpoint list is empty: specify at least one node');
   return { endpoints, advice: 'start a node there, or pass the address of a running node' };
 }
 

@@ -1,5 +1,5 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { KvError } from '../../core/errors.js';
+import { badUsage, type KvError } from '../../core/errors.js';
 import type { DialSecurity, DialTls } from '../../rpc/dial-credentials.js';
 import { decodeText } from '../../stdx/decode-text.js';
 import type { SecurityOptions, TlsOptions } from '../credentials.js';
@@ -72,5 +72,5 @@ function parsed<T>(name: keyof TlsOptions, parse: () => T): T {
 }
 
 function usage(message: string, cause?: unknown): KvError {
-  return new KvError('KV_USAGE', message, { cause });
+  return badUsage(message, { cause });
 }

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { shortened } from '../../stdx/nearest.js';
 import type { Endpoint } from '../transport.js';
 
@@ -23,8 +23,5 @@ function parseEndpoint(text: string): Endpoint {
   const port = digits === undefined ? DEFAULT_PORT : Number(digits);
   if (host !== undefined && port > 0 && port <= 65_535) return { host, port };
   const given = text === '' ? 'an empty string' : JSON.stringify(shortened(text));
-  throw new KvError(
-    'KV_USAGE',
-    `${given} is not an address: use HOST:PORT, such as 127.0.0.1:7400 or [::1]:7400`,
-  );
+  throw badUsage(`${given} is not an address: use HOST:PORT, such as 127.0.0.1:7400 or [::1]:7400`);
 }

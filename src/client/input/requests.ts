@@ -1,5 +1,5 @@
 import { canonicalLevel } from '../../core/consistency-level.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type { ClientRequest, TransactRequest } from '../../core/operations.js';
 import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
 import {
@@ -33,8 +33,7 @@ export function writeRequest(
   if (conditions.length > 0 || typeof options.id === 'string') {
     if (context === undefined)
       return transactRequest({ conditions, writes: [write] }, options, defaults);
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       'a context is for siblings mode, conditions and ids are for serial mode: use only one',
     );
   }

@@ -3,7 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { Args, Flags } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { trySyncDirectory } from '../../host/directories.js';
 import { uniqueDraft, writeViaDraft } from '../../host/draft-file.js';
 import { fileFailure } from '../../host/file-errors.js';
@@ -34,13 +34,13 @@ export default class BackupKeygen extends BaseCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(BackupKeygen);
     const path = args.file === '-' ? { wanted: 'name a file' } : parsePath(args.file);
-    if (typeof path !== 'string') throw new KvError('KV_USAGE', `FILE: ${path.wanted}`);
+    if (typeof path !== 'string') throw badUsage(`FILE: ${path.wanted}`);
     const file = resolve(path);
     if (flags.rotate) await readKeyFile(file);
     await addKey(flags.rotate ? await realpath(file) : file, flags.rotate).catch(
       (error: unknown) => {
         if (errorCode(error) !== 'EEXIST') throw fileFailure(`write in ${dirname(file)}`, error);
-        throw new KvError('KV_USAGE', `${file} already exists: use --rotate to add a key to it`);
+        throw badUsage(`${file} already exists: use --rotate to add a key to it`);
       },
     );
     const [id = '', ...earlierIds] = (await readKeyFile(file)).map((key) => key.id);

@@ -9,7 +9,7 @@ import { adviceLines, document } from '../../cli/output/lines.js';
 import { BACKUP_LIMITS } from '../../core/backup/backup-spec.js';
 import type { BackupCall } from '../../core/backup/backup-views.js';
 import { checkSchedule } from '../../core/backup/schedule.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 
 const FLAGS = {
   every: durationFlag({ summary: 'time between backups, such as 6h or 1d' }),
@@ -75,13 +75,10 @@ function callOf(
   const { every: everyMs, at, keep, off, to, namespace, rate } = flags;
   if ([dir, everyMs, at, keep, to, namespace, rate].every((value) => value === undefined))
     return { action: off ? 'unschedule' : 'status' };
-  if (off) throw new KvError('KV_USAGE', '--off takes no directory or other settings');
+  if (off) throw badUsage('--off takes no directory or other settings');
   if (dir === undefined || everyMs === undefined) {
     const stop = basename(dir ?? '') === 'off' ? '; to stop it, use --off' : '';
-    throw new KvError(
-      'KV_USAGE',
-      `a schedule needs a directory and --every, such as --every 1d${stop}`,
-    );
+    throw badUsage(`a schedule needs a directory and --every, such as --every 1d${stop}`);
   }
   const schedule = {
     order: specOf(dir, flags),

@@ -7,7 +7,7 @@ import { certificatesIn, type Authority } from '../../cli/security/authority.js'
 import { AUTHORITY_FLAGS, openAuthority } from '../../cli/security/find-authority.js';
 import { certificateTable } from '../../cli/security/render-certificates.js';
 import { advanceRotation, nextStep, ROTATION_STEPS } from '../../cli/security/rotation.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 
 /** The state before each step, and what the operator must do first. */
 const BEFORE = {
@@ -93,8 +93,7 @@ finish: removes the old authority from ca.crt. Install ca.crt again.`;
 
 async function takeStep(authority: Authority, step: string, given: boolean): Promise<void> {
   const next = nextStep(authority);
-  if (step !== next)
-    throw new KvError('KV_USAGE', `the next step is ${next}, not ${step}; nothing was changed`);
+  if (step !== next) throw badUsage(`the next step is ${next}, not ${step}; nothing was changed`);
   if (next !== 'start')
     await confirmYes({ what: CONFIRMATIONS[next], given, interactive: hasUser() });
   await advanceRotation(authority);

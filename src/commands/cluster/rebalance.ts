@@ -5,7 +5,7 @@ import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-fla
 import { fetchRing } from '../../cli/ring/fetch-ring.js';
 import { rebalanceOf } from '../../cli/ring/rebalance-view.js';
 import { ringSnapshot } from '../../cli/ring/ring-snapshot.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { formatShare } from '../../stdx/figures.js';
 
 /** Default tolerance, in percent above the rack mean. */
@@ -69,13 +69,9 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
 function percentOf(text: string): number {
   const percent = Number(text);
   if (text.trim() !== '' && percent >= 1 && percent <= MAX_PERCENT) return percent;
-  throw new KvError(
-    'KV_USAGE',
-    `--within takes a percentage from 1 to ${MAX_PERCENT}, not ${text}`,
-    {
-      hints: [`--within ${DEFAULT_PERCENT}`],
-    },
-  );
+  throw badUsage(`--within takes a percentage from 1 to ${MAX_PERCENT}, not ${text}`, {
+    hints: [`--within ${DEFAULT_PERCENT}`],
+  });
 }
 
 function unmovedText(imbalance: number, within: number): string {

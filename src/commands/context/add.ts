@@ -9,7 +9,7 @@ import { checkedName } from '../../cli/security/names.js';
 import { readPasswordFile } from '../../cli/security/password.js';
 import { contextView, renderContext } from '../../cli/security/render-contexts.js';
 import { parseEndpoints } from '../../client/input/parse-endpoints.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { formatAddress } from '../../stdx/address.js';
 
 /** Saves a context. */
@@ -43,12 +43,11 @@ export default class ContextAdd extends BaseCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ContextAdd);
     const name = checkedName('context', args.name);
-    if (name === NO_CONTEXT)
-      throw new KvError('KV_USAGE', `${name} means no context: choose another name`);
+    if (name === NO_CONTEXT) throw badUsage(`${name} means no context: choose another name`);
     const contexts = new Contexts(process.env);
     const old = contexts.all.get(name);
     if (old !== undefined && old.automatic !== true && !flags.replace)
-      throw new KvError('KV_USAGE', `the context ${name} already exists`, {
+      throw badUsage(`the context ${name} already exists`, {
         hints: [`kv context show ${name}`, '--replace'],
       });
     const given = absoluteLogin(flags, '.');

@@ -3,7 +3,7 @@ import { BaseCommand } from '../../cli/base-command.js';
 import { NO_CONTEXT } from '../../cli/security/config-dir.js';
 import { Contexts } from '../../cli/security/contexts.js';
 import { contextView, renderContext } from '../../cli/security/render-contexts.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { readVariable } from '../../stdx/variables.js';
 
 /** Shows one context. */
@@ -28,7 +28,7 @@ export default class ContextShow extends BaseCommand {
     contexts.current = readVariable(process.env, 'KV_CONTEXT') ?? contexts.current;
     const name = args.name ?? contexts.current ?? NO_CONTEXT;
     if (name === NO_CONTEXT)
-      throw new KvError('KV_USAGE', 'no context is selected: name one', {
+      throw badUsage('no context is selected: name one', {
         hints: ['kv context list'],
       });
     const view = contextView(contexts, name);

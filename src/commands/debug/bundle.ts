@@ -8,7 +8,7 @@ import { durationFlag } from '../../cli/flags.js';
 import { missingWarnings } from '../../cli/output/envelope.js';
 import { timeText } from '../../cli/output/lines.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { formatSize } from '../../stdx/size.js';
 
 /** Writes an archive for a bug report. */
@@ -42,7 +42,7 @@ The archive holds no keys, values, passwords, private keys or audit records, and
     const { file = `${root}.tar.gz` } = args;
     const isPiped = file === '-' || file === '/dev/stdout';
     if (file === '' || (isPiped && (process.stdout.isTTY || this.wantsJson)))
-      throw new KvError('KV_USAGE', 'name a file, or redirect the archive without --json');
+      throw badUsage('name a file, or redirect the archive without --json');
     let bytes = 0;
     const fill = (write: (chunk: Uint8Array) => Promise<void>): Promise<BundleCollector> =>
       this.withClient(flags, async (client, signal) => {

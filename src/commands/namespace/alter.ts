@@ -15,7 +15,7 @@ import {
 import { countsText } from '../../cli/namespace/render-namespaces.js';
 import { carryOut, withPlan, type PlanSession } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { countIn, sameCopies } from '../../core/metadata/replication.js';
 import { dcsIn } from '../../core/rebalance/link-need.js';
@@ -104,13 +104,12 @@ If the default level would come to depend on the link between data centres, add 
     const planFlag = (['dry-run', 'detach', 'stage', 'local-level', 'accept-link'] as const).find(
       (name) => flags[name],
     );
-    if (planFlag !== undefined)
-      throw new KvError('KV_USAGE', `--${planFlag} needs --replication or --home`);
+    if (planFlag !== undefined) throw badUsage(`--${planFlag} needs --replication or --home`);
     const defaultTtlMs = flags['no-default-ttl'] ? 'none' : flags['default-ttl'];
     const defaultLevel = flags['default-consistency'];
     const { limit, 'key-limit': keyLimit, compression } = flags;
     if ((defaultTtlMs ?? defaultLevel ?? limit ?? keyLimit ?? compression) === undefined)
-      throw new KvError('KV_USAGE', 'no changes were specified', {
+      throw badUsage('no changes were specified', {
         hints: ['kv help namespace alter'],
       });
     const changed = await this.withClient(flags, (client) =>

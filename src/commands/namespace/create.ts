@@ -9,7 +9,7 @@ import {
   replicationFlag,
   replicationIn,
 } from '../../cli/namespace/namespace-flags.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { defaultLevelOf, parseMode } from '../../core/mode-rules.js';
 
 /** Creates a namespace. */
@@ -59,8 +59,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
     const { flags, args } = await this.parse(NamespaceCreate);
     const { replication: choice, home } = flags;
     const mode = parseMode(flags.mode ?? 'lww');
-    if (home !== undefined && mode !== 'serial')
-      throw new KvError('KV_USAGE', '--home needs --mode serial');
+    if (home !== undefined && mode !== 'serial') throw badUsage('--home needs --mode serial');
     const changed = await this.withClient(flags, (client) =>
       changeNamespace(client, (described) => ({
         action: 'create',

@@ -6,7 +6,7 @@ import type { RenderOptions } from '../../cli/output/render-options.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { changeTopology, withPlan } from '../../cli/rebalance/plan-workflow.js';
 import { stopWarnings } from '../../cli/restart/stop-safety.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 
 const STATES = ['on', 'off'];
 
@@ -51,7 +51,7 @@ The command is refused (exit 6) if any range would lose quorum without the node,
     const isShifted = args.state === undefined && STATES.includes(args.node ?? '');
     const [node, state] = isShifted ? [undefined, args.node] : [args.node, args.state];
     if (state === undefined)
-      throw new KvError('KV_USAGE', 'missing STATE: give on or off', {
+      throw badUsage('missing STATE: give on or off', {
         hints: ['kv help node maintenance'],
       });
     const target = targetOf(node, flags.host);

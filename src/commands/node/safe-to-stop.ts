@@ -9,7 +9,7 @@ import { namesOf } from '../../cli/restart/restart-steps.js';
 import { problemsText, stopCheck, type StopProblem } from '../../cli/restart/stop-safety.js';
 import { takeSurvey, waitFor, type Survey } from '../../cli/restart/survey.js';
 import { OUTAGE_FLAG, withCluster } from '../../cli/restart/with-cluster.js';
-import { ERRORS, KvError } from '../../core/errors.js';
+import { badUsage, ERRORS } from '../../core/errors.js';
 import { namesText } from '../../stdx/wording.js';
 
 const WAIT_MS = 10 * 60_000;
@@ -56,7 +56,7 @@ Exits with 0 if stopping is safe, 5 if it is not safe now, and 6 if waiting cann
     const { flags, args } = await this.parse(NodeSafeToStop);
     const names = args.node ?? [];
     if ((names.length === 0) === ((flags.host ?? flags.rack ?? flags.dc) === undefined))
-      throw new KvError('KV_USAGE', 'give either node names, or --host, --rack or --dc');
+      throw badUsage('give either node names, or --host, --rack or --dc');
     const judge = (survey: Survey): Verdict => {
       const among = filteredStatus(survey.status, flags).nodes;
       const named = new Set(names.flatMap((name) => nodesNamed(among, name)));

@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { carryOut, withPlan } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { isName, NAME_RULE } from '../../core/metadata/names.js';
 import type { NodeView } from '../../core/views/node-views.js';
@@ -45,7 +45,7 @@ Change all nodes in one plan: replicas spread over racks, so a node that is alon
     const dryRun = flags['dry-run'];
     const given = racksIn(args.change ?? []);
     if (flags['as-started'] ? given.size > 0 : given.size === 0)
-      throw new KvError('KV_USAGE', 'give either NODE=RACK, such as n1=zone-a, or --as-started');
+      throw badUsage('give either NODE=RACK, such as n1=zone-a, or --as-started');
     await withPlan(this, flags, async (session) => {
       const { cluster, viewedFrom, nodes, plan, staged } = await session.client.askAny((one, ms) =>
         one.status(ms),
@@ -74,15 +74,11 @@ function racksIn(words: readonly string[]): ReadonlyMap<string, string> {
   for (const word of words) {
     const [, nodes, rack = ''] = /^([^=,]+(?:,[^=,]+)*)=([^=]+)$/.exec(word) ?? [];
     if (nodes === undefined)
-      throw new KvError(
-        'KV_USAGE',
-        `${JSON.stringify(word)} is not NODE=RACK: write n1=zone-a n2=zone-b`,
-      );
+      throw badUsage(`${JSON.stringify(word)} is not NODE=RACK: write n1=zone-a n2=zone-b`);
     if (!isName(rack))
-      throw new KvError('KV_USAGE', `${JSON.stringify(rack)} is not a rack name: use ${NAME_RULE}`);
+      throw badUsage(`${JSON.stringify(rack)} is not a rack name: use ${NAME_RULE}`);
     for (const node of nodes.split(',')) {
-      if (racks.has(node))
-        throw new KvError('KV_USAGE', `${node} is named twice: give it one rack`);
+      if (racks.has(node)) throw badUsage(`${node} is named twice: give it one rack`);
       racks.set(node, rack);
     }
   }

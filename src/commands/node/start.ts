@@ -4,7 +4,7 @@ import { confirmByName, hasUser } from '../../cli/confirm.js';
 import { CONFIG_FLAG, nodeFlags, settingsOf } from '../../cli/node/node-flags.js';
 import { startAgain } from '../../cli/node/start-again.js';
 import { terminalText } from '../../cli/output/terminal-text.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { leaveClusterWorker } from '../../host/supervised.js';
 
 /** Runs a storage node in this process until a signal stops it. */
@@ -59,7 +59,7 @@ SIGTERM or SIGINT drains and stops the node; a second signal stops it immediatel
     const acceptRollback = flags['accept-rollback'];
     const accepts = acceptRollback || flags['accept-loss'];
     if (flags.confirm !== undefined && !accepts)
-      throw new KvError('KV_USAGE', '--confirm needs --accept-loss or --accept-rollback');
+      throw badUsage('--confirm needs --accept-loss or --accept-rollback');
     const { runNode } = await import('../../node/io/run-node.js');
     const end = await runNode({
       settings: () => settingsOf(flags, process.env),

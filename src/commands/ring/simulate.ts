@@ -7,7 +7,7 @@ import { frameResult } from '../../cli/ring/frame-result.js';
 import { renderSimulation } from '../../cli/ring/render-ring-simulate.js';
 import { simulateView, type Trial } from '../../cli/ring/simulate-view.js';
 import { wholeWithin } from '../../cli/sim/within.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 
 const MAX_ADDED = 100;
@@ -83,7 +83,7 @@ interface GivenFlags {
 /** @throws KvError KV_USAGE */
 function trialOf({ add, remove = [], vnodes, rack = [], dc, namespace }: GivenFlags): Trial {
   if (add === undefined && remove.length === 0)
-    throw new KvError('KV_USAGE', 'nothing to simulate: use --add, --remove, or both', {
+    throw badUsage('nothing to simulate: use --add, --remove, or both', {
       hints: ['kv ring simulate --add 1'],
     });
   const count = add === undefined ? 0 : wholeWithin('--add', add, [1, MAX_ADDED]);

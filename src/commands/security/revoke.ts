@@ -4,7 +4,7 @@ import { confirmByName } from '../../cli/confirm.js';
 import type { RenderOptions } from '../../cli/output/render-options.js';
 import { renderRevoked, renderRouterRevoked } from '../../cli/security/render-security.js';
 import { sendSecurityChange } from '../../cli/security/security-change.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { isName } from '../../core/metadata/names.js';
 import { securitySummary } from '../../core/security/security-summary.js';
 import type { StatusView } from '../../core/views/status-views.js';
@@ -41,13 +41,9 @@ A router is named as in its certificate. Nodes refuse it and its clients at once
     const { flags, args } = await this.parse(SecurityRevoke);
     const { node: name } = args;
     if (!isName(name))
-      throw new KvError(
-        'KV_USAGE',
-        `${JSON.stringify(name)} is not a ${flags.router ? 'router' : 'node'} name`,
-        {
-          hints: [flags.router ? 'kv security status' : 'kv node list'],
-        },
-      );
+      throw badUsage(`${JSON.stringify(name)} is not a ${flags.router ? 'router' : 'node'} name`, {
+        hints: [flags.router ? 'kv security status' : 'kv node list'],
+      });
     await this.withClient(flags, async (client) => {
       const { cluster, name: viewedFrom, nodes } = await client.describe();
       const member = nodes.some((node) => node.name === name && node.membership !== 'removed');

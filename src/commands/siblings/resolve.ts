@@ -13,7 +13,7 @@ import { writeWarnings, writtenItem } from '../../cli/output/results.js';
 import { keyCommand, showKey } from '../../cli/output/show-key.js';
 import type { KvClient } from '../../client/client.js';
 import type { GetResult } from '../../client/get-result.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { equalBytes } from '../../stdx/bytes.js';
 
 /** The number of a sibling, or a new value. */
@@ -60,7 +60,7 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
     const { keep, value: literal, file, 'causal-context': seen } = flags;
     const key = parseKey(args.key, flags['key-encoding']);
     if ((keep ?? literal ?? file) === undefined)
-      throw new KvError('KV_USAGE', 'choose the value with --keep N, --value TEXT or --file FILE');
+      throw badUsage('choose the value with --keep N, --value TEXT or --file FILE');
     const stdin = { fd: 0, open: () => process.stdin };
     const choice =
       keep ??
@@ -103,8 +103,7 @@ function chosenSibling(
   },
 ): { readonly value: Uint8Array; readonly expiresAtMs?: number | undefined } {
   const hints = [keyCommand('kv siblings show', key, { flags: readFlags(givenFlags(raw)) })];
-  if (!read.found)
-    throw new KvError('KV_USAGE', `${showKey(key)} does not exist: there is nothing to resolve`);
+  if (!read.found) throw badUsage(`${showKey(key)} does not exist: there is nothing to resolve`);
   if (typeof choice !== 'number') return { value: choice };
   if (seen !== undefined && read.context !== undefined && !equalBytes(seen, read.context))
     throw new KvError(
@@ -114,7 +113,7 @@ function chosenSibling(
     );
   const kept = read.values[choice - 1];
   if (kept === undefined)
-    throw new KvError('KV_USAGE', `there is no sibling ${choice}: ${siblingCount(key, read)}`, {
+    throw badUsage(`there is no sibling ${choice}: ${siblingCount(key, read)}`, {
       hints,
     });
   return kept;

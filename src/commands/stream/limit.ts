@@ -3,7 +3,7 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { streamsFacts } from '../../cli/output/results.js';
 import { changeTopology } from '../../cli/rebalance/plan-workflow.js';
 import { limitText, streamRows } from '../../cli/rebalance/render-streams.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { formatSize, parseSize } from '../../stdx/size.js';
 
@@ -60,8 +60,7 @@ function rateIn(text: string): number | typeof DEFAULT_ARGUMENT {
   const bytes = parseSize(text.replace(/\/s$/, ''));
   const [min, max] = [LIMITS.planMinBytesPerSecond, LIMITS.planMaxBytesPerSecond];
   if (bytes !== undefined && bytes >= min && bytes <= max) return bytes;
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `${JSON.stringify(text)} is not a valid rate: use ${formatSize(min)} to ${formatSize(max)} per second, or ${DEFAULT_ARGUMENT}`,
     { hints: ['kv stream list', 'kv help stream limit'] },
   );

@@ -1,5 +1,5 @@
 import { formatSize } from '../../stdx/size.js';
-import { KvError } from '../errors.js';
+import { badUsage } from '../errors.js';
 import { count, listOf, objectOf, orUndefined, text, type Read } from '../metadata/json-reader.js';
 import { isName } from '../metadata/names.js';
 
@@ -40,20 +40,17 @@ export function usesBucket({ dir, to = '' }: Pick<BackupSpec, 'dir' | 'to'>): bo
 export function checkBackupSpec(spec: BackupSpec): void {
   const { dir, to, namespaces, bytesPerSecond, s3Endpoint, keyId } = spec;
   if (s3Endpoint !== undefined && !usesBucket(spec))
-    throw new KvError('KV_USAGE', '--s3-endpoint needs a target such as s3://bucket/prefix');
+    throw badUsage('--s3-endpoint needs a target such as s3://bucket/prefix');
   if (keyId !== undefined && !/^[0-9a-f]{8}$/.test(keyId))
-    throw new KvError('KV_USAGE', "a key's fingerprint has eight hex digits");
+    throw badUsage("a key's fingerprint has eight hex digits");
   checkPath(dir);
   if (to !== undefined) checkPath(to);
-  if (to === dir) throw new KvError('KV_USAGE', `--to must name another directory than ${dir}`);
+  if (to === dir) throw badUsage(`--to must name another directory than ${dir}`);
   if (!namespaces.every((name) => isName(name)) || new Set(namespaces).size < namespaces.length)
-    throw new KvError('KV_USAGE', '--namespace takes one name; repeat it for each namespace');
+    throw badUsage('--namespace takes one name; repeat it for each namespace');
   const { min, max } = BACKUP_LIMITS.bytesPerSecond;
   if (!Number.isInteger(bytesPerSecond) || bytesPerSecond < min || bytesPerSecond > max)
-    throw new KvError(
-      'KV_USAGE',
-      `--rate must be ${formatSize(min)} to ${formatSize(max)} per second`,
-    );
+    throw badUsage(`--rate must be ${formatSize(min)} to ${formatSize(max)} per second`);
 }
 
 /**
@@ -63,8 +60,7 @@ export function checkBackupSpec(spec: BackupSpec): void {
  */
 export function refuseCredentials(path: string): void {
   if (!/^\w{2,}:\/+[^/]*[:@]/.test(path)) return;
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     'use s3://BUCKET/PREFIX: the server goes in --s3-endpoint, and credentials in AWS_* variables',
   );
 }
@@ -73,11 +69,10 @@ function checkPath(path: string): void {
   refuseCredentials(path);
   const { pathLength } = BACKUP_LIMITS;
   if (path.length > pathLength)
-    throw new KvError('KV_USAGE', `a backup path has at most ${pathLength} characters`);
-  if (/\p{Cc}/u.test(path))
-    throw new KvError('KV_USAGE', 'a backup path cannot contain control characters');
+    throw badUsage(`a backup path has at most ${pathLength} characters`);
+  if (/\p{Cc}/u.test(path)) throw badUsage('a backup path cannot contain control characters');
   if (!path.startsWith('/') && !isBucket(path))
-    throw new KvError('KV_USAGE', `${JSON.stringify(path)} is not an absolute path`);
+    throw badUsage(`${JSON.stringify(path)} is not an absolute path`);
 }
 
 export const readBackupSpec: Read<BackupSpec> = objectOf({

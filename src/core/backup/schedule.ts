@@ -1,6 +1,6 @@
 import { backoffMs } from '../../stdx/backoff.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { KvError } from '../errors.js';
+import { badUsage, KvError } from '../errors.js';
 import { BACKUP_LIMITS, checkBackupSpec, type BackupSpec } from './backup-spec.js';
 
 const RETRY = { baseMs: 60_000, maxMs: 3_600_000 };
@@ -86,14 +86,10 @@ export function checkSchedule({ order, everyMs, offsetMs, keep }: BackupSchedule
   checkBackupSpec(order);
   const { min, max } = BACKUP_LIMITS.everyMs;
   if (!Number.isInteger(everyMs) || everyMs < min || everyMs > max)
-    throw new KvError(
-      'KV_USAGE',
-      `--every must be ${formatDuration(min)} to ${formatDuration(max)}`,
-    );
-  if (offsetMs >= everyMs)
-    throw new KvError('KV_USAGE', 'the offset must be shorter than the interval');
+    throw badUsage(`--every must be ${formatDuration(min)} to ${formatDuration(max)}`);
+  if (offsetMs >= everyMs) throw badUsage('the offset must be shorter than the interval');
   if (keep < 1 || keep > BACKUP_LIMITS.keep.max)
-    throw new KvError('KV_USAGE', `--keep must be 1 to ${BACKUP_LIMITS.keep.max}`);
+    throw badUsage(`--keep must be 1 to ${BACKUP_LIMITS.keep.max}`);
 }
 
 /** Returns the first scheduled time after `nowMs`. Missed runs are not made up. */

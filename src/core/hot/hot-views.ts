@@ -1,5 +1,5 @@
 import { formatDuration } from '../../stdx/duration.js';
-import { KvError } from '../errors.js';
+import { badUsage, type KvError } from '../errors.js';
 import { HOT_LIMITS } from './hot-limits.js';
 
 /** Which of the busiest keys to return. */
@@ -63,13 +63,10 @@ export interface HotKeyReport {
 export function hotQueryRefusal({ sinceMs, limit }: HotQuery): KvError | undefined {
   const { periodMs, historyMs, maxRows } = HOT_LIMITS;
   if (limit !== undefined && !(Number.isInteger(limit) && limit >= 1 && limit <= maxRows))
-    return new KvError('KV_USAGE', `the limit must be from 1 to ${maxRows} keys`);
+    return badUsage(`the limit must be from 1 to ${maxRows} keys`);
   if (sinceMs === undefined || (sinceMs >= periodMs && sinceMs <= historyMs)) return undefined;
   const range = `${formatDuration(periodMs)} to ${formatDuration(historyMs)}`;
-  return new KvError(
-    'KV_USAGE',
-    `the history of hot keys covers the last ${range}: choose a time in that range`,
-  );
+  return badUsage(`the history of hot keys covers the last ${range}: choose a time in that range`);
 }
 
 /** Removes the keys of some namespaces, and keeps their rows. */

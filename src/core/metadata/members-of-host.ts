@@ -1,4 +1,4 @@
-import { KvError } from '../errors.js';
+import { badUsage } from '../errors.js';
 
 /**
  * Returns the nodes that run on a machine. Data centres may reuse a host name, and `DC/HOST` then
@@ -16,5 +16,5 @@ export function membersOfHost<M extends { readonly host: string; readonly dc: st
     dcs.length === 0
       ? `no node runs on a host named ${JSON.stringify(name)}`
       : `several data centres have a host named ${name}: use ${dcs.map((dc) => `${dc}/${name}`).join(' or ')}`;
-  throw new KvError('KV_USAGE', message, { hints: ['kv node list'] });
+  throw badUsage(message, { hints: ['kv node list'] });
 }

@@ -1,5 +1,5 @@
 import { nearest } from '../../stdx/nearest.js';
-import { KvError } from '../errors.js';
+import { badUsage, type KvError } from '../errors.js';
 
 /** The largest cluster whose nodes are all listed in the error. */
 const MAX_LISTED = 16;
@@ -9,7 +9,7 @@ const MAX_LISTED = 16;
  * large cluster.
  */
 export function unknownNode(name: string, names: readonly string[]): KvError {
-  return new KvError('KV_USAGE', `node ${name} does not exist: ${adviceFor(name, names)}`, {
+  return badUsage(`node ${name} does not exist: ${adviceFor(name, names)}`, {
     hints: names.length <= MAX_LISTED ? [] : ['kv node list'],
   });
 }

@@ -1,6 +1,6 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { namesText } from '../../stdx/wording.js';
-import { KvError } from '../errors.js';
+import { badUsage, KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import type { ChangeOf, ClusterMetadata, NodeId } from '../metadata/cluster-metadata.js';
 import { requireMember } from '../metadata/member-changes.js';
@@ -13,8 +13,7 @@ export type HealingChange = ChangeOf<'set-healing' | 'begin-healing' | 'end-heal
 export function checkHealAfter(afterMs: number): void {
   const [min, max] = [LIMITS.healMinAfterMs, LIMITS.healMaxAfterMs];
   if (Number.isInteger(afterMs) && afterMs >= min && afterMs <= max) return;
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     `the wait before healing must be ${formatDuration(min)} to ${formatDuration(max)}: use a time such as 30m`,
   );
 }

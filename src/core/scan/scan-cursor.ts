@@ -1,6 +1,6 @@
 import { concatBytes, fromHex, readU32be, toHex, utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
-import { KvError } from '../errors.js';
+import { badUsage } from '../errors.js';
 import { FieldReader, FieldWriter } from '../fields.js';
 import { LIMITS } from '../limits.js';
 import { tokenOf } from '../ring/token.js';
@@ -43,10 +43,7 @@ export function encodeCursor({
 export function decodeCursor(text: string): ScanCursor {
   const bytes = text.length > MAX_CHARACTERS ? undefined : fromHex(text);
   if (bytes === undefined || !isIntact(bytes))
-    throw new KvError(
-      'KV_USAGE',
-      'the cursor is incomplete or damaged; pass it exactly as the scan returned it',
-    );
+    throw badUsage('the cursor is incomplete or damaged; pass it exactly as the scan returned it');
   const fields = new FieldReader(bytes.subarray(1, -CHECKSUM));
   return {
     scope: fields.u32(),

@@ -1,5 +1,5 @@
 import { compareBytes, equalBytes } from '../../stdx/bytes.js';
-import { KvError } from '../errors.js';
+import { badUsage } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import { quoteBytes } from '../quote-bytes.js';
 import { hashTagOf, partitionOf } from '../ring/token.js';
@@ -15,20 +15,20 @@ export function checkedFilter(filter: ScanFilter): ScanFilter {
   const { prefix, from, to, newerThanMs, olderThanMs } = filter;
   for (const name of ['prefix', 'tag', 'from', 'to'] as const)
     if (filter[name].length > LIMITS.keyBytes)
-      throw usage(
+      throw badUsage(
         `"${name}" has ${filter[name].length} bytes, but a key has at most ${LIMITS.keyBytes}`,
       );
   const tag = impliedTag(filter);
   if (tag.length === 0 && from.length + to.length > 0)
-    throw usage(
+    throw badUsage(
       '"from" and "to" need a hash tag, because only keys with the same {tag} are stored in order; name the tag, or filter by prefix',
     );
   if (to.length > 0 && compareBytes(from, to) > 0)
-    throw usage(
+    throw badUsage(
       `the range starts at ${quoteBytes(from)}, after its end ${quoteBytes(to)}; swap "from" and "to"`,
     );
   if (newerThanMs !== undefined && olderThanMs !== undefined && newerThanMs <= olderThanMs)
-    throw usage('no key can match both ages; "newer than" must be longer than "older than"');
+    throw badUsage('no key can match both ages; "newer than" must be longer than "older than"');
   return { prefix, tag, from, to, newerThanMs, olderThanMs };
 }
 
@@ -51,7 +51,7 @@ function impliedTag({ tag, prefix, from, to }: ScanFilter): Uint8Array {
   const [first = tag, ...others] = tag.length === 0 ? implied : [withoutBraces(tag), ...implied];
   const other = others.find((one) => !equalBytes(one, first));
   if (other === undefined) return first;
-  throw usage(
+  throw badUsage(
     `the filter names two hash tags, ${quoteBytes(first)} and ${quoteBytes(other)}; scan one at a time`,
   );
 }
@@ -60,9 +60,5 @@ function withoutBraces(tag: Uint8Array): Uint8Array {
   if (!tag.includes(CLOSE_BRACE)) return tag;
   const inner = hashTagOf(tag);
   if (inner?.length === tag.length - 2) return inner;
-  throw usage(`${quoteBytes(tag)} is not a hash tag; give only the text between the braces`);
-}
-
-function usage(message: string): KvError {
-  return new KvError('KV_USAGE', message);
+  throw badUsage(`${quoteBytes(tag)} is not a hash tag; give only the text between the braces`);
 }

@@ -1,4 +1,4 @@
-import { KvError } from '../errors.js';
+import { badUsage, type KvError } from '../errors.js';
 import type { RoutedProof } from './rights.js';
 import { isHolderKind } from './security-state.js';
 
@@ -55,5 +55,5 @@ function listIn(text: string): readonly unknown[] {
 }
 
 function malformed(cause?: unknown): KvError {
-  return new KvError('KV_USAGE', "the proof of a router's client is malformed", { cause });
+  return badUsage("the proof of a router's client is malformed", { cause });
 }

@@ -1,5 +1,5 @@
 import { unreachable } from '../../stdx/unreachable.js';
-import { KvError } from '../errors.js';
+import { badUsage, type KvError } from '../errors.js';
 import type { ChangeOf, ClusterMetadata } from '../metadata/cluster-metadata.js';
 import { MAX_ITEMS } from '../metadata/json-reader.js';
 import { isName, NAME_RULE } from '../metadata/names.js';
@@ -77,19 +77,19 @@ export function userNamed<U extends Pick<User, 'name'>>(
   checkUserName(name);
   const user = users.find((one) => one.name === name);
   if (user !== undefined) return user;
-  throw new KvError('KV_USAGE', `there is no user ${name}`, { hints: ['kv user list'] });
+  throw badUsage(`there is no user ${name}`, { hints: ['kv user list'] });
 }
 
 /** @throws KvError KV_USAGE */
 export function checkUserName(name: string): void {
-  if (!isName(name)) throw new KvError('KV_USAGE', `a user name must have ${NAME_RULE}`);
+  if (!isName(name)) throw badUsage(`a user name must have ${NAME_RULE}`);
 }
 
 function putUser(security: SecurityState, user: User): SecurityState {
   checkUserName(user.name);
   const admin = user.grants.find(({ role }) => role === 'admin');
   if (admin?.namespaces !== undefined)
-    throw new KvError('KV_USAGE', 'the role admin covers the whole cluster: omit --namespace');
+    throw badUsage('the role admin covers the whole cluster: omit --namespace');
   if (user.name === ADMIN_USER && user.disabled) throw builtIn('be disabled');
   if (user.name === ADMIN_USER && admin === undefined) throw builtIn('lose the role admin');
   const others = security.users.filter(({ name }) => name !== user.name);
@@ -103,11 +103,10 @@ function putUser(security: SecurityState, user: User): SecurityState {
  */
 function checkRoom({ users, revocations }: SecurityState, name: string): void {
   if (users.length >= USERS_MAX)
-    throw new KvError('KV_USAGE', `a cluster can have ${USERS_MAX} users: delete one first`);
+    throw badUsage(`a cluster can have ${USERS_MAX} users: delete one first`);
   const names = new Set([...users, ...revocations.user].map((one) => one.name)).add(name);
   if (names.size > MAX_ITEMS)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `the cluster has used ${MAX_ITEMS} user names: reuse the name of a deleted user`,
     );
 }
@@ -117,10 +116,9 @@ function checkRoom({ users, revocations }: SecurityState, name: string): void {
  * until the list is full.
  */
 function checkRouter({ revocations: { router = [] } }: SecurityState, name: string): void {
-  if (!isName(name)) throw new KvError('KV_USAGE', `a router name must have ${NAME_RULE}`);
+  if (!isName(name)) throw badUsage(`a router name must have ${NAME_RULE}`);
   if (router.length >= MAX_ITEMS && !router.some((one) => one.name === name))
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `the cluster has revoked ${MAX_ITEMS} router names: rotate the authority instead`,
     );
 }
@@ -137,5 +135,5 @@ function revoke(
 }
 
 function builtIn(what: string): KvError {
-  return new KvError('KV_USAGE', `the built-in user ${ADMIN_USER} cannot ${what}`);
+  return badUsage(`the built-in user ${ADMIN_USER} cannot ${what}`);
 }

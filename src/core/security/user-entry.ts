@@ -1,5 +1,5 @@
 import { unreachable } from '../../stdx/unreachable.js';
-import { KvError } from '../errors.js';
+import { badUsage, type KvError } from '../errors.js';
 import type { ChangeOf, ClusterMetadata } from '../metadata/cluster-metadata.js';
 import { namespaceNamed } from '../metadata/namespaces.js';
 import { revokedUpTo } from './certificate-times.js';
@@ -129,5 +129,5 @@ function idsOf(state: ClusterMetadata, { namespaces = [] }: HashedUserChange): r
 }
 
 function refusal(name: string, why: string): KvError {
-  return new KvError('KV_USAGE', `user ${name} ${why}`, { hints: [`kv user show ${name}`] });
+  return badUsage(`user ${name} ${why}`, { hints: [`kv user show ${name}`] });
 }

@@ -1,5 +1,5 @@
 import { formatDuration } from '../../stdx/duration.js';
-import { KvError } from '../errors.js';
+import { badUsage, type KvError } from '../errors.js';
 import { DEFAULT_SETTINGS } from '../settings.js';
 import type { ExpiryTimes } from './expiry.js';
 import type { Version } from './version.js';
@@ -19,11 +19,10 @@ export interface Lifetime {
 export function expiresAtRefusal({ ttlMs, expiresAtMs }: Lifetime): KvError | undefined {
   if (expiresAtMs === undefined) return undefined;
   if (ttlMs !== undefined)
-    return new KvError('KV_USAGE', 'a put has both a time to live and an expiry: use only one');
+    return badUsage('a put has both a time to live and an expiry: use only one');
   if (expiresAtMs === 'never') return undefined;
   if (Number.isInteger(expiresAtMs) && expiresAtMs >= 0 && expiresAtMs < MS_END) return undefined;
-  return new KvError(
-    'KV_USAGE',
+  return badUsage(
     `an expiry of ${expiresAtMs} is invalid: use whole milliseconds since 1970, below 2^48`,
   );
 }
@@ -31,13 +30,12 @@ export function expiresAtRefusal({ ttlMs, expiresAtMs }: Lifetime): KvError | un
 /** Returns KV_USAGE if a TTL starting at `fromMs` is invalid, otherwise undefined. */
 export function ttlRefusal(ttlMs: number, fromMs: number): KvError | undefined {
   if (!Number.isInteger(ttlMs) || ttlMs <= 0)
-    return new KvError(
-      'KV_USAGE',
+    return badUsage(
       `a time to live of ${ttlMs} ms is invalid: use a whole number of milliseconds, at least 1`,
     );
   if (ttlMs < MS_END - fromMs) return undefined;
   const message = `a time to live of ${formatDuration(ttlMs)} is too long: it ends after the year 10888`;
-  return new KvError('KV_USAGE', message);
+  return badUsage(message);
 }
 
 /** Returns when the value of a put in an `lww` namespace expires. */

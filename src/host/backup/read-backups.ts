@@ -9,7 +9,7 @@ import {
   type ManifestHead,
   type PartSummary,
 } from '../../core/backup/manifest.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import { shellQuote } from '../../stdx/shell-words.js';
@@ -204,7 +204,7 @@ export function backupCalled(
 ): StoredBackup {
   const found = backups.find((backup) => backup.id === id);
   if (found !== undefined) return found;
-  throw new KvError('KV_USAGE', `${dir} has no backup ${JSON.stringify(id)}`, {
+  throw badUsage(`${dir} has no backup ${JSON.stringify(id)}`, {
     hints: [`kv backup list ${shellQuote(dir)}`],
   });
 }

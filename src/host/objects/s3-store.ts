@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import type { ObjectEntry, ObjectStore } from './object-store.js';
 import { rechunk } from './rechunk.js';
 import { S3Call, type S3Job, type S3Target } from './s3-call.js';
@@ -27,14 +27,10 @@ export async function openS3Store({
   const locate = (name: string): string =>
     `s3://${target.bucket}/${keyOf(name)}`.replace(/\/$/, '');
   if (!BUCKET.test(target.bucket))
-    throw new KvError(
-      'KV_USAGE',
-      `${JSON.stringify(target.bucket)} is not the name of a general purpose bucket`,
-    );
+    throw badUsage(`${JSON.stringify(target.bucket)} is not the name of a general purpose bucket`);
   // Some servers resolve these parts, and would leave the prefix or the bucket.
   if (prefix !== '' && /(^|\/)\.{0,2}(\/|$)/.test(prefix))
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `${JSON.stringify(locate(''))} has a part that is empty, "." or "..": remove it`,
     );
   const variables = JSON.stringify(env);

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import {
   METADATA_FORMAT,
   type ClusterMetadata,
@@ -443,7 +443,7 @@ async function controlHints(
       hints.replay(target);
       break;
     case 'purge':
-      if (target === undefined) throw new KvError('KV_USAGE', 'purging hints requires a node name');
+      if (target === undefined) throw badUsage('purging hints requires a node name');
       return await hints.purge(target);
     default:
       return unreachable(action);

@@ -1,7 +1,7 @@
 import { checkBackupSpec, readBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.js';
 import type { PartProgress } from '../../core/backup/backup-views.js';
 import { isBackupId, readAbsentNodes, type AbsentNode } from '../../core/backup/manifest.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -113,7 +113,7 @@ export function encodePartMessage(message: PartRequest | PartReply): Uint8Array 
 export function decodePartRequest(bytes: Uint8Array): PartRequest {
   const reader = JsonReader.parse(bytes, 'backup step');
   const id = reader.field('id').text();
-  if (!isBackupId(id)) throw new KvError('KV_USAGE', `${JSON.stringify(id)} is not a backup id`);
+  if (!isBackupId(id)) throw badUsage(`${JSON.stringify(id)} is not a backup id`);
   return { lead: reader.field('lead').optional(readDriverTerm), ...readStep(reader, id) };
 }
 

@@ -14,7 +14,7 @@ import {
   versionOfRestore,
   WORKERS_MAX,
 } from '../../core/backup/restore-state.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
   ClusterMetadata,
@@ -85,10 +85,7 @@ export class RestoreService implements RestoreCalls {
     const { metadata, hlc, events } = this.#parts;
     const verb = STEPS.get(step);
     if (verb === undefined || !isBackupId(backup))
-      throw new KvError(
-        'KV_USAGE',
-        'a restore needs a backup id and a step: begin, resume or finish',
-      );
+      throw badUsage('a restore needs a backup id and a step: begin, resume or finish');
     if (!this.#metadata().opened) await metadata.open(remainingMs);
     const { ms, logical } = hlc.issue();
     const message = `the restore of ${countOf(namespaces.length, 'namespace')} from backup ${backup} ${verb}`;
@@ -201,23 +198,19 @@ function checkChange({
 }: RestoreChange): void {
   const isKnown = CHANGE_STEPS.includes(step) && isBackupId(backup);
   if (!isKnown || parseVersion(version) === undefined || namespaceIds.length > LIMITS.namespaces)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `a restore needs a backup id, a version, its namespaces and a step: ${CHANGE_STEPS.join(', ')}`,
     );
   if (worker < 1 || worker > workers || workers > WORKERS_MAX)
-    throw new KvError('KV_USAGE', `worker ${worker} of ${workers} is out of range`);
+    throw badUsage(`worker ${worker} of ${workers} is out of range`);
 }
 
 function checkRecords(records: readonly LoadedRecord[]): void {
   if (records.length > LOAD_RECORDS_MAX)
-    throw new KvError(
-      'KV_USAGE',
-      `a batch has ${records.length} records, the limit is ${LOAD_RECORDS_MAX}`,
-    );
+    throw badUsage(`a batch has ${records.length} records, the limit is ${LOAD_RECORDS_MAX}`);
   for (const { sibling, expiresAtMs = 1 } of records)
     if (sibling >= 2 ** SIBLING_BITS || expiresAtMs < 1 || expiresAtMs >= EXPIRY_END_MS)
-      throw new KvError('KV_USAGE', "a record's expiry or sibling index is out of range");
+      throw badUsage("a record's expiry or sibling index is out of range");
 }
 
 /** Each sibling becomes a set with its own writer, so the sets merge in any order and only once. */

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { awaitedShortage } from '../../host/descriptors.js';
 import { isOpenToOthers } from '../../host/directories.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
@@ -47,8 +47,7 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   const known = await readIdentity(new LevelDisk(config.dataDir));
   const { confirmLoss, acceptRollback } = options;
   if (confirmLoss !== undefined && known === undefined)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `there is no node in ${config.dataDir}, so there is no ${acceptRollback ? 'rollback' : 'data loss'} to accept`,
     );
   if (known !== undefined) await confirmLoss?.(known.name, config.dataDir);

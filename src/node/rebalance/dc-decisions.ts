@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type {
   ClusterMetadata,
   Namespace,
@@ -85,8 +85,7 @@ function namesOf(
   for (const name of [keep, copy, copyLocal].flatMap((names) => [...new Set(names)])) {
     namespaceNamed(namespaces, name);
     if (named.has(name))
-      throw new KvError(
-        'KV_USAGE',
+      throw badUsage(
         `namespace ${name} has two decisions: give it to only one of --keep, --copy and --copy-local`,
       );
     named.add(name);

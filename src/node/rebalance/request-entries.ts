@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type {
   ClusterMetadata,
   Member,
@@ -336,7 +336,7 @@ function takeOverEntry(
 export function memberNamed({ members, clusterName }: ClusterMetadata, name: string): Member {
   const found = holderOf({ members }, name);
   if (found !== undefined) return found;
-  throw new KvError('KV_USAGE', `cluster ${clusterName} has no node named ${name}`, {
+  throw badUsage(`cluster ${clusterName} has no node named ${name}`, {
     hints: ['kv node list'],
   });
 }

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type { AssignRequest } from '../../core/messages.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { decodeSiblingWrite } from '../../core/siblings/set-codec.js';
@@ -52,7 +52,7 @@ export function assignDot(
   const found = view.metadata.namespaces.find(({ id }) => id === namespace);
   if (write === undefined || found?.mode !== 'siblings') {
     const message = 'the request is not a valid write to a siblings namespace';
-    done({ kind: 'failed', error: new KvError('KV_USAGE', message) });
+    done({ kind: 'failed', error: badUsage(message) });
     return;
   }
   if (isReadElsewhere?.(namespace, token) === true) {

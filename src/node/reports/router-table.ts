@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import {
   ROUTER_REPORT_LIMITS as LIMITS,
   type RememberedRouter,
@@ -19,7 +19,7 @@ export class RouterTable {
   /** A full table forgets the router that has been silent longest. @throws KvError KV_USAGE */
   note(report: RouterReport): void {
     const problem = problemOf(report);
-    if (problem !== undefined) throw new KvError('KV_USAGE', `a router's report ${problem}`);
+    if (problem !== undefined) throw badUsage(`a router's report ${problem}`);
     this.#latest.delete(report.routerId);
     this.#latest.set(report.routerId, { report, atMs: this.#clock.monotonicMs() });
     this.#forget();

@@ -1,4 +1,4 @@
-import { asKvError, KvError } from '../../core/errors.js';
+import { asKvError, badUsage, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { levelRefusal } from '../../core/mode-rules.js';
@@ -132,7 +132,7 @@ export class ScanCoordinator {
       fromToken !== undefined &&
       !(Number.isInteger(fromToken) && fromToken >= 0 && fromToken < RING_SIZE)
     )
-      throw new KvError('KV_USAGE', `${fromToken} is not a token: use 0 to ${RING_SIZE - 1}`);
+      throw badUsage(`${fromToken} is not a token: use 0 to ${RING_SIZE - 1}`);
     const older =
       request.cursor === ''
         ? this.#validator.upgradeRefusal(fromToken === undefined ? 'scan' : 'redis')
@@ -218,13 +218,11 @@ export class ScanCoordinator {
 function resumeCursor(text: string, first: ScanCursor): ScanCursor {
   const cursor = decodeCursor(text);
   if (cursor.scope !== first.scope)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       'the cursor belongs to another namespace or cluster; scan that one, or start without a cursor',
     );
   if (cursor.filter !== first.filter)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       'the cursor belongs to a scan with other filters; repeat its prefix, tag, range and ages, or start without a cursor',
     );
   return cursor;

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import { BackupService, type BackupEnv } from '../backup/backup-service.js';
@@ -46,7 +46,7 @@ export function wireBackup(
 
 /** @throws KvError KV_USAGE on a node without access to backup directories */
 export function requireBackups(backups: BackupService | undefined): BackupService {
-  if (backups === undefined) throw new KvError('KV_USAGE', 'this node makes no backups');
+  if (backups === undefined) throw badUsage('this node makes no backups');
   return backups;
 }
 

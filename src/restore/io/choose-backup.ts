@@ -1,5 +1,5 @@
 import type { BackupSummary } from '../../core/backup/manifest.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { isLockName } from '../../core/metadata/restart-lease.js';
 import { backupCalled, type StoredBackup } from '../../host/backup/read-backups.js';
@@ -36,22 +36,15 @@ export function chooseBackup(
   if (chosen === undefined || !isReadable(chosen))
     throw (
       chosen?.problem ??
-      new KvError(
-        'KV_USAGE',
-        `${dir} holds no backup: name the directory that has one folder for each node`,
-      )
+      badUsage(`${dir} holds no backup: name the directory that has one folder for each node`)
     );
   const readable = all.filter(isReadable).filter((one) => one === chosen || finished.includes(one));
   const { clusterId } = chosen.summary.metadata;
   const series = readable.filter(({ summary }) => summary.metadata.clusterId === clusterId);
   if (id === undefined && series.length < readable.length)
-    throw new KvError(
-      'KV_USAGE',
-      `${dir} holds backups of several clusters: choose one with --backup ID`,
-      {
-        hints: [`kv backup list ${shellQuote(dir)}`],
-      },
-    );
+    throw badUsage(`${dir} holds backups of several clusters: choose one with --backup ID`, {
+      hints: [`kv backup list ${shellQuote(dir)}`],
+    });
   checkParts(chosen, choice);
   return { chosen, series };
 }
@@ -86,8 +79,7 @@ function checkParts(
   const names = summary.parts.map(({ name }) => name);
   const unknown = without.find((name) => !names.includes(name));
   if (unknown !== undefined)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `--without: backup ${id} has no part from ${JSON.stringify(shortened(unknown))}; it has ${namesText(names)}`,
     );
   const present = parts.map(({ node }) => node.name);

@@ -6,7 +6,7 @@ import {
   type BackupJobView,
   type ScheduleView,
 } from '../../core/backup/backup-views.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import type {
   BackupJob,
   BackupRequest,
@@ -22,8 +22,7 @@ export function backupCallFromMessage({ action, order, id, schedule }: BackupReq
   if (action === 'create' && order !== undefined) return { action, order: withRate(order) };
   if (action === 'schedule' && schedule?.order !== undefined)
     return { action, schedule: { ...schedule, order: withRate(schedule.order) } };
-  throw new KvError(
-    'KV_USAGE',
+  throw badUsage(
     'a backup request needs one of these actions: create with an order, schedule with a schedule, status, cancel, unschedule',
   );
 }

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, type KvError } from '../../core/errors.js';
 import type {
   ClientResult,
   Sibling,
@@ -184,7 +184,7 @@ function writeOf(message: Write): TransactionWrite {
   if (kind === 'delete') return { kind, key };
   if (kind === 'add') {
     if (message.expiresAtMs !== undefined || message.neverExpires === true)
-      throw new KvError('KV_USAGE', 'an addition cannot have an absolute expiry: use ttl_ms');
+      throw badUsage('an addition cannot have an absolute expiry: use ttl_ms');
     const add = { kind, key, amount: integerOf(amount), ttlMs } as const;
     return strict === true ? { isStrict: true, ...add } : add;
   }
@@ -200,11 +200,11 @@ function integerOf(text: string): bigint {
 function versionOf(bytes: Uint8Array): Version {
   const version = versionFromBytes(bytes);
   if (version !== undefined) return version;
-  throw new KvError('KV_USAGE', `a version must be 16 bytes, not ${bytes.length}`);
+  throw badUsage(`a version must be 16 bytes, not ${bytes.length}`);
 }
 
 function invalid(text: string, wanted: string): KvError {
-  return new KvError('KV_USAGE', `${JSON.stringify(shortened(text))} is not ${wanted}`);
+  return badUsage(`${JSON.stringify(shortened(text))} is not ${wanted}`);
 }
 
 /** Returns the `serial` part of a write result, or undefined if it would be empty. */

@@ -1,5 +1,5 @@
 import { canonicalLevel } from '../../core/consistency-level.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
 import { parseCompression } from '../../core/metadata/namespaces.js';
 import { defaultLevelOf } from '../../core/mode-rules.js';
@@ -157,8 +157,7 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
     case 'drop':
       return { action, name };
     default:
-      throw new KvError(
-        'KV_USAGE',
+      throw badUsage(
         `unknown namespace action ${JSON.stringify(action)}: use create, alter, drop, create-serial, create-siblings`,
       );
   }

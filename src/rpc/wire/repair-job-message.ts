@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import {
   REPAIR_JOB_STATES,
   type RepairResult,
@@ -29,12 +29,10 @@ export function repairCallFromMessage(message: RequestMessage): RepairCall {
     case 'jobs':
       return { action, job };
     case 'cancel':
-      if (job === undefined)
-        throw new KvError('KV_USAGE', 'cancel requires the name of a repair job');
+      if (job === undefined) throw badUsage('cancel requires the name of a repair job');
       return { action, job };
     default:
-      throw new KvError(
-        'KV_USAGE',
+      throw badUsage(
         `unknown repair action ${JSON.stringify(action)}: use plan, start, jobs, cancel`,
       );
   }

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import {
   DC_CHOICES,
   type DcDecisions,
@@ -160,8 +160,7 @@ function decisionsToMessage(decisions: DcDecisions): DcDecisionsMessage {
 
 function decisionsFromMessage(message: DcDecisionsMessage): DcDecisions {
   const others = DC_CHOICES.find((one) => one === message.others);
-  if (others !== message.others)
-    throw new KvError('KV_USAGE', `others must be one of ${DC_CHOICES.join(', ')}`);
+  if (others !== message.others) throw badUsage(`others must be one of ${DC_CHOICES.join(', ')}`);
   return { ...message, others };
 }
 
@@ -175,7 +174,7 @@ export function changeRequestFromMessage(message: ChangeTopologyRequest): Topolo
   const { commit, dryRun, expected } = message;
   const checks = CHECKS.find((one) => one === (message.checks === '' ? 'strict' : message.checks));
   if (checks === undefined)
-    throw new KvError('KV_USAGE', `checks must be strict, enabled or skip, not ${message.checks}`);
+    throw badUsage(`checks must be strict, enabled or skip, not ${message.checks}`);
   const decided = message.decisions && { decisions: decisionsFromMessage(message.decisions) };
   const request = { change: changeOf(message), checks, commit, dryRun, ...decided };
   return expected.length === 0 ? request : { ...request, expected };
@@ -191,7 +190,7 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
     case 'maintain':
     case 'serve':
       if (message.host === undefined) return { action, node };
-      if (node !== '') throw new KvError('KV_USAGE', 'give either a node or a host, not both');
+      if (node !== '') throw badUsage('give either a node or a host, not both');
       return { action, host: message.host };
     case 'replace':
       return { action, node, by };
@@ -223,8 +222,7 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
     case 'cancel':
       return { action, plan };
     default:
-      throw new KvError(
-        'KV_USAGE',
+      throw badUsage(
         `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replace-and-forget, replicate, rebalance, set-racks, discard, commit, pause, resume, cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
         { reason: 'unknown-action' },
       );

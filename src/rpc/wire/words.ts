@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { BadFrame } from './bad-frame.js';
 
 /**
@@ -19,6 +19,6 @@ export function choiceOf<W extends string>(what: string, words: readonly W[]): (
     const word = words.find((one) => one === text);
     if (word !== undefined) return word;
     const message = `unknown ${what} ${JSON.stringify(text)}: use ${words.join(', ')}`;
-    throw new KvError('KV_USAGE', message);
+    throw badUsage(message);
   };
 }

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type { AdminCall } from '../../core/messages.js';
 import type { Need } from '../../core/security/authorize.js';
 import { AdminService, type ForwardResponse } from '../../generated/kv/v1/admin.js';
@@ -35,7 +35,7 @@ export function forwardedCallOf(call: Pick<AdminCall, 'method' | 'request'>): Re
     const request = definition.requestDeserialize(Buffer.from(call.request));
     return { method, request, need: needOf(rule, request) };
   } catch (cause) {
-    throw new KvError('KV_USAGE', `the forwarded ${method} request is malformed`, { cause });
+    throw badUsage(`the forwarded ${method} request is malformed`, { cause });
   }
 }
 
@@ -46,7 +46,7 @@ export function outcomeIn(
 ): Pick<ObservedCall, 'response' | 'error'> {
   if (body?.$case === 'failed') return { error: errorFromMessage(body.value) };
   if (body?.$case !== 'response')
-    return { error: new KvError('KV_USAGE', 'the target does not accept forwarded calls') };
+    return { error: badUsage('the target does not accept forwarded calls') };
   const definition = method === 'Forward' ? undefined : METHODS.get(methodKey(method));
   try {
     return { response: definition?.responseDeserialize(Buffer.from(body.value)) };

@@ -1,6 +1,6 @@
 import type { handleUnaryCall, sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
 import { canonicalLevel } from '../../core/consistency-level.js';
-import { asKvError, KvError } from '../../core/errors.js';
+import { asKvError, badUsage, KvError } from '../../core/errors.js';
 import {
   errorForCaller,
   isWrite,
@@ -153,6 +153,6 @@ function writeResponse(result: ClientResult): WriteResponse {
 function versionOf(bytes: Uint8Array): Version | undefined {
   const version = versionFromBytes(bytes);
   if (version === undefined && bytes.length > 0)
-    throw new KvError('KV_USAGE', `a version must be 16 bytes, not ${bytes.length}`);
+    throw badUsage(`a version must be 16 bytes, not ${bytes.length}`);
   return version;
 }

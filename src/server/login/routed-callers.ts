@@ -1,4 +1,4 @@
-import { asKvError, KvError } from '../../core/errors.js';
+import { asKvError, badUsage } from '../../core/errors.js';
 import { authorize } from '../../core/security/authorize.js';
 import { Caller, type MetadataSource } from '../../core/security/caller.js';
 import type { Proof } from '../../core/security/rights.js';
@@ -26,7 +26,7 @@ export class RoutedCallers {
     const proof = this.#proofs.get(key) ?? this.#parse(key);
     if (proof.kind !== 'routed') return this.#refused(proof);
     if (address.length <= ADDRESS_LENGTH_MAX) return new Caller(proof, address, this.#metadata);
-    const error = new KvError('KV_USAGE', "the address of a router's client is too long");
+    const error = badUsage("the address of a router's client is too long");
     return this.#refused({ kind: 'failed', error });
   }
 

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, type KvError } from '../../core/errors.js';
 import { parseDuration } from '../../stdx/duration.js';
 
 /** Sanity limit: a longer duration would still be exact, but is certainly a mistake. */
@@ -84,7 +84,7 @@ export class ScenarioLine {
 
   /** The error for the whole line. */
   refusal(what: string): KvError {
-    return new KvError('KV_USAGE', `line ${this.number}: ${what}`);
+    return badUsage(`line ${this.number}: ${what}`);
   }
 
   /** The error for an invalid or missing next word. */

@@ -2,7 +2,7 @@ import { access, constants, link, mkdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BackupSpec } from '../../../core/backup/backup-spec.js';
 import { type BackupSegment, type Manifest } from '../../../core/backup/manifest.js';
-import { KvError } from '../../../core/errors.js';
+import { badUsage, KvError } from '../../../core/errors.js';
 import { PACE } from '../../../core/pace-limits.js';
 import type {
   BackupFiles,
@@ -261,10 +261,7 @@ export class DiskBackupFiles implements BackupFiles {
   async #prepareDirectory(dir: string, folder: string): Promise<void> {
     for (const path of [dir, segmentsFolder(folder)])
       if (await isInsideStore(path, this.#parts.dataDir))
-        throw new KvError(
-          'KV_USAGE',
-          `${path} is inside the node's store: choose another directory`,
-        );
+        throw badUsage(`${path} is inside the node's store: choose another directory`);
     await makePrivateDirectory(dir);
     // A hard link has the mode of its original, so the folder is what keeps other users out.
     await mkdir(folder, PRIVATE_FOLDER).catch((error: unknown) => {

@@ -1,5 +1,5 @@
 import type { ServerWritableStream, ServiceDefinition, UntypedHandleCall } from '@grpc/grpc-js';
-import { asKvError, KvError } from '../../../core/errors.js';
+import { asKvError, badUsage } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
 import { isNotice } from '../../../core/releases.js';
 import { authorOf } from '../../../core/security/caller.js';
@@ -66,7 +66,7 @@ export async function serveForwarded(
 ): Promise<Uint8Array> {
   const method = ADMIN_METHODS.find(({ name }) => name === methodKey(call.method));
   if (method === undefined)
-    throw new KvError('KV_USAGE', `this node does not accept forwarded ${call.method} calls`, {
+    throw badUsage(`this node does not accept forwarded ${call.method} calls`, {
       reason: 'missing-method',
     });
   const context = { admin, ms: remainingMs * HANDLER_SHARE, by: gate.admitForwarded(call) };

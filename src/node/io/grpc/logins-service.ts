@@ -1,4 +1,4 @@
-import { KvError } from '../../../core/errors.js';
+import { badUsage } from '../../../core/errors.js';
 import { authorize, authorizeNeed } from '../../../core/security/authorize.js';
 import { Caller, type MetadataSource } from '../../../core/security/caller.js';
 import { RECHECK_PROOFS_MAX, type LoginRequest } from '../../../core/security/login-calls.js';
@@ -26,7 +26,7 @@ export function addLoginsService(env: ClientServiceEnv, parts: LoginsParts): voi
   const epoch = (): number => parts.metadata()?.epoch ?? 0;
   const recheck: LoginsServer['recheckLogins'] = unary(env, async ({ proofs }, _ms, { caller }) => {
     if (proofs.length > RECHECK_PROOFS_MAX)
-      throw new KvError('KV_USAGE', `a recheck can have ${RECHECK_PROOFS_MAX} proofs`);
+      throw badUsage(`a recheck can have ${RECHECK_PROOFS_MAX} proofs`);
     const isRouter = caller.asRouter() !== undefined;
     if (isRouter) await facade.checkRouterSupport?.();
     // A router that was revoked during the wait must not take its refusal for its clients'.
@@ -72,7 +72,7 @@ async function logIn(
 ): Promise<{ readonly proof: string; readonly caller: Caller }> {
   const { address } = request;
   const host = ADDRESS.exec(address)?.[1];
-  if (host === undefined) throw new KvError('KV_USAGE', "a client's address must be HOST:PORT");
+  if (host === undefined) throw badUsage("a client's address must be HOST:PORT");
   let { proof } = request;
   if (proof === '') {
     const verified = await authenticator.verify(request, host);

@@ -1,5 +1,5 @@
 import { Metadata, type handleUnaryCall } from '@grpc/grpc-js';
-import { asKvError, KvError } from '../../../core/errors.js';
+import { asKvError, badUsage, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type {
   ControlReply,
@@ -232,10 +232,7 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedRep
     };
     this.#stream = new ServingStream(env.call, this, env);
     this.#helloTimer = env.clock.after(LIMITS.dialMs, () => {
-      env.call.emit(
-        'error',
-        failure(new KvError('KV_USAGE', 'timed out waiting for a hello on the stream')),
-      );
+      env.call.emit('error', failure(badUsage('timed out waiting for a hello on the stream')));
     });
   }
 

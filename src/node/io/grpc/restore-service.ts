@@ -1,4 +1,4 @@
-import { KvError } from '../../../core/errors.js';
+import { badUsage } from '../../../core/errors.js';
 import { RestoreService, type RestoreServer } from '../../../generated/kv/v1/restore.js';
 import { versionFromBytes } from '../../../rpc/wire/version-bytes.js';
 import { unary } from '../../../server/grpc/unary-handler.js';
@@ -12,7 +12,7 @@ export function addRestoreService(env: ClientServiceEnv): void {
     changeRestore: unary(env, async (change, ms, by) => await restore.change(change, ms, by)),
     loadRecords: unary(env, async (batch, ms) => {
       const version = versionFromBytes(batch.version);
-      if (version === undefined) throw new KvError('KV_USAGE', 'a version must have 16 bytes');
+      if (version === undefined) throw badUsage('a version must have 16 bytes');
       await restore.load({ ...batch, version }, ms);
       return {};
     }),

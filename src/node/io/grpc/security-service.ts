@@ -1,4 +1,4 @@
-import { KvError } from '../../../core/errors.js';
+import { badUsage } from '../../../core/errors.js';
 import { isName } from '../../../core/metadata/names.js';
 import { SECURITY_STAGES } from '../../../core/security/security-state.js';
 import {
@@ -16,16 +16,15 @@ export function addSecurityService(env: ClientServiceEnv, admin: () => SecurityA
   env.listener.server.addService(SecurityService, {
     setStage: unary(env, async (request: SetStageRequest, ms, by) => {
       const stage = SECURITY_STAGES.find((one) => one === request.stage);
-      if (stage === undefined)
-        throw new KvError('KV_USAGE', `unknown stage: use ${SECURITY_STAGES.join(', ')}`);
+      if (stage === undefined) throw badUsage(`unknown stage: use ${SECURITY_STAGES.join(', ')}`);
       return await admin().setStage({ ...request, stage }, ms, by);
     }),
     revokeNode: unary(env, async ({ name, nowMs }: RevokeNodeRequest, ms, by) => {
-      if (!isName(name)) throw new KvError('KV_USAGE', 'that is not a valid node name');
+      if (!isName(name)) throw badUsage('that is not a valid node name');
       return await admin().revokeNode({ name, nowMs }, ms, by);
     }),
     revokeRouter: unary(env, async ({ name, nowMs }: RevokeRouterRequest, ms, by) => {
-      if (!isName(name)) throw new KvError('KV_USAGE', 'that is not a valid router name');
+      if (!isName(name)) throw badUsage('that is not a valid router name');
       return await admin().revokeRouter({ name, nowMs }, ms, by);
     }),
   });

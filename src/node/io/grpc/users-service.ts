@@ -1,4 +1,4 @@
-import { KvError } from '../../../core/errors.js';
+import { badUsage, KvError } from '../../../core/errors.js';
 import { checkPassword } from '../../../core/security/password-rules.js';
 import { checkUserName } from '../../../core/security/security-changes.js';
 import { ROLES } from '../../../core/security/security-state.js';
@@ -38,18 +38,14 @@ export function addUsersService(env: ClientServiceEnv, passwords: Passwords): vo
 function changeOf(request: ChangeUserRequest): UserChange {
   const { name, password, nowMs } = request;
   const action = USER_ACTIONS.find((one) => one === request.action);
-  if (action === undefined) throw usage(`unknown user action: use ${USER_ACTIONS.join(', ')}`);
+  if (action === undefined) throw badUsage(`unknown user action: use ${USER_ACTIONS.join(', ')}`);
   checkUserName(name);
   const roles = ROLES.filter((role) => request.roles.includes(role));
   if (roles.length < new Set(request.roles).size)
-    throw usage(`unknown role: use ${ROLES.join(', ')}`);
+    throw badUsage(`unknown role: use ${ROLES.join(', ')}`);
   const namespaces = [...new Set(request.namespaces)];
   if (roles.length === 0 && (action === 'grant' || action === 'revoke' || namespaces.length > 0))
-    throw usage(`name a role: ${ROLES.join(', ')}`);
+    throw badUsage(`name a role: ${ROLES.join(', ')}`);
   if (password !== undefined || action === 'set-password') checkPassword(password ?? '');
   return { action, name, roles, namespaces, password, nowMs };
-}
-
-function usage(message: string): KvError {
-  return new KvError('KV_USAGE', message);
 }

@@ -1,5 +1,5 @@
 import type { ServedAdminCalls } from '../../../core/admin-calls.js';
-import { KvError } from '../../../core/errors.js';
+import { badUsage, type KvError } from '../../../core/errors.js';
 import type { ClusterView } from '../../../core/metadata/cluster-view.js';
 import {
   AUDITED_DATA,
@@ -66,5 +66,5 @@ function oneOf<W extends string>(
 ): W | undefined {
   const word = words.find((one) => one === text);
   if (text === undefined || word !== undefined) return word;
-  throw new KvError('KV_USAGE', `${field} must be one of: ${words.join(', ')}`);
+  throw badUsage(`${field} must be one of: ${words.join(', ')}`);
 }

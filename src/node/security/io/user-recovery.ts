@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, rm, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { asKvError, isErrorCode, KvError } from '../../../core/errors.js';
+import { asKvError, badUsage, isErrorCode, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { count, JsonReader, text } from '../../../core/metadata/json-reader.js';
 import { readPasswordHash } from '../../../core/security/security-json.js';
@@ -62,7 +62,7 @@ async function serveRequest({ dataDir, users, log }: RecoveryParts): Promise<voi
     password: readPasswordHash,
   });
   // A command that was killed must not reset a password when the node starts, days later.
-  if (untilMs < Date.now()) throw new KvError('KV_USAGE', 'it has expired');
+  if (untilMs < Date.now()) throw badUsage('it has expired');
   const reply = await users.change({ action: 'recover', ...recovery }, LIMITS.requestMs).then(
     ({ epoch }) => {
       log.warn(`the password of user ${recovery.name} was reset through the data directory`);

@@ -6,7 +6,7 @@ import type {
 } from '@grpc/grpc-js';
 import { grpcCallerOf } from '../../../client/grpc/grpc-client-transport.js';
 import { pollTicks } from '../../../client/grpc/poll-ticks.js';
-import { KvError } from '../../../core/errors.js';
+import { badUsage } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Action } from '../../../core/security/rights.js';
 import type { RoutedCaller } from '../../../core/security/routed-caller.js';
@@ -88,8 +88,7 @@ function addRelayed(
   const raw = { ...method, responseSerialize: asIs, responseDeserialize: asIs };
   const relay = unary(env, async (request: unknown, remainingMs, { caller }) => {
     if (!VIEWING.has(actionOf(method.path, request)))
-      throw new KvError(
-        'KV_USAGE',
+      throw badUsage(
         `this is a router, which serves only data and views: use a node, such as -e ${router.nodeAddress()}`,
       );
     return await router.view(
