@@ -9,7 +9,7 @@ import { PauseWatch } from '../../env/pause-watch.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { COMMON_OPTIONS } from '../../rpc/channel-options.js';
 import { pingRarelyWhileIdle } from '../../rpc/idle-pings.js';
-import { bindHost } from '../../host/host-port.js';
+import { bindHost, type HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { TlsAcceptor, type TlsSource } from '../tls/tls-acceptor.js';
 import type { Inbound } from '../tls/tls-inbound.js';
@@ -22,12 +22,6 @@ export interface ListenerEnv {
   /** Returns false to close a new connection before any of its bytes are parsed. */
   readonly admits?: ((inbound: Inbound) => boolean) | undefined;
   readonly handshakeFailed?: ((host: string, why: string) => void) | undefined;
-}
-
-/** A bind address. Port 0 picks a free port. */
-export interface ListenAddress {
-  readonly host: string;
-  readonly port: number;
 }
 
 /** Maximum message size and flow-control window. The window defaults to the Node.js value. */
@@ -125,7 +119,7 @@ export class GrpcListener {
   }
 
   /** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
-  listen(address: ListenAddress): Promise<number> {
+  listen(address: HostPort): Promise<number> {
     const listening = createServer({ noDelay: true, keepAlive: true }, (socket) => {
       this.#acceptor.accept(socket);
     });
@@ -192,7 +186,7 @@ function paceKeepalive(session: ServerHttp2Session): void {
 }
 
 /** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
-export function listenOn(listening: NetServer, address: ListenAddress): Promise<number> {
+export function listenOn(listening: NetServer, address: HostPort): Promise<number> {
   return new Promise((resolve, reject) => {
     listening.once('error', (error: NodeJS.ErrnoException) => {
       reject(listenError(address, error));
@@ -206,7 +200,7 @@ export function listenOn(listening: NetServer, address: ListenAddress): Promise<
   });
 }
 
-function listenError({ host, port }: ListenAddress, error: NodeJS.ErrnoException): KvError {
+function listenError({ host, port }: HostPort, error: NodeJS.ErrnoException): KvError {
   const cause = error;
   if (error.code === 'EADDRINUSE')
     return new KvError('KV_ADDRESS_IN_USE', `${formatAddress({ host, port })} is already in use`, {

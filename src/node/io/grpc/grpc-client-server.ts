@@ -4,13 +4,10 @@ import type { MetadataSource } from '../../../core/security/caller.js';
 import type { ClientReport } from '../../../core/views/node-views.js';
 import type { Clock } from '../../../env/clock.js';
 import { pause } from '../../../env/pause.js';
+import type { HostPort } from '../../../host/host-port.js';
 import { AccessGate } from '../../../server/grpc/access-gate.js';
 import type { CallObserver } from '../../../server/grpc/call-observer.js';
-import {
-  GrpcListener,
-  type ListenAddress,
-  type ListenerEnv,
-} from '../../../server/grpc/grpc-listener.js';
+import { GrpcListener, type ListenerEnv } from '../../../server/grpc/grpc-listener.js';
 import { addHealthService } from '../../../server/grpc/health-service.js';
 import { addKvService } from '../../../server/grpc/kv-service.js';
 import { addReflectionService } from '../../../server/grpc/reflection-service.js';
@@ -90,7 +87,7 @@ export class GrpcClientServer {
   }
 
   /** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
-  listen(address: ListenAddress): Promise<number> {
+  listen(address: HostPort): Promise<number> {
     return this.#listener.listen(address);
   }
 
