@@ -20,7 +20,7 @@ import { scriptCommands } from '../cli/shell/script-commands.js';
 import type { SharedConnection } from '../cli/shell/shared-connection.js';
 import { requireInput, reserveInput } from '../cli/shell/standard-input.js';
 import { knownLevel } from '../core/consistency-level.js';
-import { KvError } from '../core/errors.js';
+import { badUsage, KvError } from '../core/errors.js';
 import { asError } from '../stdx/as-error.js';
 import { quoted } from '../stdx/nearest.js';
 import { shellQuote, type ShellWord } from '../stdx/shell-words.js';
@@ -185,7 +185,7 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
     // A script that keeps going must not go on in the earlier namespace, or at the earlier level.
     if (!this.#hasPrompt && name !== undefined)
       process.env[what === 'use' ? 'KV_NAMESPACE' : 'KV_CONSISTENCY'] = shellQuote(names.join(' '));
-    if (extra !== undefined) throw new KvError('KV_USAGE', `${what} takes one name`);
+    if (extra !== undefined) throw badUsage(`${what} takes one name`);
     if (name === undefined) await this.output.data(`${this.#place()}\n`);
     else if (what === 'use') await this.#use(name);
     else process.env['KV_CONSISTENCY'] = /^default$/i.test(name) ? '' : knownLevel(name);
@@ -217,8 +217,7 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
       if (words.join() === 'help') await this.output.data(`\n${OWN_HELP}`);
       return;
     }
-    if (OUTSIDE.includes(id))
-      throw new KvError('KV_USAGE', `run "${id.replace(':', ' ')}" outside the shell`);
+    if (OUTSIDE.includes(id)) throw badUsage(`run "${id.replace(':', ' ')}" outside the shell`);
     if (head.some((word) => word.endsWith('/dev/stdin'))) requireInput('name a file');
     const inherited = this.#outputFlags.flatMap(({ flag, input }) => {
       const { helpGroup, type, char } = found.flags[flag] ?? {};

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type { EndedPlan } from '../../core/metadata/cluster-metadata.js';
 import { summaryOf } from '../../core/rebalance/describe-plan.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
@@ -21,7 +21,7 @@ export function planOfJob(view: Pick<TopologyView, 'plan' | 'ended'>, job: strin
   if (ended === undefined) throw unknownJob(job);
   const how = ended.end === 'done' ? 'it is done' : 'it was cancelled';
   const changes = cleanText(summaryOf(ended.changes));
-  throw new KvError('KV_USAGE', `${job} is not running: ${how} (${changes})`, {
+  throw badUsage(`${job} is not running: ${how} (${changes})`, {
     hints: ['kv job list'],
   });
 }
@@ -49,7 +49,7 @@ export function endedText(plan: EndedPlan): string {
 }
 
 function unknownJob(job: string): KvError {
-  return new KvError('KV_USAGE', `plan ${job} is not running: it has ended or never existed`, {
+  return badUsage(`plan ${job} is not running: it has ended or never existed`, {
     hints: ['kv job list', 'kv events --kind metadata'],
   });
 }

@@ -16,7 +16,7 @@ import {
 import { problemsText } from '../../cli/restart/stop-safety.js';
 import { takeSurvey } from '../../cli/restart/survey.js';
 import { OUTAGE_FLAG, withCluster } from '../../cli/restart/with-cluster.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 
 const STEP_MS = { usual: 10 * 60_000, max: 24 * 3_600_000 };
@@ -72,8 +72,8 @@ The run stops at the first failure (exit 75) or timeout (124). Run it again, on 
     const { flags, argv } = await this.parse(ClusterRestart, own);
     const { by, 'dry-run': dryRun, 'step-timeout': timeoutMs = STEP_MS.usual } = flags;
     if (argv.length > 0 || (!dryRun && (command[0] ?? '') === ''))
-      throw new KvError('KV_USAGE', 'give the command that restarts the nodes after --');
-    if (timeoutMs > STEP_MS.max) throw new KvError('KV_USAGE', '--step-timeout: use at most 24h');
+      throw badUsage('give the command that restarts the nodes after --');
+    if (timeoutMs > STEP_MS.max) throw badUsage('--step-timeout: use at most 24h');
     const interrupted = 'run the command again to continue';
     await withCluster(this, { flags, timeoutMs, interrupted }, async (base) => {
       const parts: RestartParts = {

@@ -2,7 +2,7 @@ import { Args } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { abandonRestore } from '../../cli/restore/abandon-restore.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 
 /** Makes the cluster forget an unfinished restore. */
@@ -24,7 +24,7 @@ export default class NamespaceAbandonRestore extends ClientCommand {
       const found = namespaceNamed(view.namespaces, args.name);
       const unfinished = await abandonRestore(client, [found], view.epoch);
       if (unfinished === undefined)
-        throw new KvError('KV_USAGE', `namespace ${found.name} has no unfinished restore`, {
+        throw badUsage(`namespace ${found.name} has no unfinished restore`, {
           hints: ['kv namespace list'],
         });
       return { cluster: view.cluster, namespace: found.name, backup: unfinished.backup };

@@ -17,7 +17,7 @@ import {
   SCOPE_FLAG,
   USER_ARGS,
 } from '../../cli/security/user-flags.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { defaultLevelOf } from '../../core/mode-rules.js';
@@ -132,10 +132,7 @@ function separateLoginCert(argv: readonly string[]): string[] {
 function authorityOf(cluster: string, dir: string | undefined): Authority {
   const authority = new Authority(findAuthority({ cluster, authority: dir }), cluster);
   if (authority.cluster === cluster) return authority;
-  throw new KvError(
-    'KV_USAGE',
-    `${authority.dir} is not the authority of cluster ${cluster}: check --authority`,
-  );
+  throw badUsage(`${authority.dir} is not the authority of cluster ${cluster}: check --authority`);
 }
 
 async function issue(

@@ -1,7 +1,7 @@
 import { memoize } from '../../stdx/memoize.js';
 import { nearest, quoted, shortened } from '../../stdx/nearest.js';
 import { namesText } from '../../stdx/wording.js';
-import { KvError } from '../errors.js';
+import { badUsage, KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import { levelRefusal } from '../mode-rules.js';
 import { checkLimits } from '../rate-limit.js';
@@ -56,8 +56,7 @@ export function unknownNamespace(all: readonly string[], name: string): KvError 
 /** @throws KvError KV_USAGE */
 export function checkNamespaceName(name: string): void {
   if (!isName(name) || !/^[A-Za-z0-9_]/.test(name) || name === '__proto__')
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `namespace ${JSON.stringify(name)} is not a valid name: use ${NAME_RULE}, starting with a letter, a digit or _`,
     );
 }
@@ -65,7 +64,7 @@ export function checkNamespaceName(name: string): void {
 /** @throws KvError KV_USAGE */
 export function parseCompression(text: string): 'snappy' | 'none' {
   if (text === 'snappy' || text === 'none') return text;
-  throw new KvError('KV_USAGE', `unknown compression ${quoted(text)}: use snappy or none`);
+  throw badUsage(`unknown compression ${quoted(text)}: use snappy or none`);
 }
 
 /** The ids of the namespaces whose values are compressed. */
@@ -83,10 +82,7 @@ export function createNamespace(state: ClusterMetadata, spec: NamespaceSpec): Cl
   if (state.namespaces.some(({ name }) => name === spec.name))
     throw new KvError('KV_NAMESPACE_EXISTS', `namespace ${spec.name} already exists`);
   if (state.namespaces.length >= LIMITS.namespaces)
-    throw new KvError(
-      'KV_USAGE',
-      `the cluster has reached the limit of ${LIMITS.namespaces} namespaces`,
-    );
+    throw badUsage(`the cluster has reached the limit of ${LIMITS.namespaces} namespaces`);
   checkDefaults(spec);
   checkReplication(state, spec);
   checkHome(state, spec);
@@ -118,7 +114,7 @@ export function alterNamespace(
 export function dropNamespace(state: ClusterMetadata, id: number): ClusterMetadata {
   const gone = namespaceWithId(state, id);
   if (gone.name === DEFAULT_NAMESPACE.name)
-    throw new KvError('KV_USAGE', 'the default namespace cannot be dropped');
+    throw badUsage('the default namespace cannot be dropped');
   return { ...state, namespaces: state.namespaces.filter((one) => one !== gone) };
 }
 
@@ -152,7 +148,7 @@ function checkDefaults(spec: NamespaceSpec): void {
   if (defaultTtlMs === undefined) return;
   const isValidTtl = Number.isSafeInteger(defaultTtlMs) && defaultTtlMs > 0;
   if (!isValidTtl || defaultTtlMs > LIMITS.defaultTtlMaxMs)
-    throw new KvError('KV_USAGE', `a default time to live of ${defaultTtlMs} ms is out of range`);
+    throw badUsage(`a default time to live of ${defaultTtlMs} ms is out of range`);
 }
 
 /** Rejects a default level that needs more replicas than the namespace is configured with. */
@@ -167,8 +163,7 @@ function checkLevel(
       : Object.values(replication).reduce((sum, count) => sum + count, 0);
   const needed = defaultLevel === 'three' ? 3 : defaultLevel === 'two' ? 2 : 1;
   if (copies < needed)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `${name} has ${copies === 1 ? '1 replica' : `${copies} replicas`}: its default level cannot be ${defaultLevel}`,
     );
 }
@@ -180,8 +175,7 @@ export function checkReplication(
 ): void {
   if (replication === undefined) return;
   const dcs = [...new Set(ringMembers(state).map(({ dc }) => dc))].sort();
-  const bad = (why: string): KvError =>
-    new KvError('KV_USAGE', `the replication of ${name} ${why}`);
+  const bad = (why: string): KvError => badUsage(`the replication of ${name} ${why}`);
   const entries = Object.entries(replication);
   if (entries.length === 0) throw bad('names no data centre');
   for (const [dc, copies] of entries) {
@@ -197,15 +191,11 @@ export function checkHome(state: ClusterMetadata, spec: NamespaceSpec): void {
   const { name, mode, home } = spec;
   if (home === undefined) return;
   if (mode !== 'serial')
-    throw new KvError(
-      'KV_USAGE',
-      `a home data centre needs serial mode, but ${name} is in ${mode} mode`,
-    );
+    throw badUsage(`a home data centre needs serial mode, but ${name} is in ${mode} mode`);
   const copies = Object.entries(effectiveReplication(state, spec));
   const dcs = copies.filter(([, count]) => count > 0).map(([dc]) => dc);
   if (!dcs.includes(home))
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `${JSON.stringify(shortened(home))} cannot be the home of ${name}, because it holds no replicas: use ${dcs.sort().join(' or ')}`,
     );
 }

@@ -6,7 +6,7 @@ import {
   type BackupSummary,
   type Manifest,
 } from '../../core/backup/manifest.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { PACE } from '../../core/pace-limits.js';
@@ -200,7 +200,7 @@ export class BackupPart {
 
   commit(absent: readonly AbsentNode[] = []): Promise<void> {
     return this.#queueStep(async () => {
-      if (!this.#progress.isStored) throw new KvError('KV_USAGE', 'the backup is not stored');
+      if (!this.#progress.isStored) throw badUsage('the backup is not stored');
       const known = new Set(this.#absent?.map(({ nodeId }) => nodeId));
       if (this.#absent !== undefined && absent.every(({ nodeId }) => known.has(nodeId))) return;
       const stored = await this.#load();
@@ -218,7 +218,7 @@ export class BackupPart {
   prune(retention: Retention, keptFromMs: readonly number[] = []): Promise<void> {
     const { files, audit, metadata } = this.#env;
     return this.#queueStep(async () => {
-      if (this.#absent === undefined) throw new KvError('KV_USAGE', 'the backup is not finished');
+      if (this.#absent === undefined) throw badUsage('the backup is not finished');
       const members = metadata.current()?.metadata.members ?? [];
       const departed = members.filter(({ state }) => state === 'removed');
       const found: number[] = [];
@@ -277,7 +277,7 @@ export class BackupPart {
   #manifestOf(outline: string): Manifest {
     const { summary } = decodeManifest(utf8Encode(outline), 'the outline of the backup');
     if (this.#sealed === undefined || summary.id !== this.id)
-      throw new KvError('KV_USAGE', 'the log was not sealed for this backup');
+      throw badUsage('the log was not sealed for this backup');
     this.#checkNamespaces(summary);
     const { segments, metadata: own } = this.#sealed;
     const { members } = own?.epoch === summary.metadata.epoch ? own : summary.metadata;

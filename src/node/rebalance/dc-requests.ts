@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type {
   ClusterMetadata,
   Member,
@@ -61,8 +61,7 @@ function addEntry(
   const { plan, staged = [] } = state;
   const ids = new Set(membersIn(state, dc).map(({ nodeId }) => nodeId));
   if (ids.size === 0)
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `no node is in data centre ${shortened(dc)}: start its nodes with --dc and --join first`,
       { hints: ['kv dc list', 'kv help dc add'] },
     );
@@ -146,8 +145,7 @@ function refuseTarget(
       { hints: ['kv dc list', ...(plan === undefined ? [] : ['kv help cluster recover'])] },
     );
   if (to !== undefined && !remaining.includes(to))
-    throw new KvError(
-      'KV_USAGE',
+    throw badUsage(
       `--to must name a data centre that remains: ${remaining.join(' or ')}, not ${shortened(to)}`,
     );
 }
@@ -167,7 +165,7 @@ function refuseUndecided(
   );
   const spared = lose.find((name) => !only.includes(namespaceNamed(state.namespaces, name)));
   if (spared !== undefined)
-    throw new KvError('KV_USAGE', `${spared} has replicas outside ${dc}: leave it out of --lose`);
+    throw badUsage(`${spared} has replicas outside ${dc}: leave it out of --lose`);
   const names = userNamespaces(only).map(({ name }) => name);
   const isRetired = action === 'retire-dc';
   const open = isRetired ? (to === undefined ? names : []) : names.filter((n) => !lose.includes(n));
@@ -270,8 +268,7 @@ function namesDc({ replication = {}, home }: Namespace, dc: string): boolean {
 
 function unknownDc(state: ClusterMetadata, dc: string): KvError {
   const dcs = [...new Set(ringMembers(state).map((member) => member.dc))].sort();
-  return new KvError(
-    'KV_USAGE',
+  return badUsage(
     `cluster ${state.clusterName} has no data centre named ${shortened(dc)}: it has ${dcs.join(', ')}`,
     { hints: ['kv dc list'] },
   );
