@@ -10,6 +10,7 @@ const NOT_STARTED = 'not started: commit or discard it from the command line';
 /** Prompts to pause or resume a job, or explains why that is not possible. */
 export function confirmPause({ of }: JobRow): Command {
   if (of.kind === 'staged') return refuse(NOT_STARTED);
+  if (of.kind === 'recorded') return refuse(`press Ctrl-C in the command that runs ${of.job.job}`);
   if (of.kind === 'repair')
     return refuse(hasEnded(of.job) ?? 'repairs cannot be paused: C cancels');
   const { id, paused } = of.plan;
@@ -28,6 +29,8 @@ export function confirmCancel({ of }: JobRow): Command {
   switch (of.kind) {
     case 'staged':
       return refuse(NOT_STARTED);
+    case 'recorded':
+      return refuse(`stop its command, then run kv job cancel ${of.job.job}`);
     case 'plan':
       return cancelPlan(of.plan);
     case 'repair':

@@ -2,21 +2,23 @@ import { planProgress } from '../../core/rebalance/plan-progress.js';
 import { changesText, hasCause } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, PlanView } from '../../core/rebalance/topology-views.js';
-import { repairProblem, repairState } from '../../wording/repair-text.js';
+import { repairJob } from '../../wording/job-progress.js';
+import type { JobView } from '../../core/views/job-views.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { matches } from './rows.js';
 import { shownFacts, type Facts, type State } from './state.js';
 import { rateOf } from './tracks.js';
 
-/** A row for a plan, the staged changes or a repair. */
+/** A row for a plan, the staged changes, a repair, a rolling restart or a restore. */
 export interface JobRow {
   readonly id: string;
   readonly of:
     | { readonly kind: 'plan'; readonly plan: PlanView }
     | { readonly kind: 'staged'; readonly changes: readonly PlannedChangeView[] }
-    | { readonly kind: 'repair'; readonly job: RepairJobView };
-  readonly state: RepairJobView['state'] | 'resumed' | 'paused' | 'staged';
+    | { readonly kind: 'repair'; readonly job: RepairJobView }
+    | { readonly kind: 'recorded'; readonly job: JobView };
+  readonly state: JobView['state'] | 'staged';
   readonly step: string;
   /** Fraction complete, 0..1. Undefined until the total is known. */
   readonly share: number | undefined;
@@ -50,6 +52,7 @@ export function allJobs(facts: Facts): readonly JobRow[] {
   return [
     ...(plan === undefined ? [] : [planRow(plan, status, facts)]),
     ...(staged.length === 0 ? [] : [stagedRow(staged)]),
+    ...(status.jobs?.rows ?? []).map(recordedRow),
     ...repairJobs(facts).map((job) => repairRow(job, facts)),
   ];
 }
@@ -100,18 +103,16 @@ function stagedRow(changes: readonly PlannedChangeView[]): JobRow {
   };
 }
 
+function recordedRow(job: JobView): JobRow {
+  return rowOf(job, { of: { kind: 'recorded', job }, rate: undefined });
+}
+
 function repairRow(job: RepairJobView, { tracks }: Facts): JobRow {
-  const { id, step, ranges, done, sentBytes, node, scope } = job;
-  return {
-    id,
-    of: { kind: 'repair', job },
-    state: repairState(job),
-    step,
-    share: ranges === 0 ? undefined : done / ranges,
-    bytes: sentBytes,
-    rate: job.state === 'running' ? rateOf(tracks.get(id)) : undefined,
-    node,
-    about: scope,
-    isBlocked: repairProblem(job) !== undefined,
-  };
+  const rate = job.state === 'running' ? rateOf(tracks.get(job.id)) : undefined;
+  return rowOf(repairJob(job), { of: { kind: 'repair', job }, rate });
+}
+
+function rowOf(view: JobView, own: Pick<JobRow, 'of' | 'rate'>): JobRow {
+  const { job: id, state, step, share, movedBytes: bytes = 0, node, about, problem } = view;
+  return { id, state, step, share, bytes, node, about, isBlocked: problem !== '', ...own };
 }

@@ -2,6 +2,7 @@ import type { ReactNode } from 'react';
 import type { EventView } from '../../../core/views/event-views.js';
 import { formatSize } from '../../../stdx/size.js';
 import { countOf, namesText, withoutLabel } from '../../../stdx/wording.js';
+import { jobLine } from '../../../wording/job-progress.js';
 import { allJobs, jobRows, type JobRow } from '../../state/job-rows.js';
 import { bodyArea } from '../../state/layout.js';
 import { eventFacts } from '../../state/rows.js';
@@ -13,7 +14,7 @@ import { Text } from '../../widgets/Text.js';
 import { Advice } from '../Advice.js';
 import { listSelector, type StateProps, type ViewProps } from '../view.js';
 import { jobColumns, jobMark } from './job-columns.js';
-import type { DetailProps } from './JobDetail.js';
+import { JobDetail, Warning, type DetailProps } from './JobDetail.js';
 import { PlanDetail, StagedDetail } from './PlanDetail.js';
 import { RepairDetail } from './RepairDetail.js';
 
@@ -32,7 +33,7 @@ export const jobList = listSelector<JobRow>('jobs', (state) => {
   return { rows, columns: jobColumns({ rows, width }), idOf: ({ id }) => id, visible };
 });
 
-/** Shows plans and repairs with their progress, rate, driver and blockers. */
+/** Shows jobs with their progress, rate, driver and blockers. */
 export function Jobs({ state, tick }: ViewProps): ReactNode {
   const { current, table } = jobList(state);
   const rows = bodyArea(state).height - HEAD_ROWS - table.window.visible;
@@ -60,6 +61,13 @@ function Detail(props: DetailProps): ReactNode {
       return <StagedDetail {...props} />;
     case 'repair':
       return <RepairDetail {...props} job={of.job} />;
+    case 'recorded':
+      return (
+        <JobDetail {...props} command={`kv job show ${of.job.job}`}>
+          <Text> {jobLine({ ...of.job, about: '', problem: '' })}</Text>
+          <Warning state={props.state} text={of.job.problem || undefined} />
+        </JobDetail>
+      );
   }
 }
 
@@ -67,6 +75,7 @@ function Detail(props: DetailProps): ReactNode {
 function Summary({ state, tick: { status } }: ViewProps): ReactNode {
   const facts = shownFacts(state);
   const { plan, staged, nodes } = status;
+  const recorded = status.jobs?.rows ?? [];
   const rows = allJobs(facts);
   const running = rows.filter(({ state: word }) => word === 'running' || word === 'resumed');
   const repairs = running.filter(({ of }) => of.kind === 'repair').length;
@@ -78,7 +87,10 @@ function Summary({ state, tick: { status } }: ViewProps): ReactNode {
   const last = running.length === 0 && rows.length > 0 && pastEvents(facts.events).at(-1);
   return (
     <Fitting>
-      {running.length === 0 && <Text role="ok">no jobs running</Text>}
+      {running.length + recorded.length === 0 && <Text role="ok">no jobs running</Text>}
+      {recorded.map(({ job, kind, state: word }) => (
+        <Text key={job} role="info">{`a ${kind} is ${word}`}</Text>
+      ))}
       {plan && (
         <Text role={plan.paused ? 'warn' : 'info'}>
           {plan.paused ? 'the plan is paused' : 'a plan is running'}

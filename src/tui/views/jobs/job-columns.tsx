@@ -20,6 +20,7 @@ const ROLES: Readonly<Record<JobRow['state'], Role>> = {
   resumed: 'info',
   paused: 'warn',
   staged: 'warn',
+  unfinished: 'warn',
   done: 'ok',
   failed: 'bad',
   cancelled: 'dim',
@@ -76,7 +77,8 @@ function progressColumns({ width }: JobColumnContext): readonly Column<JobRow>[]
         id: 'moved',
         width: 8,
         drop: 3,
-        value: ({ bytes, of }) => (of.kind === 'staged' ? undefined : bytes),
+        value: ({ bytes, of }) =>
+          of.kind === 'staged' || of.kind === 'recorded' ? undefined : bytes,
         show: formatSize,
       }),
       sort: ({ bytes }) => bytes,

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { ClientConnection } from '../../../../src/client/transport.js';
 import JobCancel from '../../../../src/commands/job/cancel.js';
 import JobList from '../../../../src/commands/job/list.js';
@@ -89,6 +89,30 @@ describe('kv job', () => {
     const { job } = (await listed())[1]!;
     const nodes = { ...nodesWith(phase), gossip: async () => exampleGossip };
     expect(await runCommand(JobCancel, [job], { nodes })).toMatchObject({ exit });
+  });
+
+  it('cancels a compaction, and waits until it has stopped', async () => {
+    let job = compaction;
+    const nodes: Partial<ClientConnection> = {
+      ...nodesWith(),
+      storage: async () => ({ ...exampleStorage[0]!, jobs: [job] }),
+      storageJob: async ({ action }) =>
+        (job = action === 'stop' ? { ...job, state: 'stopped' } : job),
+    };
+    const { stdout, exit } = await runCommand(JobCancel, ['compact-n1'], { nodes });
+    expect([stdout, exit]).toEqual([expect.stringMatching(/^compact-n1 cancelled/), undefined]);
+  });
+
+  it('cancels a restore by abandoning it', async () => {
+    const change = vi.fn(async () => ({ version: 'v', missing: [], epoch: 9 }));
+    const calls = { change, mark: vi.fn(), load: vi.fn() };
+    const { job } = (await listed())[2]!;
+    const nodes = { ...nodesWith(), restore: calls };
+    const { stdout } = await runCommand(JobCancel, [job, '--yes'], { nodes });
+    expect(stdout).toContain(`${job} cancelled`);
+    expect(change.mock.calls).toMatchObject([
+      [{ step: 'abandon', namespaceIds: [9] }, expect.any(Number)],
+    ]);
   });
 
   it.each(['x', 'restart-zzzz', 'verify-n1', 'compact-n9'])('does not find %s', async (id) => {

@@ -24,6 +24,19 @@ const withPlan = (plan: FakeCluster['plan'], second = 33): ReturnType<typeof fak
   fakeTick({ ...SIX_NODES, second, events: [], ...(plan === undefined ? {} : { plan }) });
 
 describe('the jobs view', () => {
+  it('lists a rolling restart, and says where to stop it', () => {
+    const bench = atJobs([120, 24]);
+    const tick = withPlan(undefined);
+    const restart = {
+      ...({ job: 'restart-5e1c', kind: 'restart', state: 'running', unit: 'node' } as const),
+      ...{ step: 'at n3', share: 0.5, done: 3, total: 6, about: 'by node', node: '', problem: '' },
+    };
+    bench.tick({ ...tick, status: { ...tick.status, jobs: { rows: [restart] } } });
+    expect(lineOf(bench, /restart-5e1c +running/)).toMatch(/at n3 +50%/);
+    bench.press('g', 'z');
+    expect(text(bench)).toContain('press Ctrl-C in the command that runs restart-5e1c');
+  });
+
   it('opens by number, command or tab', () => {
     const bench = atJobs([80, 24], A_PLAN, 'overview');
     bench.press('6');
