@@ -3,6 +3,7 @@ import { summaryOf } from '../../core/rebalance/describe-plan.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanSummary, PlanView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { JobView } from '../../core/views/job-views.js';
+import { assert } from '../../stdx/assert.js';
 import { idlePlanJob, jobLine } from '../../wording/job-progress.js';
 import type { Printer } from '../base-command.js';
 import type { ClientCommand } from '../client-command.js';
@@ -56,7 +57,8 @@ async function showOrWatch(session: PlanSession, job: string, verb: JobVerb): Pr
     await watchPlan(session, plan);
     return;
   }
-  const progress = progressIn(view, job)!;
+  const progress = progressIn(view, job);
+  assert(progress !== undefined, 'the plan is running or interrupted');
   await printer.print({
     cluster: view.cluster,
     viewedFrom: view.viewedFrom,

@@ -108,7 +108,9 @@ async function stoppedRun({
 export const RESTORE_DRIVER: JobDriver = {
   find,
   // A complete restore keeps its record.
-  follow: following((id, before) => endedAs(jobIn(before, id)!, 'cancelled')),
+  follow: following((id, before) =>
+    endedAs(foundIn(before, jobIn(before, id), id).progress, 'cancelled'),
+  ),
   cancel: async (call) => {
     const { client, command, flags, id } = call;
     const found = await find(call);
