@@ -32,6 +32,8 @@ it('the dashboard runs every action and reads keys, also after its only endpoint
   await cluster.until('n1', ({ nodes }) => nodes.every(({ liveness }) => liveness === 'up'));
   await act('Gaa', /kv node join n4[^]*moves/, /Plan p-\d+ started/);
   await cluster.until('n1', ({ plan }) => plan === undefined);
+  // The menu offers a decommission once the dashboard has seen the plan end.
+  await session.see(/HEALTHY +r [^]*4 nodes: 4 up/);
   await act('gaD', /kv node decommission n1[^]*moves/, /Plan p-\d+ started/);
   await cluster.node('n1').process.ended;
   await session.see(/@n2[^]*3 nodes: 3 up/);
