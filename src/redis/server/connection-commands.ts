@@ -1,9 +1,11 @@
 import { expected } from '../../core/errors.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import { eachIndex, type Steps } from '../../stdx/steps.js';
 import { loginFailure, type Client } from '../client.js';
 import { arityError, type Args } from '../data/command.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
+import { Turn } from '../data/turn.js';
 import { LISTENER_LIMITS } from '../listener-limits.js';
 import { errorReply, isErrorReply, mapReply, OK, type ErrorReply, type Reply } from '../reply.js';
 import { container, numberOf, shown, type Call, type ListenerCommand } from './listener-command.js';
@@ -168,7 +170,7 @@ function labelOf(arg: Uint8Array, subject = 'Client names'): string | ErrorReply
   return errorReply(`ERR ${subject} cannot contain spaces, newlines or special characters.`);
 }
 
-function listClients(call: Call): Reply {
+function listClients(call: Call): Reply | Promise<Reply> {
   const { args, client, listener } = call;
   const own = [...listener.clients].filter(
     (other) => other.isLoggedIn && other.access.user === client.access.user,
@@ -181,12 +183,22 @@ function listClients(call: Call): Reply {
     return errorReply(`ERR Unknown client type '${shown(args[3])}'`);
   }
   if (filter !== 'id' || args.length === 3) return SYNTAX_ERROR;
-  if (args.length > 3 + LISTENER_LIMITS.connections)
-    return errorReply(`ERR CLIENT LIST takes at most ${LISTENER_LIMITS.connections} ids`);
-  const ids = new Set(args.slice(3).map(numberOf));
-  if (ids.has(undefined)) return errorReply('ERR Invalid client ID');
+  return new Turn(listener.clock).run(describeListed(own, call));
+}
+
+function* describeListed(own: readonly Client[], call: Call): Steps<Reply> {
+  const { args } = call;
+  // A set of all the arguments could be large enough to hold the event loop while it grows.
+  const unlisted = new Set(own.map(({ parts }) => parts.id));
+  let invalid = 0;
+  yield* eachIndex(args.length - 3, (at) => {
+    const id = numberOf(args[3 + at]!);
+    if (id === undefined) invalid += 1;
+    else unlisted.delete(id);
+  });
+  if (invalid > 0) return errorReply('ERR Invalid client ID');
   return describe(
-    own.filter(({ parts }) => ids.has(parts.id)),
+    own.filter(({ parts }) => !unlisted.has(parts.id)),
     call,
   );
 }

@@ -49,6 +49,21 @@ it.each<[string, string[][], unknown]>([
   listener.server.close();
 });
 
+it('CLIENT LIST takes more ids than a listener has connections', async () => {
+  const listener = new MemoryListener(cluster, 'n1');
+  const client = listener.connect();
+  const [id] = await client.pipeline([['CLIENT', 'ID']]);
+  const others = ['CLIENT', 'LIST', 'ID', ...Array.from({ length: 10_001 }, (_, i) => `-${i + 1}`)];
+  expect(
+    await client.pipeline([others, [...others, JSON.stringify(id)], [...others, 'x']]),
+  ).toEqual([
+    '',
+    expect.stringMatching(/^id=\d+ .*\n$/),
+    expect.stringContaining('Invalid client ID'),
+  ]);
+  listener.server.close();
+});
+
 it('a key that a command names several times counts as it does in Redis', async () => {
   const client = new DataStage(cluster).connect();
   const commands = ['MSET a 1 b 2 a 3', 'MGET a b a c', 'EXISTS a a b c', 'DEL a b a'];
