@@ -10,6 +10,8 @@ export interface Clock {
   wallMs(): number;
   /** Milliseconds since an arbitrary start; never goes back; fractions allowed. */
   monotonicMs(): number;
+  /** The processor time that this process has used. Absent where work takes none. */
+  cpuMs?(): number;
   /**
    * Calls `run` once, after at least `delayMs`. An exception from `run` is a bug and stops the
    * node.

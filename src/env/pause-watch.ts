@@ -13,6 +13,8 @@ const PAUSES_MAX = 16;
 /** A process is starved if its beats are this late on average. One late beat counts for at most `PAUSE_MS`. */
 const STARVED_MS = 30;
 const LATENESS_WEIGHT = 1 / 8;
+/** A beat that the process's own work delays, such as a garbage collection, counts for at most this. */
+const BUSY_LATE_MS = 4 * STARVED_MS;
 
 interface Pause {
   readonly endMs: number;
@@ -34,6 +36,7 @@ export class PauseWatch {
   #pauses: readonly Pause[] = [];
   #beatMs = Infinity;
   #lateMs = 0;
+  #beatCpuMs = 0;
   #timer: Timer | undefined;
 
   constructor(clock: Clock) {
@@ -54,7 +57,12 @@ export class PauseWatch {
   /** Whether the process has lately had far less processor time than it needs. */
   get isStarved(): boolean {
     const overdueMs = this.clock.monotonicMs() - this.#beatMs - BEAT_MS;
-    return this.#lateMs > STARVED_MS || overdueMs > 4 * STARVED_MS;
+    return this.#lateMs > STARVED_MS || (overdueMs > BUSY_LATE_MS && !this.#wasBusy(overdueMs));
+  }
+
+  /** Whether the processor time that the process has used since the last beat explains a delay. */
+  #wasBusy(lateMs: number): boolean {
+    return (this.clock.cpuMs?.() ?? 0) - this.#beatCpuMs > lateMs / 2;
   }
 
   /** Returns the length of the longest pause that ended after a monotonic time, or 0. */
@@ -81,8 +89,10 @@ export class PauseWatch {
       const longer = this.#pauses.filter((one) => one.lengthMs > lengthMs);
       this.#pauses = [...longer.slice(0, PAUSES_MAX - 1), { endMs: nowMs, lengthMs }];
     }
-    const lateMs = Math.min(Math.max(0, lengthMs - BEAT_MS), PAUSE_MS);
-    this.#lateMs += (lateMs - this.#lateMs) * LATENESS_WEIGHT;
+    const lateMs = Math.max(0, lengthMs - BEAT_MS);
+    const maxMs = lateMs > BUSY_LATE_MS && this.#wasBusy(lateMs) ? BUSY_LATE_MS : PAUSE_MS;
+    this.#lateMs += (Math.min(lateMs, maxMs) - this.#lateMs) * LATENESS_WEIGHT;
+    this.#beatCpuMs = this.clock.cpuMs?.() ?? 0;
     this.#beatMs = nowMs;
     this.afterInput(() => (this.readMs = nowMs));
     this.#timer = this.clock.after(BEAT_MS, this.#beat);

@@ -11,6 +11,11 @@ export class SystemClock implements Clock {
     return performance.now();
   }
 
+  cpuMs(): number {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1000;
+  }
+
   after(delayMs: number, run: () => void): Timer {
     const timer = setTimeout(run, delayMs);
     return {

@@ -1,13 +1,16 @@
 import { expect, it } from 'vitest';
+import type { Clock } from '../../../src/env/clock.js';
 import { Backlog, PauseWatch } from '../../../src/env/pause-watch.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import { overriding } from '../../support/overriding.js';
 
 function watched() {
   const scheduler = new Scheduler(eachTurn);
   const process = new SimProcess('n1', scheduler);
-  const watch = new PauseWatch(process);
+  const used = { cpuMs: 0 };
+  const watch = new PauseWatch(overriding<Clock>(process, { cpuMs: () => used.cpuMs }));
   watch.start();
   const pause = async (forMs: number): Promise<void> => {
     process.pause();
@@ -15,7 +18,7 @@ function watched() {
     process.resume();
     await scheduler.advance(1);
   };
-  return { scheduler, watch, pause };
+  return { scheduler, process, watch, pause, used };
 }
 
 it('counts many short pauses as starvation, and not as one long pause', async () => {
@@ -24,6 +27,20 @@ it('counts many short pauses as starvation, and not as one long pause', async ()
   expect([watch.longestSince(0) < 600, watch.isStarved]).toEqual([true, true]);
   await scheduler.advance(5_000);
   expect(watch.isStarved).toBe(false);
+});
+
+it.each([
+  { cause: 'one garbage collection', cpuMs: 800, isStarved: false },
+  { cause: 'a turn with a tenth of a core', cpuMs: 80, isStarved: true },
+])('after $cause, starvation is $isStarved', async ({ cpuMs, isStarved }) => {
+  const { scheduler, process, watch, used } = watched();
+  process.pause();
+  await scheduler.advance(800);
+  used.cpuMs += cpuMs;
+  const inThatTurn = watch.isStarved;
+  process.resume();
+  await scheduler.advance(1);
+  expect([inThatTurn, watch.isStarved]).toEqual([isStarved, isStarved]);
 });
 
 it('lets old input pass from one accepted connection to the next, however slowly they come', async () => {
