@@ -58,6 +58,11 @@ export interface ClientConnection extends AdminCalls {
   close(): void;
 }
 
+/** Whether a node refused for lack of processor time. No other overload names a wait. */
+export function showsStarvation({ code, retryAfterMs }: KvError): boolean {
+  return code === 'KV_OVERLOADED' && retryAfterMs !== undefined;
+}
+
 /** Returns an error if the client must not use a node of the given cluster. */
 export type AdmitsCluster = (clusterId: string) => KvError | undefined;
 

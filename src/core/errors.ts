@@ -410,7 +410,7 @@ export class KvError extends Error {
   declare readonly condition: FailedCondition | undefined;
   /** For a traced serial write that a condition, counter or id refused. */
   declare readonly trace: TraceView | undefined;
-  /** For KV_RATE_LIMITED: how long to wait before the next attempt. */
+  /** For KV_RATE_LIMITED, and KV_OVERLOADED from a starved node: how long to wait before a retry. */
   declare readonly retryAfterMs: number | undefined;
   /** For KV_RATE_LIMITED: which of the namespace's limits was reached. */
   declare readonly limitScope: LimitScope | undefined;

@@ -187,6 +187,8 @@ export const LIMITS = {
   clientHedgeBurst: 256,
   /** How long a client stops preferring a node that is not ready. */
   notReadyRestMs: 1_000,
+  /** How long a client spares a node hedges and probes after it has refused for lack of processor time. */
+  starvedMemoryMs: 5_000,
   /**
    * Minimum retry budget per second. A client with little traffic earns no retries from its
    * successes.

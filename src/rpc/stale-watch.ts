@@ -16,6 +16,8 @@ export interface Watched {
   socket(): Socket | undefined;
   /** Whether a call awaits a reply. */
   isWaiting(): boolean;
+  /** Whether the node is known to lack processor time. That explains its silence, and a dial would cost it dearly. */
+  isStarved?(): boolean;
   /** How much the node may have to read before it sends anything, given what the watch saw sent. */
   aheadBytes(sentBytes: number): number;
   /** Sends a request that a node answers at once. */
@@ -107,6 +109,7 @@ export class StaleWatch {
       socket.bytesRead === readBefore && !socket.destroyed && !signal.aborted;
     // A socket that is only finishing its calls gets no probe, so its silence proves nothing.
     if (!isSilent() || socket !== watched.socket()) return;
+    if (watched.isStarved?.() === true) return;
     // Until the first response, the handshake is the probe.
     if (readBefore > 0) {
       watched.probe();

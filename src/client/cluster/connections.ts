@@ -101,6 +101,11 @@ export class Connections {
     return false;
   }
 
+  /** Whether the node has lately refused for lack of processor time. */
+  isStarved(connection: ClientConnection): boolean {
+    return this.healthOf(connection).isStarved(this.#clock.monotonicMs());
+  }
+
   /** Whether the node has replied lately. If not, a probe finds out for the next call. */
   isReplying(connection: ClientConnection): boolean {
     const health = this.healthOf(connection);
@@ -139,7 +144,7 @@ export class Connections {
   #probe(connection: ClientConnection, health: NodeHealth): void {
     const nowMs = this.#clock.monotonicMs();
     const probedMs = this.#probedMs.get(connection) ?? Number.NEGATIVE_INFINITY;
-    if (nowMs - probedMs < LIMITS.silentNodeProbeMs) return;
+    if (nowMs - probedMs < LIMITS.silentNodeProbeMs || health.isStarved(nowMs)) return;
     this.#probedMs.set(connection, nowMs);
     connection.describe(LIMITS.silentNodeProbeMs).then(
       () => {

@@ -10,6 +10,7 @@ export class NodeHealth {
   #stalledSinceMs = Infinity;
   #catchesUpUntilMs = Number.NEGATIVE_INFINITY;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
+  #starvedUntilMs = Number.NEGATIVE_INFINITY;
 
   get lastReplyMs(): number {
     return this.#lastReplyMs;
@@ -48,6 +49,16 @@ export class NodeHealth {
    */
   declined(nowMs: number): void {
     this.#pausedUntilMs = nowMs + LIMITS.notReadyRestMs;
+  }
+
+  /** Records that the node lacks processor time. */
+  starved(nowMs: number): void {
+    this.#starvedUntilMs = nowMs + LIMITS.starvedMemoryMs;
+  }
+
+  /** A starved node is often silent. Hedges and probes would take the time that its work needs. */
+  isStarved(nowMs: number): boolean {
+    return nowMs < this.#starvedUntilMs;
   }
 
   /** True during the backoff that follows `declined`. */

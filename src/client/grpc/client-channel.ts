@@ -26,6 +26,7 @@ export interface ChannelParts {
   readonly operationBytes: () => number;
   /** Called when a socket that responds has replaced a dead one. */
   readonly onReplaced: () => void;
+  readonly isStarved: () => boolean;
 }
 
 /** A node resets the streams before it closes the socket, so one resend may still use the old one. */
@@ -57,6 +58,7 @@ export class ClientChannel extends Connection implements AdminCaller {
         mayBeBalanced: true,
         socket: () => this.socket(),
         isWaiting: () => this.#waiting > 0 || operationBytes() > 0,
+        isStarved: parts.isStarved,
         // The node acknowledges each message of a session, but only the whole of a unary request.
         aheadBytes: () =>
           Math.min(operationBytes(), LIMITS.sessionMessageBytes) + this.#uploadBytes,

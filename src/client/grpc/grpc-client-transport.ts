@@ -132,6 +132,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       security: () => ({ ...security, tls: renewal.tls }),
       watches,
       operationBytes: () => this.#session.pendingBytes(),
+      isStarved: () => this.#session.isStarved(),
       // The old session would refuse the retries until its backoff ends.
       onReplaced: () => {
         const old = this.#session;

@@ -31,7 +31,7 @@ import { ProtoReader } from '../../rpc/wire/proto-reader.js';
 import { ProtoWriter } from '../../rpc/wire/proto-writer.js';
 import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js';
 import { keepShapes } from '../../stdx/keep-shapes.js';
-import { QueueFull, type AdmitsCluster } from '../transport.js';
+import { QueueFull, showsStarvation, type AdmitsCluster } from '../transport.js';
 import { Linger } from './linger.js';
 import { ScavengePacer } from './scavenge-pacer.js';
 
@@ -155,6 +155,7 @@ export class SessionStream {
   #knowsModes = false;
   #format = 0;
   #warmAtMs: number | undefined;
+  #starvedMs = Number.NEGATIVE_INFINITY;
   #pendingBytes = 0;
   readonly #linger = new Linger();
   readonly #group: SessionGroup;
@@ -203,6 +204,12 @@ export class SessionStream {
   /** Whether an operation awaits its reply. */
   isWaiting(): boolean {
     return this.#pending.size > 0;
+  }
+
+  /** Whether the node has lately refused for lack of processor time. A router only passes that on. */
+  isStarved(): boolean {
+    const sinceMs = this.#clock.monotonicMs() - this.#starvedMs;
+    return this.#routerDc === undefined && sinceMs < LIMITS.starvedMemoryMs;
   }
 
   pendingBytes(): number {
@@ -380,6 +387,7 @@ export class SessionStream {
       if (operation?.showsFastLine(this.#lastFrameMs) === true) this.#fastMs = this.#lastFrameMs;
       if (operation !== undefined && !(result instanceof KvError))
         this.#linger.recordReply(this.#lastFrameMs - operation.sentMs - result.tookMs);
+      if (result instanceof KvError && showsStarvation(result)) this.#starvedMs = this.#lastFrameMs;
       operation?.done(result);
     }
   }

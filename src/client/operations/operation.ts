@@ -28,7 +28,7 @@ import {
   retryRoute,
   type RouteSources,
 } from '../policies/route-policy.js';
-import { QueueFull, type ClientConnection } from '../transport.js';
+import { QueueFull, showsStarvation, type ClientConnection } from '../transport.js';
 import type { LimitGate, LimitGates } from './limit-gates.js';
 import { clientClosed } from './open-calls.js';
 import type { RetryLoop } from './retry-loop.js';
@@ -357,6 +357,9 @@ class Operation implements Sendable, AttemptOwner {
     if (code === 'KV_UNREACHABLE' || code === 'KV_EPOCH_CHANGED') refresh();
     if (code === 'KV_RATE_LIMITED') this.#context.stats.rateLimited += 1;
     if (code === 'KV_OVERLOADED') window.overloaded(this.#place);
+    // A router only passes the refusal on.
+    if (showsStarvation(error) && connection.routerDc?.() === undefined)
+      health.starved(clock.monotonicMs());
   }
 
   #trace(what: string, note: string): void {

@@ -96,7 +96,7 @@ export function hedgeRoute(
   const { connections } = sources;
   const route = firstRoute(place, sources, start);
   if (route === undefined || connections.healthOf(route).isStalled) return undefined;
-  return connections.works(route) ? route : undefined;
+  return connections.works(route) && !connections.isStarved(route) ? route : undefined;
 }
 
 /**

@@ -1,38 +1,96 @@
 import { expect, it } from 'vitest';
+import { KvClient } from '../../../../src/client/client.js';
+import type { ClientConnection, Endpoint } from '../../../../src/client/transport.js';
 import { KvError } from '../../../../src/core/errors.js';
 import { StarvationGate } from '../../../../src/node/admission/starvation-gate.js';
-import { readRequest } from '../../../../src/redis/data/requests.js';
-import { eachTurn } from '../../../../src/host/turn.js';
-import { Scheduler } from '../../../../src/sim/scheduler.js';
-import { SimProcess } from '../../../../src/sim/sim-process.js';
+import { SeededRandom } from '../../../../src/sim/seeded-random.js';
+import { overriding } from '../../../support/overriding.js';
 import { SharedProcessor } from '../../../support/shared-processor.js';
+import { acknowledged, ScriptedNodes } from '../../client/scripted-nodes.js';
 
-const REQUEST = readRequest('get', 'default', Uint8Array.of(1));
-const READ = { found: false, value: undefined, version: undefined, expiresAtMs: undefined };
-const RESULT = { kind: 'read', coordinator: 'n1', tookMs: 0, trace: undefined, ...READ } as const;
+const KEY = Uint8Array.of(1);
+const NODES = ['n1', 'n2', 'n3'];
+/** The time that a request or a reply waits for a starved node, which cannot see that wait. */
+const UNSEEN_MS = 100;
+const LOAD_MS = 12_000;
 
-/** Returns the successes of 500 callers in 20 s, on a node that can do 50 operations a second. */
-async function successes(isStarved: boolean): Promise<number> {
-  const scheduler = new Scheduler(eachTurn);
-  const clock = new SimProcess('n1', scheduler);
-  const processor = new SharedProcessor(clock, 20);
-  const gate = new StarvationGate({
-    clock,
-    isStarved: () => isStarved,
-    execute: (_request, ms, done) => processor.run(ms, (error) => done(error ?? RESULT)),
-  });
-  let count = 0;
-  const call = (): void =>
-    gate.execute(REQUEST, 2_000, (result) => {
-      if (!(result instanceof KvError)) count += 1;
-      clock.after(100, call);
-    });
-  for (let caller = 0; caller < 500; caller++) call();
-  await scheduler.advance(20_000);
-  return count;
+interface Load {
+  /** The processor time of one operation, on a processor that the three nodes share. */
+  readonly costMs: number;
+  readonly clients: number;
+  readonly callers: number;
+  readonly isStarved?: boolean;
 }
 
-it('keeps a starved node near its capacity, where it would otherwise finish nothing', async () => {
-  expect(await successes(false)).toBe(0);
-  expect(await successes(true)).toBeGreaterThan(800);
+/** Runs library clients whose callers each put one value after another. */
+async function outcomesOf({ costMs, clients, callers, isStarved = true }: Load) {
+  const { scheduler, process: clock, transport } = new ScriptedNodes(() => undefined);
+  const processor = new SharedProcessor(clock, costMs);
+  const gates = NODES.map(
+    (node) =>
+      new StarvationGate({
+        clock,
+        isStarved: () => isStarved,
+        execute: (request, ms, done) =>
+          processor.run(ms, (error) => done(error ?? acknowledged({ node, request }))),
+      }),
+  );
+  const counts = { ok: 0, unknown: 0, refused: 0, attempts: 0 };
+  const connect = (endpoint: Endpoint): ClientConnection =>
+    overriding(transport.connect(endpoint), {
+      operate: (request, ms, done) => {
+        counts.attempts += 1;
+        clock.after(UNSEEN_MS, () =>
+          gates[NODES.indexOf(endpoint.host)]!.execute(request, ms, (result) =>
+            clock.after(UNSEEN_MS, () => done(result)),
+          ),
+        );
+      },
+    });
+  const call = async (client: KvClient): Promise<void> => {
+    while (scheduler.nowMs() < LOAD_MS) {
+      const end = await client.put(KEY, KEY).catch((error: unknown) => error);
+      if (!(end instanceof KvError)) counts.ok += 1;
+      else counts[end.outcome === 'not_applied' ? 'refused' : 'unknown'] += 1;
+    }
+  };
+  const endpoints = NODES.map((host) => ({ host, port: 1 }));
+  const options = { endpoints, clock, routing: 'any', clusterChoice: 'first' } as const;
+  for (let seed = 1; seed <= clients; seed++) {
+    const random = new SeededRandom(seed);
+    const client = new KvClient({ transport: { connect }, random, ...options });
+    for (let caller = 0; caller < callers; caller++) void call(client);
+  }
+  await scheduler.advance(LOAD_MS);
+  return counts;
+}
+
+it('succeeds about as often under a flood as under a light load, and refuses the rest', async () => {
+  const costMs = 80;
+  const light = await outcomesOf({ costMs, clients: 4, callers: 4 });
+  const flood = await outcomesOf({ costMs, clients: 16, callers: 32 });
+  expect(light.refused + light.unknown).toBe(0);
+  expect(flood.ok).toBeGreaterThan(0.8 * light.ok);
+  expect(flood.unknown).toBe(0);
+});
+
+it('a client spares a starved node hedges and probes', async () => {
+  const refusal = new KvError('KV_OVERLOADED', 'overloaded', { retryAfterMs: 1 });
+  // Both nodes refuse once, and then take long.
+  const nodes = new ScriptedNodes((sent, number) => (number < 2 ? refusal : acknowledged(sent)), {
+    serveMs: 600,
+  });
+  await nodes.end(nodes.client.put(KEY, KEY));
+  const first = nodes.client.put(KEY, KEY);
+  await nodes.scheduler.advance(550);
+  await nodes.end(Promise.all([first, nodes.client.put(KEY, KEY)]));
+  expect([nodes.client.stats().hedges, nodes.described]).toEqual([0, []]);
+});
+
+it('refuses nothing and soon runs everything on a quick node that only seems starved', async () => {
+  const load = { costMs: 0.1, clients: 2, callers: 8 };
+  const free = await outcomesOf({ isStarved: false, ...load });
+  const gated = await outcomesOf(load);
+  expect(gated.attempts - gated.ok).toBeLessThanOrEqual(16);
+  expect(gated.ok).toBeGreaterThan(0.95 * free.ok);
 });
