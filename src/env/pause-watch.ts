@@ -2,7 +2,8 @@ import { KvError } from '../core/errors.js';
 import { formatDuration } from '../stdx/duration.js';
 import type { Clock, Timer } from './clock.js';
 
-const BEAT_MS = 200;
+/** A CPU quota renews every 100 ms. At a multiple of that, each beat would meet a fresh quota and be on time. */
+const BEAT_MS = 220;
 /** A longer time between two beats is a pause. */
 const PAUSE_MS = 2 * BEAT_MS;
 /** A backlog is read within this time after a pause, or after it began. Without a bound, a busy one would stay old. */
