@@ -10,6 +10,8 @@ const OPERATION_BYTES = 8 * 1024;
 /** Initial, minimum and maximum window size: 64, 8 and 1024 small operations. */
 const FIRST_OPERATIONS = 64;
 const MIN_BYTES = 8 * OPERATION_BYTES;
+/** The size after starved nodes have refused one operation twice. Many clients may share those nodes. */
+const STARVED_BYTES = 2 * OPERATION_BYTES;
 const MAX_BYTES = 1024 * OPERATION_BYTES;
 /**
  * Fractions of the timeout. The window grows when latency is below QUICK and shrinks when it is
@@ -164,8 +166,10 @@ export class OperationWindow {
   }
 
   /** Records that an overloaded node rejected the operation. */
-  overloaded(place: WindowPlace): void {
+  overloaded(place: WindowPlace, starvedRefusals = 0): void {
     this.#shrink(place);
+    // Halving takes many slow rounds, in which the refusals would use up the nodes' time.
+    if (starvedRefusals === 2) this.#limitBytes = STARVED_BYTES;
   }
 
   /** Rejects all queued operations. */
@@ -227,7 +231,7 @@ export class OperationWindow {
   #shrink(place: WindowPlace): void {
     if (place.sinceMs < this.#shrunkMs) return;
     this.#shrunkMs = this.#clock.monotonicMs();
-    this.#limitBytes = Math.max(MIN_BYTES, this.#limitBytes / 2);
+    if (this.#limitBytes > MIN_BYTES) this.#limitBytes = Math.max(MIN_BYTES, this.#limitBytes / 2);
   }
 
   #queueFull(): KvError {

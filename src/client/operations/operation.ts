@@ -119,6 +119,7 @@ class Operation implements Sendable, AttemptOwner {
   /** Counts restamps. The reply to an earlier version no longer matters. */
   #round = 0;
   #waitingBytes = 0;
+  #starvedRefusals = 0;
   /** The latest error for each unreachable node. Created on first use. */
   #unreached: Map<ClientConnection, KvError> | undefined;
   /** Attempts that await a reply: two while a hedge runs. */
@@ -356,10 +357,12 @@ class Operation implements Sendable, AttemptOwner {
     if (code === 'KV_UNREACHABLE') (this.#unreached ??= new Map()).set(connection, error);
     if (code === 'KV_UNREACHABLE' || code === 'KV_EPOCH_CHANGED') refresh();
     if (code === 'KV_RATE_LIMITED') this.#context.stats.rateLimited += 1;
-    if (code === 'KV_OVERLOADED') window.overloaded(this.#place);
+    const isStarved = showsStarvation(error);
+    if (isStarved) this.#starvedRefusals += 1;
+    if (code === 'KV_OVERLOADED')
+      window.overloaded(this.#place, isStarved ? this.#starvedRefusals : 0);
     // A router only passes the refusal on.
-    if (showsStarvation(error) && connection.routerDc?.() === undefined)
-      health.starved(clock.monotonicMs());
+    if (isStarved && connection.routerDc?.() === undefined) health.starved(clock.monotonicMs());
   }
 
   #trace(what: string, note: string): void {

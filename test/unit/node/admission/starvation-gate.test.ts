@@ -26,16 +26,19 @@ interface Load {
 async function outcomesOf({ costMs, clients, callers, isStarved = true }: Load) {
   const { scheduler, process: clock, transport } = new ScriptedNodes(() => undefined);
   const processor = new SharedProcessor(clock, costMs);
+  const counts = { ok: 0, unknown: 0, refused: 0, timedOut: 0, attempts: 0 };
   const gates = NODES.map(
     (node) =>
       new StarvationGate({
         clock,
         isStarved: () => isStarved,
         execute: (request, ms, done) =>
-          processor.run(ms, (error) => done(error ?? acknowledged({ node, request }))),
+          processor.run(ms, (error) => {
+            if (error !== undefined) counts.timedOut += 1;
+            done(error ?? acknowledged({ node, request }));
+          }),
       }),
   );
-  const counts = { ok: 0, unknown: 0, refused: 0, attempts: 0 };
   const connect = (endpoint: Endpoint): ClientConnection =>
     overriding(transport.connect(endpoint), {
       operate: (request, ms, done) => {
@@ -71,7 +74,9 @@ it('succeeds about as often under a flood as under a light load, and refuses the
   const flood = await outcomesOf({ costMs, clients: 16, callers: 32 });
   expect(light.refused + light.unknown).toBe(0);
   expect(flood.ok).toBeGreaterThan(0.8 * light.ok);
-  expect(flood.unknown).toBe(0);
+  expect([flood.unknown, flood.timedOut]).toEqual([0, 0]);
+  // Refusals cost a real node time too.
+  expect(flood.attempts).toBeLessThan(2_000);
 });
 
 it('a client spares a starved node hedges and probes', async () => {
@@ -80,10 +85,10 @@ it('a client spares a starved node hedges and probes', async () => {
   const nodes = new ScriptedNodes((sent, number) => (number < 2 ? refusal : acknowledged(sent)), {
     serveMs: 600,
   });
-  await nodes.end(nodes.client.put(KEY, KEY));
-  const first = nodes.client.put(KEY, KEY);
+  await nodes.end(nodes.client.delete(KEY));
+  const first = nodes.client.delete(KEY);
   await nodes.scheduler.advance(550);
-  await nodes.end(Promise.all([first, nodes.client.put(KEY, KEY)]));
+  await nodes.end(Promise.all([first, nodes.client.delete(KEY)]));
   expect([nodes.client.stats().hedges, nodes.described]).toEqual([0, []]);
 });
 
