@@ -29,6 +29,15 @@ it('counts many short pauses as starvation, and not as one long pause', async ()
   expect(watch.isStarved).toBe(false);
 });
 
+it('notices a quota that renews every 100 ms, also when it starts in step with it', async () => {
+  const { scheduler, watch, pause } = watched();
+  for (let period = 0; period < 20; period++) {
+    await scheduler.advance(9);
+    await pause(90);
+  }
+  expect(watch.isStarved).toBe(true);
+});
+
 it.each([
   { cause: 'one garbage collection', cpuMs: 800, isStarved: false },
   { cause: 'a turn with a tenth of a core', cpuMs: 80, isStarved: true },
