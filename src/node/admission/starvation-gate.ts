@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { Clock, Timer } from '../../env/clock.js';
+import { assert } from '../../stdx/assert.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 
 type Done = (result: ClientResult | KvError) => void;
@@ -107,12 +108,18 @@ export class StarvationGate {
     while (this.#waiting.size > 0) {
       const nowMs = clock.monotonicMs();
       if (this.#running >= this.#limit && nowMs < this.#untilMs) break;
-      const waiter = this.#waiting.shift()!;
+      const waiter = this.#next();
       if (this.#isTooLate(waiter, nowMs)) refuse(waiter);
       else this.#start(waiter, nowMs);
     }
     this.#isAdvancing = false;
     if (this.#waiting.size > 0) this.#sweep ??= clock.after(SWEEP_MS, () => this.#refuseLate());
+  }
+
+  #next(): Waiter {
+    const waiter = this.#waiting.shift();
+    assert(waiter !== undefined, 'the caller has checked that an operation waits');
+    return waiter;
   }
 
   #start({ request, arrivedMs, remainingMs, done }: Waiter, startMs: number): void {
@@ -139,7 +146,7 @@ export class StarvationGate {
   #refuseLate(): void {
     const nowMs = this.#parts.clock.monotonicMs();
     this.#sweep = undefined;
-    const waiters = Array.from({ length: this.#waiting.size }, () => this.#waiting.shift()!);
+    const waiters = Array.from({ length: this.#waiting.size }, () => this.#next());
     for (const waiter of waiters) this.#enqueue(waiter, nowMs);
     this.#advance();
   }
