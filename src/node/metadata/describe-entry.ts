@@ -99,17 +99,12 @@ export function describeChange(
     case 'set-restore':
       return `the restore of ${change.namespaceIds.map(namespaceOf).join(', ')} is ${change.restore === undefined ? 'abandoned' : restoreText(change.restore)}`;
     case 'stage-join':
-      return describeStagedJoin(change, nameOf);
     case 'stage-leave':
-      return `${nameOf(change.nodeId)} is staged to ${change.isForgotten === true ? 'be forgotten' : change.isDead ? 'be removed' : 'leave'}`;
     case 'stage-replication':
-      return `a replication change is staged for namespace ${namespaceOf(change.namespace)}`;
     case 'stage-rebalance':
-      return `${change.moves.length} vnodes are staged to move`;
     case 'stage-racks':
-      return 'a change of racks is staged';
     case 'discard':
-      return 'the staged changes are discarded';
+      return describeStaging(change, state);
     case 'remove-dc':
       return `data centre ${change.dc} is being ${change.isForgotten ? 'abandoned' : 'retired'}`;
     case 'begin-plan':
@@ -154,6 +149,36 @@ function namesIn({ members, namespaces }: ClusterMetadata): {
 
 function describeUpdate({ member: { name, addresses, release } }: ChangeOf<'update'>): string {
   return `${name} is at ${formatAddress({ host: addresses.host, port: addresses.clientPort })}, release ${release}`;
+}
+
+function describeStaging(
+  change: ChangeOf<
+    | 'stage-join'
+    | 'stage-leave'
+    | 'stage-replication'
+    | 'stage-rebalance'
+    | 'stage-racks'
+    | 'discard'
+  >,
+  state: ClusterMetadata,
+): string {
+  const { nameOf, namespaceOf } = namesIn(state);
+  switch (change.kind) {
+    case 'stage-join':
+      return describeStagedJoin(change, nameOf);
+    case 'stage-leave':
+      return `${nameOf(change.nodeId)} is staged to ${change.isForgotten === true ? 'be forgotten' : change.isDead ? 'be removed' : 'leave'}`;
+    case 'stage-replication':
+      return `a replication change is staged for namespace ${namespaceOf(change.namespace)}`;
+    case 'stage-rebalance':
+      return `${change.moves.length} vnodes are staged to move`;
+    case 'stage-racks':
+      return 'a change of racks is staged';
+    case 'discard':
+      return 'the staged changes are discarded';
+    default:
+      return unreachable(change);
+  }
 }
 
 function describeStagedJoin(
