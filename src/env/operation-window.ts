@@ -210,8 +210,9 @@ export class OperationWindow {
     return this.#usedBytes === 0 || this.#usedBytes + this.#costOf(place) <= this.#limitBytes;
   }
 
+  /** A whole number, so that `#usedBytes` returns to exactly 0. Otherwise a large read would wait for ever. */
   #costOf({ requestBytes, awaitsValue }: WindowPlace): number {
-    return OPERATION_BYTES + requestBytes + (awaitsValue ? this.#replyBytes : 0);
+    return OPERATION_BYTES + requestBytes + (awaitsValue ? Math.ceil(this.#replyBytes) : 0);
   }
 
   #adapt(place: WindowPlace): void {
