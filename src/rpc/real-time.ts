@@ -4,6 +4,8 @@ import { runInThisContext } from 'node:vm';
 
 /** Jest gives each test file globals of its own, and may fake them before it loads the library. */
 const real = runInThisContext('globalThis') as typeof globalThis;
+/** Fake timers replace the class. A program that shifts `now` of the real one means all its clocks. */
+const RealDate = real.Date;
 
 /**
  * The clocks and timers that the library found when it was loaded.
@@ -13,7 +15,7 @@ const real = runInThisContext('globalThis') as typeof globalThis;
  * date would be refused as clock skew.
  */
 export const realTime = {
-  wallMs: real.Date.now,
+  wallMs: (): number => RealDate.now(),
   monotonicMs: performance.now.bind(performance),
   setTimeout,
   clearTimeout,
