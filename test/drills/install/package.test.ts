@@ -86,7 +86,12 @@ it('the bill of materials lists what is installed, bundled or copied, and no bui
   const names = components.map(({ name }) => name);
   const bundled = read('dist/host/objects/s3-worker.js.LICENSES.txt').match(/(?<=^=== )\S+/gm);
   expect(names).toEqual(
-    expect.arrayContaining(['classic-level', 'lua-redis-wasm', '@aws-sdk/client-s3', ...bundled!]),
+    expect.arrayContaining([
+      'classic-level',
+      'lua-redis-wasm',
+      '@aws-sdk/client-s3',
+      ...(bundled ?? ['']),
+    ]),
   );
   expect(names.filter((name) => /^(?:vitest|eslint|esbuild|typescript)$/.test(name))).toEqual([]);
   expect(components.filter(({ purl }) => !purl.startsWith('pkg:npm/'))).toEqual([]);

@@ -9,6 +9,7 @@ import {
 } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { assert } from '../../../src/stdx/assert.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 
 const PROTO = join(ROOT, 'proto');
@@ -92,7 +93,9 @@ interface CallEnd {
 
 /** Sends one request to a method of any kind. A watch never ends, so its first response counts. */
 function call(client: Client, name: string, request: object): Promise<CallEnd> {
-  const { path, requestSerialize, responseDeserialize } = METHODS.get(name)!;
+  const method = METHODS.get(name);
+  assert(method !== undefined, `${name} is a method`);
+  const { path, requestSerialize, responseDeserialize } = method;
   const options = { deadline: Date.now() + 20_000 };
   const stream = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, options);
   const responses: object[] = [];

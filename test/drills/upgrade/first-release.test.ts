@@ -58,7 +58,13 @@ describe('a rolling upgrade from the first release under load', () => {
       expect(formats(view)).toEqual(['8/2', '4/1', '4/1']);
       const waits = view.features.map(({ waitsFor }) => waitsFor.join());
       expect(new Set(waits)).toEqual(new Set(['n2,n3']));
-      expect(view.downgrades.map(({ possible }) => possible)).toEqual(['yes', 'yes', 'yes', 'no']);
+      expect(view.downgrades.map(({ possible }) => possible)).toEqual([
+        'yes',
+        'yes',
+        'yes',
+        'yes',
+        'no',
+      ]);
       expect(view.code).toBe(5);
     }
   });
