@@ -188,7 +188,7 @@ export function restartJob(run: RestartRecord, { members, nodes, atMs }: JobReco
   const at = nodes.find(({ nodeId }) => nodeId === members[position - 1]?.nodeId);
   const step = at === undefined ? [] : nodes.filter((one) => stepKey(one, by) === stepKey(at, by));
   const names = namesText(step.map(({ name }) => name));
-  const stopped = `stopped${names === '' ? '' : ` at ${names}`}: run kv cluster restart again`;
+  const stopped = `stopped${names === '' ? '' : ` at ${names}`}: run the restart again`;
   return measured({
     job: restartId(run),
     kind: 'restart',

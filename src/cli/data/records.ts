@@ -138,7 +138,7 @@ function ttlOf(fields: Fields): number | undefined {
   if (!ttl) return undefined;
   const ttlMs = parseDuration(ttl) ?? 0;
   if (ttlMs > 0) return ttlMs;
-  const advice = /^-?[\d.]+$/.test(ttl) ? '; kv import reads seconds with --ttl-column ttl' : '';
+  const advice = /^-?[\d.]+$/.test(ttl) ? '; an import reads seconds with --ttl-column ttl' : '';
   throw new RowError(`the ttl ${quoted(ttl)} is not a duration such as 90s or 12h${advice}`);
 }
 
@@ -148,7 +148,7 @@ function expiryOf(fields: Fields): number | undefined {
   const timeMs = parseTime(time);
   if (timeMs !== undefined) return checkedExpiry(timeMs, time);
   const advice = /^\d+$/.test(time)
-    ? '; kv import reads Unix times with --expiry-column expiresAt'
+    ? '; an import reads Unix times with --expiry-column expiresAt'
     : '';
   throw new RowError(
     `expiresAt ${quoted(time)} is not a time such as 2030-01-31T12:00:00Z${advice}`,

@@ -28,13 +28,14 @@ export const REPAIR_DRIVER: JobDriver = {
     return repairResult(job, all.status);
   },
   cancel: ({ client, id }) => cancelRepair(client, id),
-  noPause: 'cancel it, which keeps the finished work, and run kv repair later',
+  noPause: 'cancel it, which keeps the finished work, and start another repair later',
 };
 
 async function drivenBackup({ client, signal, id }: JobCall) {
   const { status, found, missing } = await findBackup(client, signal, id);
   if (found?.job.id === id) return { status, found };
-  if (missing.length === 0) throw unknownJob(id, ': kv backup list shows earlier backups');
+  if (missing.length === 0)
+    throw unknownJob(id, ': only the list of a backup directory has earlier backups');
   throw new KvError('KV_UNAVAILABLE', `backup ${id} not found; ${silentText(missing)}`, {
     hints: ['kv status'],
   });
@@ -66,7 +67,7 @@ export const BACKUP_DRIVER: JobDriver = {
     const how = { signal: call.signal, action: 'cancel' } as const;
     return foundBackup(status, await followBackup(call.client, found, how));
   },
-  noPause: 'cancel it, and the next backup reuses its copies; kv backup create --rate slows one',
+  noPause: 'cancel it, and the next backup reuses its copies; its --rate slows it',
 };
 
 /** Returns the driver for the ids `KIND-NODE`. */

@@ -84,7 +84,7 @@ export const RESTART_DRIVER: JobDriver = {
     return foundIn(ring, endedAs(restartJob(run, recordsOf(ring)), 'cancelled'), id);
   },
   noPause:
-    'a kv cluster restart command drives it; press Ctrl-C there to stop, and run that command again to continue',
+    'the command that began it drives it; press Ctrl-C there to stop, and run that command again to continue',
 };
 
 /** Without the lock, other checks would count on a node that the run's command is about to stop. */
@@ -115,7 +115,7 @@ export const RESTORE_DRIVER: JobDriver = {
     const { client, command, flags, id } = call;
     const found = await find(call);
     if (found.progress.state === 'done') return found;
-    const what = `Abandon the restore of ${found.progress.about}; stop its kv restore commands first`;
+    const what = `Abandon the restore of ${found.progress.about}; stop its restore commands first`;
     await askYes(command, cleanText(what), flags);
     // The restore may have finished during the prompt.
     const { namespaces, epoch } = await client.namespaces();
@@ -125,5 +125,5 @@ export const RESTORE_DRIVER: JobDriver = {
     return { ...found, progress: endedAs(found.progress, 'cancelled'), text };
   },
   noPause:
-    'kv restore commands drive it; press Ctrl-C there to stop, and run them again to continue',
+    'the commands that began it drive it; press Ctrl-C there to stop, and run them again to continue',
 };

@@ -3,7 +3,7 @@ export const JOB_KINDS = [
   ...['backup', 'restart', 'restore'],
 ] as const;
 
-export type JobKind = (typeof JOB_KINDS)[number];
+type JobKind = (typeof JOB_KINDS)[number];
 
 /**
  * `resumed`: running again after its driver restarted. `interrupted`: stopped before its end.

@@ -30,7 +30,7 @@ export function confirmCancel({ of }: JobRow): Command {
     case 'staged':
       return refuse(NOT_STARTED);
     case 'recorded':
-      return refuse(`stop its command, then run kv job cancel ${of.job.job}`);
+      return refuse(`stop its command, then cancel job ${of.job.job} from a shell`);
     case 'plan':
       return cancelPlan(of.plan);
     case 'repair':

@@ -466,7 +466,7 @@ export interface Error {
   readonly trace?:
     | Trace
     | undefined;
-  /** For KV_RATE_LIMITED: how long to wait before the next attempt. */
+  /** For KV_RATE_LIMITED, and some KV_OVERLOADED: how long to wait before the next attempt. */
   readonly retryAfterMs?:
     | number
     | undefined;
