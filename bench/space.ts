@@ -53,8 +53,8 @@ try {
     rows.push({
       what,
       diskOverRecords: (bytesIn(path) / store.recordBytes()).toFixed(2),
-      logOverNeeded: log === undefined ? '-' : (log.bytes / log.neededBytes).toFixed(2),
-      movedShare: log === undefined ? '-' : (log.movedBytes / log.writtenBytes).toFixed(2),
+      logOverNeeded: (log.bytes / log.neededBytes).toFixed(2),
+      movedShare: (log.movedBytes / log.writtenBytes).toFixed(2),
       perSecond: Math.round(round.perSecond),
       p50Ms: round.p50Ms.toFixed(1),
       p99Ms: round.p99Ms.toFixed(1),

@@ -23,7 +23,12 @@ const tool = (path, ...args) => [
   `node_modules/${path}`,
   ...args,
 ];
-const LINT = tool('eslint/bin/eslint.js', '--no-warn-ignored');
+/** The types of all files take nearly the 4 GiB that V8 allows by default. */
+const LINT = tool('eslint/bin/eslint.js', '--no-warn-ignored').toSpliced(
+  1,
+  0,
+  '--max-old-space-size=6144',
+);
 const LAYERS = tool('dependency-cruiser/bin/dependency-cruise.mjs');
 const FORMAT = tool(
   'prettier/bin/prettier.cjs',
