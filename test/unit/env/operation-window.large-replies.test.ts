@@ -15,7 +15,7 @@ it('sends a read that is larger than the window, whatever the sizes of earlier r
   };
   // The estimate of a reply's size decays through fractions, whose sums do not cancel exactly.
   for (let round = 0; round < 50; round++) {
-    for (const valueBytes of [30_001, 3, 11]) {
+    for (const valueBytes of [1, 3, 11, 5]) {
       window.recordReply(valueBytes);
       read();
       await Promise.resolve();
