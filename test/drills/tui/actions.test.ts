@@ -36,14 +36,15 @@ it('the dashboard runs every action and reads keys, also after its only endpoint
   await session.see(/HEALTHY +r [^]*4 nodes: 4 up/);
   await act('gaD', /kv node decommission n1[^]*moves/, /Plan p-\d+ started/);
   await cluster.node('n1').process.ended;
-  await session.see(/@n2[^]*3 nodes: 3 up/);
+  // The dashboard may move to any node that n1 last showed as up.
+  await session.see(/@n[234][^]*3 nodes: 3 up/);
   await act('gad', /kv node drain n2/, /n2 is drained[^]*kv node safe-to-stop/);
   await session.see(/n2 +(not ready|drained)/);
   await act('au', /kv node resume n2/, /n2 is accepting clients/);
   await act('am', /kv node maintenance n2 on/, /n2 is in maintenance/);
   await session.see(/~ n2/);
   await act('am', /kv node maintenance n2 off/, /n2 is out of maintenance/);
-  await session.see(/\* n2 +up/);
+  await session.see(/ n2 +up/);
   await act('ac', /kv compact --node n2/, /^ done/m);
   await act('ar', /kv repair --node n2[^]*\d+ ranges/, /Repair r-\w+ started/);
   session.type('0');
