@@ -25,7 +25,7 @@ export function readSecretFile(path: string): string {
   });
 }
 
-/** Like `readSecretFile`, but a pipe must deliver anew: each command of a shell has its own password. */
+/** Like `readSecretFile`, but it reads a pipe again: each command of a shell has its own password. */
 export function readSecretOnce(path: string): string {
   const text = readSecretFile(path);
   piped.delete(path);

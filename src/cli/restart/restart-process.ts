@@ -74,7 +74,7 @@ function readIfThere(path: string): string | undefined {
 function markCommand(file: string, mark: string | undefined): string | undefined {
   try {
     if (mark === undefined) rmSync(file, { force: true });
-    // An empty mark creates the file anew, which follows no link that another user has put there.
+    // An empty mark creates a new file, which follows no link that another user has put there.
     else writeFileSync(file, mark, { flag: mark === '' ? 'wx' : 'r+' });
     return undefined;
   } catch (error) {

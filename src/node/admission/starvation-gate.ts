@@ -95,7 +95,7 @@ export class StarvationGate {
   }
 
   #isTooLate({ arrivedMs, remainingMs }: Waiter, startMs: number): boolean {
-    // The last attempt of a call has little time. An idle node tries it, and so measures itself anew.
+    // The last attempt of a call has little time. An idle node tries it, which renews its estimate.
     const neededMs = this.#running === 0 ? 0 : 2 * Math.min(this.#tookMs, SLOW_MS);
     return startMs - arrivedMs > Math.min(remainingMs * WAIT_SHARE, remainingMs - neededMs);
   }
