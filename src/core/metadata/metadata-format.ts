@@ -90,6 +90,9 @@ export function formatOf(change: MetadataChange): number {
   return FORMATS[change.kind];
 }
 
+/** A cluster below this format has only ever had `lww` namespaces. */
+export const MODES_SINCE = SINCE.modes;
+
 /** The first format that can mark a namespace's replication as derived. */
 export const DERIVED_SINCE = 8;
 

@@ -171,14 +171,10 @@ export function nodesThatSee(nodeId: NodeId, reports: PlanInputs['reports']): re
   });
 }
 
-const NO_LOSS = 'no namespace loses a replica';
-
 /** Checks that no namespace loses replicas in any data centre because too few nodes remain. */
 function copiesCheck({ view: { metadata }, changes, removedDc }: CheckedPlan): PlanCheck {
   const members = metadata.members.filter(({ dc }) => dc !== removedDc);
-  const check = copiesAfter({ ...metadata, members }, changes);
-  if (removedDc === undefined || check.message !== NO_LOSS) return check;
-  return { ...check, message: `${NO_LOSS} outside ${removedDc}` };
+  return copiesAfter({ ...metadata, members }, changes, removedDc);
 }
 
 /** Warns if the interrupted plan will lose replicas once the dead nodes are gone. */
@@ -192,7 +188,11 @@ function resumeChecks({ view: { metadata }, changes }: CheckedPlan): readonly Pl
   return [{ name: 'nodes', passed, message: advice }];
 }
 
-function copiesAfter(state: ClusterMetadata, changes: readonly PlannedChange[]): PlanCheck {
+function copiesAfter(
+  state: ClusterMetadata,
+  changes: readonly PlannedChange[],
+  removedDc?: string,
+): PlanCheck {
   const after = stateAfter(state, changes);
   const changed = new Set(
     changes.flatMap((change) => (change.kind === 'replication' ? [change.namespace] : [])),
@@ -215,11 +215,9 @@ function copiesAfter(state: ClusterMetadata, changes: readonly PlannedChange[]):
   const passed = unchanged.length === 0;
   const texts = (passed ? fewer : unchanged).map(({ text }) => text).join('; ');
   if (!passed) return { name: 'copies', passed, message: texts };
-  return {
-    name: 'copies',
-    passed,
-    message: texts === '' ? NO_LOSS : `${texts}, as requested`,
-  };
+  if (texts !== '') return { name: 'copies', passed, message: `${texts}, as requested` };
+  const outside = removedDc === undefined ? '' : ` outside ${removedDc}`;
+  return { name: 'copies', passed, message: `no namespace loses a replica${outside}` };
 }
 
 /**

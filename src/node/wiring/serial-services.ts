@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { MODES_SINCE } from '../../core/metadata/metadata-format.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { DataKey } from '../../core/version/data-key.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
@@ -42,9 +43,6 @@ export interface SerialServices {
   /** Fails operations in progress at shutdown. Abort the tasks first. */
   close(): void;
 }
-
-/** A cluster below this metadata format has never had a serial namespace. */
-const MODES_FORMAT = 5;
 
 /** Builds the services of serial namespaces. They do nothing in a cluster that uses only `lww`. */
 export function wireSerial(
@@ -119,7 +117,7 @@ function followMetadata(
   upkeep: Upkeep,
 ): void {
   const follow = (view: ClusterView | undefined): void => {
-    if (view === undefined || view.metadata.minFormat < MODES_FORMAT) return;
+    if (view === undefined || view.metadata.minFormat < MODES_SINCE) return;
     lanes.keepOnly(isOwned);
     upkeep.start();
   };
