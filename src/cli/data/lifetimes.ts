@@ -31,8 +31,9 @@ export type Lifetime = Omit<RecordValue, 'value'> | undefined;
 
 const EXPIRED: Lifetime = { expiresAtMs: 0 };
 
-/** How Redis and SQL databases write that a row does not expire. */
-const NEVER = /^(?:-1(?:\.0+)?|null|\\N|none|never|infinity|)$/i;
+/** How Redis, SQL databases and Go write that a row does not expire. -0.001 is Redis's -1 ms in seconds. */
+const NEVER =
+  /^(?:-1(?:\.0+)?(?:e\+?0+)?|-0\.001|null|\\N|none|never|infinity|000[01]-0[01]-0[01].*|)$/i;
 const NUMBER = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i;
 /** As a TTL this is 31 years, and as a Unix time the year 2001, so it divides the two. */
 const UNIX_TIME_MIN_S = 1e9;
@@ -63,9 +64,11 @@ export function lifetimeReader(
   const path = mayComeLater ? parsePath(column) : requirePath(flag, column, table);
   const unit =
     ttlUnit ?? (/^pttl$|(?:[^a-z]ms|Ms|ttlms|[Mm]illis\w*)\W*$/.test(column) ? 'ms' : 's');
+  const dumpedTtl = path.at(-1) === 'expireat' ? path.with(-1, 'ttl') : undefined;
   const read = (row: Fields, line: number): Lifetime => {
     const text = scalarAt(row, path);
-    if (NEVER.test(text)) return undefined;
+    // redis-dump-load gives a permanent key the time of the dump as its expiry.
+    if (NEVER.test(text) || (dumpedTtl && scalarAt(row, dumpedTtl) === '-0.001')) return undefined;
     if (NUMBER.test(text) && Number(text) === 0) {
       input.warn(
         'zero',
@@ -99,6 +102,8 @@ export function ttlIn(text: string, unit: 's' | 'ms', isUnitGiven = false): Life
 
 /** Reads a date and time, or a Unix time whose size tells its unit. @throws RowError */
 export function expiryIn(text: string, timeZone?: string): Lifetime {
+  if (/^\d\.\d{1,5}E\+\d+$/.test(text))
+    throw new RowError(`a spreadsheet has rounded the expiry ${quoted(text)}: save all its digits`);
   if (NUMBER.test(text)) {
     let timeMs = 1000 * Number(text);
     if (timeMs < 1000 * UNIX_TIME_MIN_S)

@@ -5,12 +5,12 @@ import { expiryIn, ttlIn, type Lifetime } from './lifetimes.js';
 import { checkedKey, decodeBytes, requiredText, type KeyRecord } from './records.js';
 import type { Fields } from './rows.js';
 
-const TYPE = /^(?:string|hash|list|set|zset|sortedset|stream|json|ReJSON-RL)$/;
+const TYPE = /^(?:string|hash|list|set|zset|sortedset|stream|json|ReJSON-RL)$/i;
 /** The fields beside `key` and `type` that tell a dump from other rows with those names. */
-const MARKS = ['db', 'ttl', 'pttl', 'expiration', 'expireat', 'event'];
+export const DUMP_FIELDS = ['db', 'ttl', 'pttl', 'expiration', 'expireat', 'event'];
 /** HDT3213's rdb names the value after its type. */
 const VALUES = ['value', 'hash', 'values', 'members', 'entries'];
-/** RIOT writes a Unix time in milliseconds as `ttl`. */
+/** RIOT writes a time as `ttl`: in milliseconds, or in ISO 8601. */
 const UNIX_TIME_MIN_MS = 1e12;
 
 const hasType = (fields: Fields | undefined): boolean => TYPE.test(fields?.text('type') ?? '');
@@ -23,19 +23,22 @@ export function isRedisDump(sample: readonly Fields[]): boolean {
     ['valueEncoding', 'expiresAt'].some((name) => fields.text(name) !== undefined);
   return (
     names.includes('key') &&
-    MARKS.some((name) => names.includes(name)) &&
+    DUMP_FIELDS.some((name) => names.includes(name)) &&
     2 * sample.filter(hasType).length > sample.length &&
     !sample.some(isRecord)
   );
 }
 
-/** Names the flags for the dump of redis-dump-load, which is one object from key to details. */
+/** Names the flags for a dump that is one object from key to details. Only some have `expireat`. */
 export function entriesDumpAdvice([first]: readonly Fields[]): string | undefined {
   const details = unlessInvalid(
     () => first?.inside('value') ?? first?.inside(first.names[0] ?? ''),
   );
   if (!hasType(details) || details?.names.includes('value') !== true) return undefined;
-  return 'this looks like a dump of Redis: import it with --entries --key key --value value.value --expiry-column value.expireat';
+  const flag = details.names.includes('expireat')
+    ? 'expiry-column value.expireat'
+    : 'ttl-column value.ttl';
+  return `this looks like a dump of Redis: import it with --entries --key key --value value.value --${flag}`;
 }
 
 /** Reads a key of a dump with its expiry. @throws RowError */
@@ -56,14 +59,19 @@ function lifetimeOf(fields: Fields): Lifetime {
   if (time !== undefined) return expiryIn(time);
   if (pttl !== undefined) return ttlIn(pttl, 'ms');
   if (ttl === undefined) return undefined;
-  return Number(ttl) >= UNIX_TIME_MIN_MS ? expiryIn(ttl) : ttlIn(ttl, 's');
+  return Number(ttl) >= UNIX_TIME_MIN_MS || ttl.includes(':') ? expiryIn(ttl) : ttlIn(ttl, 's');
 }
 
 /** Returns the function that warns of what an import cannot keep of a dump's row. */
-export function redisLossCheck(input: Input, key: string): (fields: Fields, line?: number) => void {
+export function redisLossCheck(
+  input: Input,
+  key: string,
+  isEntries: boolean,
+): (fields: Fields, line?: number) => void {
   let firstDb: string | undefined;
   return (fields, line) => {
-    const [type = 'string', db] = [fields.text('type'), fields.text('db')];
+    const details = isEntries ? unlessInvalid(() => fields.inside('value')) : fields;
+    const [type = 'string', db] = [details?.text('type')?.toLowerCase(), fields.text('db')];
     if (type !== 'string')
       input.warn(
         'type',

@@ -24,7 +24,13 @@ import {
   STORED_FIELDS,
   type KeyRecord,
 } from './records.js';
-import { entriesDumpAdvice, isRedisDump, redisLossCheck, redisRecord } from './redis-dumps.js';
+import {
+  DUMP_FIELDS,
+  entriesDumpAdvice,
+  isRedisDump,
+  redisLossCheck,
+  redisRecord,
+} from './redis-dumps.js';
 import type { Fields } from './rows.js';
 import type { Table } from './table.js';
 
@@ -60,9 +66,11 @@ export function rowMapping(input: Input, table: Table, options: MappingOptions):
   const isAsDumped = (options.key ?? options.keyEncoding ?? options.valueEncoding) === undefined;
   const map =
     isDump && isAsDumped
-      ? redisRecord
+      ? dumpMapping(input, lifetime?.path[0])
       : valueMapping(input, table, { ...options, lifetimeColumn: lifetime?.path[0] });
-  const checkLoss = isDump ? redisLossCheck(input, options.key ?? '') : undefined;
+  const isEntries = options.value === 'value.value' && entriesDumpAdvice(sample) !== undefined;
+  const checkLoss =
+    isDump || isEntries ? redisLossCheck(input, options.key ?? '', isEntries) : undefined;
   for (const fields of sample) checkLoss?.(fields);
   return (fields, line) => {
     const record = map(fields, line);
@@ -70,6 +78,18 @@ export function rowMapping(input: Input, table: Table, options: MappingOptions):
     const own = lifetime?.read(fields, line);
     if (own === undefined) return record;
     return { key: record.key, values: record.values.map(({ value }) => ({ value, ...own })) };
+  };
+}
+
+function dumpMapping(input: Input, lifetimeColumn: string | undefined): Mapping {
+  const unused = new UnusedLifetimes(
+    input,
+    DUMP_FIELDS.map((name) => [name]),
+  );
+  return (row, line) => {
+    const fields = lifetimeColumn === undefined ? row : without(row, lifetimeColumn);
+    unused.checkRow(fields, line);
+    return redisRecord(fields);
   };
 }
 

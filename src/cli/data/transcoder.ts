@@ -17,7 +17,8 @@ const NOT_TEXT = [
   [/^(?:\x1f\x8b|\x28\xb5\x2f\xfd|\xfd7zXZ|BZh\d1AY)/, 'compressed: unpack it first'],
   [/^(?:PAR1\x15|SQLite format 3\0|%PDF-)/, 'not a text file: export its data as CSV or JSON'],
   [/^(?:REDIS\d{4}|VALKEY\d{3})[\xf0-\xff]/, `a Redis snapshot: ${FROM_REDIS}`],
-  [/^\*\d+\r\n\$\d+\r\n[A-Za-z]+\r\n/, `a log of Redis commands: ${FROM_REDIS}`],
+  [/^(?:SELECT \d+\r?\n[A-Z]+ |(?:SET|DEL) {5}\S)/, `a list of Redis commands: ${FROM_REDIS}`],
+  [/^(?:#TS:\d+\r\n)?\*\d+\r\n\$\d+\r\n[A-Za-z]+\r\n/, `a log of Redis commands: ${FROM_REDIS}`],
   [/^(?:\xff\xfe\0\0|\0\0\xfe\xff)/, 'in UTF-32: save it as UTF-8'],
 ] as const;
 

@@ -47,6 +47,7 @@ describe('--ttl-column', () => {
     ['pttl', '3600000', [HOUR]],
     ['ttl', '', [{}]],
     ['ttl', '-1', [{}]],
+    ['ttl', '-1.00E+00', [{}]],
     ['ttl', '0', [{}, has('no expiry')]],
     ['ttl', '-2', [EXPIRED]],
     ['ttl', 'soon', [has('not a number')]],
@@ -80,9 +81,12 @@ describe('--expiry-column', () => {
     ['2030-01-31 12:00:00.000000+0000', NOON],
     ['2030-01-31 12:00:00 UTC', NOON],
     ['NULL', {}],
+    ['0001-01-01T00:00:00Z', {}],
+    ['0000-00-00 00:00:00', {}],
     ['2030-01-31 12:00:00', has('--time-zone')],
     ['2030-02-30T12:00:00Z', has('is not a Unix time or')],
     ['3600', has('--ttl-column')],
+    ['1.89609E+12', has('rounded')],
     ['1e400', has('too late')],
   ])('reads "%s"', (cell, wanted) => expectInAll(cell, { expiryColumn: 'expires_at' }, [wanted]));
 
@@ -130,11 +134,31 @@ describe('a file from Redis', () => {
     ['redis-dump, in the last second', '"db":0,"ttl":0,"size":1', EXPIRED],
     ['a tool that writes all numbers with a point', '"db":0,"ttl":-1.0', {}],
     ['RIOT', `"ttl":${NOON_MS}`, NOON],
+    ['RIOT-X', '"ttl":"2030-01-31T12:00:00Z"', NOON],
     ['rdb', '"db":0,"expiration":"2030-01-31T20:00:00+08:00","encoding":"string"', NOON],
   ])('is read as %s writes it', async (_, fields, wanted) => {
     const file = `[{"key":"k ","type":"string","value":"v",${fields}}]`;
     expect(await lifetimes(file, {})).toEqual([wanted]);
     expect(await read(file, { key: undefined })).toEqual(['k  v']);
+  });
+
+  it('may have its types in upper case, as in RIOT 2', async () => {
+    const file = '[{"key":"k","ttl":-1,"value":"v","type":"STRING"}]';
+    expect(await lifetimes(file, {})).toEqual([{}]);
+  });
+
+  it.each(['expiry', 'expire_at', 'ttl_ms'])('gets a warning for a field %s', async (name) => {
+    const row = '{"key":"k","value":"v","db":0,"type":"string"}\n';
+    const file = `${row.repeat(201)}${row.replace('}', `,"${name}":${NOON_MS}}`)}`;
+    expect((await lifetimes(file, {})).at(-1)).toEqual(has(`--expiry-column ${name}`));
+    expect(await lifetimes(file, { expiryColumn: name })).toContainEqual(NOON);
+  });
+
+  it('may have its TTLs in milliseconds, if a flag says so', async () => {
+    const file = '{"key":"k","type":"string","value":"v","ttl":2592000000}';
+    await expect(lifetimes(file, {})).resolves.toEqual([has('--ttl-unit')]);
+    const flags = { ttlColumn: 'ttl', ttlUnit: 'ms' } as const;
+    expect(await lifetimes(file, flags)).toEqual([{ ttlMs: 2_592_000_000 }]);
   });
 
   it('gets a warning for other types and for a second database', async () => {
@@ -148,14 +172,30 @@ describe('a file from Redis', () => {
     ]);
   });
 
-  it('of redis-dump-load is read with the flags that its refusal names', async () => {
-    const file = `{"k":{"type":"string","value":"v","ttl":1,"expireat":${NOON_MS / 1000}.0}}`;
-    await expect(lifetimes(file, {})).rejects.toThrow(
-      '--entries --key key --value value.value --expiry-column value.expireat',
-    );
-    const flags = { entries: true, key: 'key', value: 'value.value' };
-    expect(await lifetimes(file, { ...flags, expiryColumn: 'value.expireat' })).toEqual([NOON]);
-  });
+  it.each([
+    // It divides the PTTL of -1 by 1,000, and adds that to the time of the dump.
+    [
+      'redis-dump-load',
+      [',"ttl":-0.001,"expireat":1798604189.943183', `,"ttl":1.468,"expireat":${NOON_MS / 1000}.0`],
+      ['--expiry-column value.expireat', { expiryColumn: 'value.expireat' }, NOON],
+    ],
+    [
+      "npm's redis-dump",
+      ['', ',"ttl":3600'],
+      ['--ttl-column value.ttl', { ttlColumn: 'value.ttl' }, HOUR],
+    ],
+  ] as const)(
+    'of %s is read with the flags that its refusal names',
+    async (_, [permanent, expiring], [advice, flag, wanted]) => {
+      const file = `{"h":{"type":"hash","value":{"a":"1"}${permanent}},"s":{"type":"string","value":"x"${expiring}}}`;
+      await expect(lifetimes(file, {})).rejects.toThrow(
+        `--entries --key key --value value.value ${advice}`,
+      );
+      const flags = { entries: true, key: 'key', value: 'value.value' };
+      expect(await lifetimes(file, { ...flags, ...flag })).toEqual([{}, wanted, has('JSON text')]);
+      expect((await lifetimes(file, { ...flags, ttlColumn: 'value.ttl' }))[0]).toEqual({});
+    },
+  );
 
   it('of redis-rdb-tools is read with the flag that its refusal names', async () => {
     const file = '[{\r\n"a":"1",\r\n"h":{"f":"1"}},{\r\n"b":"2"}]';
@@ -170,10 +210,15 @@ describe('a file from Redis', () => {
     await expect(read(file.slice(0, -1), entries)).rejects.toThrow('ends before');
   });
 
-  it.each(['REDIS0011\xfa\x09redis-ver', 'VALKEY080\xfa', '*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n'])(
-    'that starts with %j is named with the way to move in',
-    async (start) => {
-      await expect(read(piped(Buffer.from(start, 'latin1')))).rejects.toThrow('RedisShake');
-    },
-  );
+  it.each([
+    'REDIS0011\xfa\x09redis-ver',
+    'VALKEY080\xfa',
+    '*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n',
+    '#TS:1798604189\r\n*2\r\n$6\r\nSELECT\r\n',
+    'SELECT 0\nSET k v\n',
+    "SET     k 'a b'\n",
+    'DEL     h\nHMSET   h a 1\n',
+  ])('that starts with %j is named with the way to move in', async (start) => {
+    await expect(read(piped(Buffer.from(start, 'latin1')))).rejects.toThrow('RedisShake');
+  });
 });
