@@ -26,11 +26,14 @@ import type { RememberedRouter } from './views/router-views.js';
  * - 4 adds forwarded admin calls.
  * - 5 adds writes that a replica forwards within its data centre, the counts of hot keys, and
  *   `reportsNew`.
+ * - 6 adds runs of records in repairs and copies.
  *
  * A node only receives requests that its versions support. Fields that older nodes ignore are sent
  * to all.
  */
-export const WIRE_VERSION = { min: 1, max: 5 } as const;
+export const WIRE_VERSION = { min: 1, max: 6 } as const;
+
+export const RUNS_SINCE = 6;
 
 /** The handshake that both peers send on every connection. */
 export interface Hello {

@@ -10,6 +10,8 @@ export type BatchOperation =
       readonly value: Uint8Array;
       /** The writer guarantees that the key does not exist, which saves looking up its old value. */
       readonly isNew?: boolean | undefined;
+      /** The value as another log has compressed it, which saves compressing it again. */
+      readonly compressed?: Uint8Array | undefined;
     }
   | { readonly type: 'del'; readonly key: Uint8Array };
 
@@ -28,6 +30,26 @@ export type KeyBounds = Pick<KeyRange, 'gte' | 'lt'>;
 export interface StorageEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+}
+
+/** The leading entries of a range. At least one fits, whatever its size. */
+export interface PageRange extends KeyRange {
+  /** Limits the keys and the uncompressed values together. */
+  readonly maxBytes: number;
+  /** Leaves compressed values as they are, except those of tombstones. */
+  readonly asStored?: boolean | undefined;
+}
+
+export interface PageEntry extends StorageEntry {
+  /** How much longer the value is without compression; 0 if it is not compressed. */
+  readonly savedBytes: number;
+}
+
+export interface StoragePage {
+  /** Their large values share one buffer, so copy a value to keep it. */
+  readonly entries: readonly PageEntry[];
+  /** The last key read; undefined at the end of the range. */
+  readonly until: Uint8Array | undefined;
 }
 
 export interface HeadEntry {
@@ -88,6 +110,8 @@ export interface RecordStorage extends Storage {
   getHead(key: Uint8Array, forWrite?: boolean): Eventually<ValueHead | undefined>;
   /** Like `iterate`, but yields heads instead of values. */
   iterateHeads(range: KeyRange): AsyncIterable<HeadEntry>;
+  /** Like `iterate`, but reads one page, and no value beyond it. */
+  readPage(range: PageRange): Promise<StoragePage>;
   logFigures(): LogFigures;
   logUpkeep(): LogUpkeep;
 }
@@ -192,6 +216,8 @@ export interface LogFolder {
    * @throws StoreDamage if the file is missing or partly unreadable
    */
   read(name: string, position: number, length: number): Eventually<Uint8Array>;
+  /** Like `read`, but fills `content` and returns how many bytes it found. */
+  readInto(name: string, position: number, content: Uint8Array): Eventually<number>;
   /** Whether the file has another name, as in a backup, so that deleting it frees nothing. */
   isLinked(name: string): Promise<boolean>;
   /** Truncates a file. */

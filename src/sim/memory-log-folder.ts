@@ -1,7 +1,7 @@
 import { KvError } from '../core/errors.js';
 import type { LogFile, LogFolder } from '../env/storage.js';
 import { assert } from '../stdx/assert.js';
-import type { Eventually } from '../stdx/eventually.js';
+import { whenReady, type Eventually } from '../stdx/eventually.js';
 import type { FileChange, MemoryFiles } from './memory-files.js';
 import { silence, type DiskHold, type DiskStep, type FolderFaults } from './memory-storage.js';
 
@@ -49,6 +49,13 @@ export class MemoryLogFolder implements LogFolder {
     return this.#after(held).then(() => {
       if (content instanceof KvError) throw content;
       return content;
+    });
+  }
+
+  readInto(name: string, position: number, content: Uint8Array): Eventually<number> {
+    return whenReady(this.read(name, position, content.length), (found) => {
+      content.set(found);
+      return found.length;
     });
   }
 

@@ -1,17 +1,22 @@
 import { KvError } from '../core/errors.js';
+import type { SentCopy } from '../core/repair/repair-messages.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
 import { decodeDataKey, type DataKey } from '../core/version/data-key.js';
+import { decodeRecord } from '../core/version/record-codec.js';
+import { plainRecord } from '../core/version/record-run.js';
 import { type Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
 import type { BatchOperation, HeadEntry, StorageEntry, KeyRange } from '../env/storage.js';
 import type {
   ApplyOutcome,
+  CheckedRecord,
   ReadOutcome,
   RecordQuery,
   StaleEntry,
   Swap,
   SystemWrite,
 } from './mutation.js';
+import { garbled, newerFormat } from './store-refusals.js';
 
 /** Retry count and delay for a write while the queue is full. */
 const TRIES = 100;
@@ -31,6 +36,32 @@ export function checkServed(outcome: ApplyOutcome | ReadOutcome): void {
   if (outcome.kind === 'failed') throw outcome.error;
   if (outcome.kind === 'overloaded')
     throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
+}
+
+/** Verifies a record from another store. @throws KvError KV_CORRUPT, KV_FORMAT_UNKNOWN */
+export function checkCopy(copy: SentCopy): CheckedRecord {
+  const { dataKey } = copy;
+  const plain = plainRecord(copy);
+  const record = decodeRecord(dataKey, plain);
+  if (typeof record === 'string') throw record === 'corrupt' ? garbled() : newerFormat();
+  return { dataKey, record, compressed: plain === copy.record ? undefined : copy.record };
+}
+
+/** Starts `count` changes, and resolves to their outcomes with one promise for all. */
+export function outcomesOf(
+  count: number,
+  start: (at: number, done: (outcome: ApplyOutcome) => void) => void,
+): Promise<readonly ApplyOutcome[]> {
+  return new Promise((resolve) => {
+    const outcomes = new Array<ApplyOutcome>(count);
+    let left = count;
+    if (left === 0) resolve(outcomes);
+    for (let at = 0; at < count; at++)
+      start(at, (outcome) => {
+        outcomes[at] = outcome;
+        if (--left === 0) resolve(outcomes);
+      });
+  });
 }
 
 /** Reads the local record of a key. Never rejects. */

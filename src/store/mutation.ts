@@ -90,6 +90,14 @@ export interface DecidedRecord {
   readonly record: StoredRecord;
 }
 
+/** A record that `checkCopy` has verified. */
+export interface CheckedRecord {
+  readonly dataKey: Uint8Array;
+  readonly record: StoredRecord;
+  /** The form in which it arrived, if that was compressed. */
+  readonly compressed?: Uint8Array | undefined;
+}
+
 /** Changes to non-record keys. */
 export interface SystemWrite {
   /** Merged in the same atomic batch, even if the disk is nearly full. */
@@ -154,6 +162,9 @@ export interface PendingMerge extends PendingChange {
   readonly record: StoredRecord;
   readonly repair: boolean;
   readonly reportsNew?: true | undefined;
+  readonly compressed?: Uint8Array | undefined;
+  /** Whether the key is certainly absent from every batch so far, which saves reading it. */
+  readonly isAbsent?: (() => boolean) | undefined;
 }
 
 /** A record to replace if it is still the expected one. */

@@ -10,6 +10,8 @@ export interface RecordChange {
   readonly after: StoredRecord | undefined;
   /** Only background work wrote it, so caching it would evict what clients use. */
   readonly isCold?: boolean | undefined;
+  /** `after` as another store has compressed it. */
+  readonly compressed?: Uint8Array | undefined;
 }
 
 /**

@@ -8,7 +8,7 @@ import { whenReady, type Eventually } from '../stdx/eventually.js';
 import { MutationQueue } from './mutation-queue.js';
 import type { Mutation, PendingMutation } from './mutation.js';
 import { unreadable } from './read-many.js';
-import type { Derivation } from './record-change.js';
+import type { Derivation, RecordChange } from './record-change.js';
 import type { SequenceMarkers } from './sequence-markers.js';
 import type { StoreMetrics } from './store-metrics.js';
 import { CEILING_KEY, sealU48 } from './system-keys.js';
@@ -77,6 +77,11 @@ export class StoreWriter {
 
   get queueBytes(): number {
     return this.#queue.sizeBytes + this.#gathering.sizeBytes + (this.#syncing?.sizeBytes ?? 0);
+  }
+
+  /** The changes that have been derived, but that the storage may not show yet. */
+  get syncingChanges(): readonly RecordChange[] {
+    return this.#syncing?.changes() ?? [];
   }
 
   /** Bytes written to the storage since startup. */

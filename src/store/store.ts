@@ -9,14 +9,17 @@ import type { PacerEnv } from '../env/pacer.js';
 import type {
   HeadEntry,
   KeyRange,
+  PageRange,
   RecordStorage,
   StorageEntry,
   StorageOptions,
+  StoragePage,
 } from '../env/storage.js';
 import { transientBytes } from '../stdx/transient-bytes.js';
-import { writeWithRetry } from './background-store.js';
+import { outcomesOf, writeWithRetry } from './background-store.js';
 import { CorruptRecords } from './corrupt-records.js';
 import type { SpaceUse } from './disk-reserve.js';
+import { FreshKeys, OpenRuns } from './fresh-keys.js';
 import { RECORD_INDEXES } from './indexes/record-indexes.js';
 import { KeyCounts } from './key-counts.js';
 import { DroppedFrames } from './loss/dropped-frames.js';
@@ -24,6 +27,7 @@ import { advised, openShard, type ShardParts } from './loss/open-shard.js';
 import { noteRun } from './loss/run-note.js';
 import type {
   ApplyOutcome,
+  CheckedRecord,
   Mutation,
   ReadOutcome,
   RecordQuery,
@@ -107,6 +111,7 @@ export class Store {
   readonly #reader: StoreReader;
   readonly #options: StorageOptions;
   readonly #size: RecordBytes;
+  readonly #runs = new OpenRuns();
   #openedSequence = 0;
   #closing = false;
   #indexDamage: KvError | undefined;
@@ -168,6 +173,7 @@ export class Store {
         size,
         this.siblings,
         this.counts,
+        this.#runs,
         ...derivations,
       ],
       markers: new SequenceMarkers(recovered.markers),
@@ -250,6 +256,56 @@ export class Store {
     }
   }
 
+  /**
+   * Merges records at background priority, as `apply` does without `repair`, and resolves to the
+   * outcome of each. Records in key order need no lookups where the store has few keys.
+   * @throws KvError if the index cannot be read
+   */
+  async applyRun(
+    records: readonly CheckedRecord[],
+    { isMoving, deadlineMs }: Pick<Mutation, 'isMoving' | 'deadlineMs'>,
+  ): Promise<readonly ApplyOutcome[]> {
+    const [use, priority] = [useOf({ isMoving }), 'background'] as const;
+    const plain = records.some(({ record }) => isSetRecord(record)) ? [] : records;
+    const fresh = new FreshKeys(plain.map(({ dataKey }) => dataKey));
+    const merge = (at: number, done: (outcome: ApplyOutcome) => void): void => {
+      const { dataKey, record, compressed } = records[at]!;
+      if (isSetRecord(record)) {
+        const set = { record: record.encoded, repair: false, isMoving, priority, deadlineMs };
+        this.apply({ ...set, ...decodeDataKey(dataKey) }, done);
+        return;
+      }
+      const sizeBytes = dataKey.length + record.encodedBytes + QUEUE_OVERHEAD;
+      const error =
+        this.#refusal() ?? this.#parts.refuses?.(record.tombstone ? 'delete' : use, sizeBytes);
+      const isAbsent = (): boolean => fresh.isAbsent(at);
+      if (error !== undefined) done({ kind: 'failed', error });
+      else
+        this.#writer.enqueue(
+          {
+            kind: 'merge',
+            dataKey,
+            record,
+            compressed,
+            isAbsent,
+            repair: false,
+            deadlineMs,
+            sizeBytes,
+            done,
+          },
+          priority,
+        );
+    };
+    for (const { dataKey } of this.#writer.syncingChanges) fresh.markStored(dataKey);
+    this.#runs.add(fresh);
+    try {
+      await fresh.search({ iterateHeads: (range) => this.scanHeads(range) });
+      return await outcomesOf(records.length, merge);
+    } finally {
+      this.#runs.delete(fresh);
+    }
+  }
+
   /** Computes a key's record from the stored one. Calls `done` as `apply` does. */
   update(change: Update, done: (outcome: ApplyOutcome) => void): void {
     const error =
@@ -312,6 +368,12 @@ export class Store {
   scan(range: KeyRange): AsyncIterable<StorageEntry> {
     if (this.#indexDamage !== undefined) throw this.#indexDamage;
     return this.#storage.iterate(range);
+  }
+
+  /** Like `scan`, but reads one page, and no value beyond it. */
+  async readPage(range: PageRange): Promise<StoragePage> {
+    if (this.#indexDamage !== undefined) throw this.#indexDamage;
+    return await this.#storage.readPage(range);
   }
 
   /** Like `scan`, but reads only the index, which has the heads of large records. */
@@ -539,6 +601,6 @@ export class Store {
   }
 }
 
-function useOf({ isMoving }: Mutation): SpaceUse {
+function useOf({ isMoving }: Pick<Mutation, 'isMoving'>): SpaceUse {
   return isMoving === true ? 'move' : 'write';
 }

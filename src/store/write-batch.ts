@@ -46,6 +46,8 @@ export interface Slot {
   /** The record before the batch. */
   before: Copy;
   held: Copy;
+  /** The last merge that changed the record. */
+  merged: PendingMerge | undefined;
   changed: boolean;
   /** Whether all its mutations are background work. */
   isCold: boolean;
@@ -132,15 +134,13 @@ export class WriteBatch implements BatchLoad {
     let slot = this.#slots.get(text);
     if (slot === undefined) {
       const earlier = before === undefined ? undefined : before.#slots.get(text);
-      const held =
-        earlier === undefined
-          ? (this.#rules.cache?.head(pending.dataKey) ?? 'unread')
-          : earlier.held;
+      const held = earlier === undefined ? this.#knownCopy(pending) : earlier.held;
       const { dataKey } = pending;
       slot = {
         dataKey,
         before: held,
         held,
+        merged: undefined,
         changed: false,
         isCold,
         needsValue: false,
@@ -162,6 +162,11 @@ export class WriteBatch implements BatchLoad {
       slot.waiting = [pending];
       this.#undecided.push(slot);
     }
+  }
+
+  #knownCopy(pending: PendingMerge | PendingSwap | PendingUpdate): Copy {
+    if (pending.kind === 'merge' && pending.isAbsent?.() === true) return undefined;
+    return this.#rules.cache?.head(pending.dataKey) ?? 'unread';
   }
 
   /** Changes to non-record keys are decided as soon as they are added. */
@@ -253,11 +258,12 @@ export class WriteBatch implements BatchLoad {
 
   #changesOf(): RecordChange[] {
     const changes: RecordChange[] = [];
-    for (const { changed, dataKey, before, held, isCold } of this.#slots.values()) {
+    for (const { changed, dataKey, before, held, merged, isCold } of this.#slots.values()) {
       if (!changed || typeof held === 'string') continue;
       assert(before !== 'unread', 'a changed record has been read');
       assert(held === undefined || 'encoded' in held, 'a written record has its value');
-      changes.push({ dataKey, before, after: held, isCold });
+      const compressed = merged?.record === held ? merged?.compressed : undefined;
+      changes.push({ dataKey, before, after: held, isCold, compressed });
     }
     return changes;
   }
@@ -287,9 +293,11 @@ export class WriteBatch implements BatchLoad {
 }
 
 /** Sets `isNew` only for cold keys, because the log does not cache the location of a new key. */
-function operationOf({ dataKey: key, before, after, isCold }: RecordChange): BatchOperation {
+function operationOf(change: RecordChange): BatchOperation {
+  const { dataKey: key, before, after, isCold, compressed } = change;
   if (after === undefined) return { type: 'del', key };
-  return { type: 'put', key, value: after.encoded, isNew: isCold === true && before === undefined };
+  const isNew = isCold === true && before === undefined;
+  return { type: 'put', key, value: after.encoded, isNew, compressed };
 }
 
 /** The system write that carries a decided record reports its size and outcome. */
@@ -344,6 +352,7 @@ function merge(slot: Slot, pending: PendingMerge, watermarkMs: number): ApplyOut
     return repair ? WRITTEN : { kind: 'superseded', version: highestOf(watermarkMs) };
   }
   slot.held = record;
+  slot.merged = pending;
   slot.changed = true;
   return reportsNew === true && isOlder(held, record) ? NEWLY_WRITTEN : WRITTEN;
 }

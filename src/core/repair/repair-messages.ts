@@ -13,6 +13,8 @@ export interface SentCopy {
   readonly dataKey: Uint8Array;
   /** Encoded: the same bytes as on disk. */
   readonly record: Uint8Array;
+  /** Set if `record` is compressed: how much longer it is without compression. */
+  readonly savedBytes?: number | undefined;
 }
 
 /** A dead record, identified by its listed digest. */

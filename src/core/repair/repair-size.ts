@@ -69,9 +69,9 @@ export function repairReplyBytes(reply: RepairReply): number {
   }
 }
 
-/** Returns the bytes of the keys and records. */
+/** Returns the bytes of the keys and records, without compression. */
 export function sentBytes(copies: readonly SentCopy[]): number {
-  return sum(copies, ({ dataKey, record }) => dataKey.length + record.length);
+  return sum(copies, (copy) => copy.dataKey.length + copy.record.length + (copy.savedBytes ?? 0));
 }
 
 function sum<T>(items: readonly T[], of: (item: T) => number): number {

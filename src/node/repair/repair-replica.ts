@@ -14,11 +14,25 @@ import type {
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import type { PageReply, PageRequest } from '../../core/scan/scan-messages.js';
-import { decodeDataKey, type DataKey } from '../../core/version/data-key.js';
+import {
+  decodeDataKey,
+  namespaceOfData,
+  tokenOfData,
+  type DataKey,
+} from '../../core/version/data-key.js';
 import type { HlcService } from '../../core/version/hlc.js';
-import { versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
+import { isSetRecord } from '../../core/version/record-codec.js';
+import { compareVersions, type Version } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
-import { checkServed, swapCopy, type ApplyOutcome, type HashTree } from '../../store/api/access.js';
+import {
+  checkCopy,
+  checkServed,
+  swapCopy,
+  type ApplyOutcome,
+  type CheckedRecord,
+  type HashTree,
+  type Mutation,
+} from '../../store/api/access.js';
 import type { ContextParts } from '../services.js';
 import type { PurgeEnd, PurgeRequest, PurgeRuns } from './purge-run.js';
 import type { RepairStore } from './repair-store.js';
@@ -223,9 +237,10 @@ export class RepairReplica {
   ): Promise<void> {
     const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs;
     await Promise.all([
-      ...copies.map((copy) =>
-        this.#applyCopy(copy, deadlineMs, isMoving && this.#isOldOwner(copy)),
-      ),
+      this.#applyCopies(copies.map(checkCopy), {
+        deadlineMs,
+        isMoving: isMoving && copies.every((copy) => this.#isOldOwner(copy)),
+      }),
       ...drops.map((drop) => this.#drop(drop, deadlineMs)),
     ]);
   }
@@ -238,49 +253,46 @@ export class RepairReplica {
     return found !== undefined && view?.ownersOf(found, token).old.includes(ownId) === true;
   }
 
-  async #applyCopy(
-    { dataKey, record }: SentCopy,
-    deadlineMs: number,
-    isMoving: boolean,
+  /** Never overwrites an unreadable record: too few owners may take part to rule out that it is newer. */
+  async #applyCopies(
+    records: readonly CheckedRecord[],
+    options: Pick<Mutation, 'isMoving' | 'deadlineMs'>,
   ): Promise<void> {
-    const { store, hlc } = this.#parts;
-    const parts = decodeDataKey(dataKey);
-    // The store has not verified the record yet. At worst, a corrupt version resets a watermark
-    // needlessly.
-    const version = versionOfRecord(record);
-    const isSet = isSetRecord({ header: record });
+    const { store, hlc, heal } = this.#parts;
     // The driver found the record on a complete replica, so this replica lost it and is not
     // complete.
-    if (!isSet && version.ms <= store.watermarks.ofKey(dataKey))
-      await store.watermarks.reset(parts.namespace, slotOf(parts.token));
-    const apply = (): Promise<ApplyOutcome> =>
-      new Promise((done) => {
-        // Do not overwrite an unreadable record: too few owners may be taking part to rule out that
-        // it is newer.
-        const { namespace, token, key } = parts;
-        store.apply(
-          {
-            namespace,
-            token,
-            key,
-            record,
-            repair: false,
-            isMoving,
-            priority: 'background',
-            deadlineMs,
-          },
-          done,
-        );
-      });
-    let outcome = await apply();
+    const isLost = ({ dataKey, record }: CheckedRecord): boolean =>
+      record.version.ms <= store.watermarks.ofKey(dataKey) && !isSetRecord(record);
+    await this.#resetWatermarks(records.filter(isLost));
+    const outcomes = await store.applyRun(records, options);
     // Old sets are sent to complete replicas too, so only a refusal shows that something was lost.
-    if (isSet && outcome.kind === 'superseded') {
-      await store.watermarks.reset(parts.namespace, slotOf(parts.token));
-      outcome = await apply();
+    const refused = records.filter(
+      ({ record }, at) => outcomes[at]!.kind === 'superseded' && isSetRecord(record),
+    );
+    let again: readonly ApplyOutcome[] = [];
+    if (refused.length > 0) {
+      await this.#resetWatermarks(refused);
+      again = await store.applyRun(refused, options);
     }
-    if (outcome.kind === 'corrupt') this.#parts.heal(parts);
-    expectDone(outcome);
-    hlc.observe(version);
+    let newest: Version | undefined;
+    for (const [at, { dataKey, record }] of records.entries()) {
+      const { kind } = outcomes[at]!;
+      if (kind === 'corrupt') heal(decodeDataKey(dataKey));
+      if (kind !== 'written' && kind !== 'superseded') continue;
+      if (newest === undefined || compareVersions(record.version, newest) > 0)
+        newest = record.version;
+    }
+    if (newest !== undefined) hlc.observe(newest);
+    for (const outcome of outcomes.concat(again)) expectDone(outcome);
+  }
+
+  async #resetWatermarks(records: readonly CheckedRecord[]): Promise<void> {
+    const { watermarks } = this.#parts.store;
+    await Promise.all(
+      records.map(({ dataKey }) =>
+        watermarks.reset(namespaceOfData(dataKey), slotOf(tokenOfData(dataKey))),
+      ),
+    );
   }
 
   async #drop({ dataKey, digest }: DroppedCopy, deadlineMs: number): Promise<void> {
@@ -336,9 +348,9 @@ function tokensOf(body: RepairRequest['body']): readonly number[] {
     case 'list':
       return [body, ...(body.more ?? [])].map(({ slot }) => slot * SLOT_SIZE);
     case 'fetch':
-      return body.dataKeys.map((dataKey) => decodeDataKey(dataKey).token);
+      return body.dataKeys.map(tokenOfData);
     case 'apply':
-      return [...body.copies, ...body.drops].map(({ dataKey }) => decodeDataKey(dataKey).token);
+      return [...body.copies, ...body.drops].map(({ dataKey }) => tokenOfData(dataKey));
   }
 }
 

@@ -1,15 +1,14 @@
 import type {
-  ApplyOutcome,
   BackgroundStore,
   CorruptRecords,
   DroppedFrames,
   KeyCounts,
-  Mutation,
   PurgeWatermarks,
+  Store,
 } from '../../store/api/access.js';
 
 /** The store operations that repair needs. */
-export interface RepairStore extends BackgroundStore {
+export interface RepairStore extends BackgroundStore, Pick<Store, 'applyRun' | 'readPage'> {
   readonly counts: Pick<KeyCounts, 'of'>;
   readonly watermarks: PurgeWatermarks;
   readonly corruptRecords: Pick<CorruptRecords, 'isSuspect'>;
@@ -18,5 +17,4 @@ export interface RepairStore extends BackgroundStore {
   lossMs(): number | undefined;
   /** Bytes waiting to be written. */
   queueBytes(): number;
-  apply(mutation: Mutation, done: (outcome: ApplyOutcome) => void): void;
 }

@@ -29,7 +29,7 @@ import {
   type ReadOutcome,
   type SlotState,
 } from '../../store/api/access.js';
-import { slotIdOf } from '../../store/api/format.js';
+import { isWholeValue, slotIdOf } from '../../store/api/format.js';
 import type { RepairStore } from './repair-store.js';
 
 type Reply<K extends RepairReply['kind']> = Extract<RepairReply, { readonly kind: K }>;
@@ -40,15 +40,10 @@ type RequestOf<K extends RepairRequestBody['kind']> = Extract<
 
 /** A page is assumed to hold records of at least this size, with their keys. */
 const SMALL_RECORD_BYTES = 128;
-/**
- * How many records a scan may read beyond a page, to make up for those that are removed while it
- * runs. If more are removed, the copy ends early and the repair supplies the rest.
- */
-const SPARE_RECORDS = 16;
 
 export interface SlotReaderParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly store: Pick<RepairStore, 'scan' | 'read' | 'watermarks' | 'corruptRecords'>;
+  readonly store: Pick<RepairStore, 'readPage' | 'read' | 'watermarks' | 'corruptRecords'>;
   readonly hashTree: Pick<HashTree, 'spans' | 'readLimit'>;
   readonly ownId: NodeId;
   /** Starts healing an unreadable record from a quorum of the other owners. */
@@ -213,26 +208,35 @@ export class SlotReader {
   ): Promise<Pick<Extract<RepairReply, { kind: 'scanned' }>, 'copies' | 'until'>> {
     const { store, clock } = this.#parts;
     const untilMs = clock.monotonicMs() + REPAIR_LIMITS.sumMs;
-    const maxBytes = Math.min(pageBytes, REPAIR_LIMITS.batchBytes);
     const copies: SentCopy[] = [];
-    let bytes = 0;
-    let left = Math.min(REPAIR_LIMITS.scanKeys, Math.ceil(maxBytes / SMALL_RECORD_BYTES));
+    let maxBytes = Math.min(pageBytes, REPAIR_LIMITS.batchBytes);
+    let limit = Math.min(REPAIR_LIMITS.scanKeys, Math.ceil(maxBytes / SMALL_RECORD_BYTES));
+    let last: Uint8Array | undefined;
     for (const run of runs) {
       const range = behind(dataOfSlots(namespace, run), after);
       if (compareBytes(range.gte, range.lt) >= 0) continue;
-      for await (const { key, value } of store.scan({ limit: left + SPARE_RECORDS, ...range })) {
-        bytes += key.length + value.length;
-        const last = copies.at(-1)?.dataKey;
-        if (last !== undefined && bytes > maxBytes) return { copies, until: last };
-        const record = decodeRecord(key, value);
-        if (typeof record !== 'object') await this.#onUnreadable(key, record);
+      if (last !== undefined && clock.monotonicMs() >= untilMs) return { copies, until: last };
+      const { entries, until } = await store.readPage({
+        maxBytes,
+        limit,
+        asStored: true,
+        ...range,
+      });
+      for (const { key, value, savedBytes } of entries) {
+        maxBytes -= key.length + value.length + savedBytes;
+        if (last !== undefined && maxBytes < 0) return { copies, until: last };
+        last = key;
+        const record = savedBytes === 0 ? decodeRecord(key, value) : undefined;
+        if (record === undefined && isWholeValue(key, value, value.length))
+          copies.push({ dataKey: key, record: value, savedBytes });
+        else if (typeof record !== 'object') await this.#onUnreadable(key, record ?? 'corrupt');
         // Skip tombstones at or below the watermark, so that the result is the same whether or not
         // they were purged.
         else if (!record.tombstone || record.version.ms > store.watermarks.ofKey(key))
           copies.push({ dataKey: key, record: value });
-        left -= 1;
-        if (left === 0 || clock.monotonicMs() >= untilMs) return { copies, until: key };
       }
+      if (until !== undefined) return { copies, until };
+      limit -= entries.length;
     }
     return { copies, until: undefined };
   }

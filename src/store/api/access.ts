@@ -1,6 +1,7 @@
 /** Reads and writes an open store. */
 
 export {
+  checkCopy,
   checkServed,
   keyAfter,
   readCopy,
@@ -25,6 +26,7 @@ export type { KeyCounts } from '../key-counts.js';
 export type { DroppedFrames } from '../loss/dropped-frames.js';
 export type {
   ApplyOutcome,
+  CheckedRecord,
   DecidedRecord,
   Mutation,
   ReadOutcome,

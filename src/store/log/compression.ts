@@ -1,9 +1,10 @@
 import { namespaceOfData } from '../../core/version/data-key.js';
+import { plainRecord } from '../../core/version/record-run.js';
 import type { BatchOperation, Disk, StorageOptions } from '../../env/storage.js';
-import { compress, uncompress } from '../../stdx/snappy.js';
+import { compress } from '../../stdx/snappy.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
 import { noteCompression } from '../format.js';
-import { seal, sealU48, unseal, unsealU48 } from '../system-keys.js';
+import { seal, sealU48, unsealU48 } from '../system-keys.js';
 import type { CarriedKeys } from './carried-keys.js';
 import type { FrameOperation, StoredValue } from './frame.js';
 import { headOf, INLINE_BYTES, plainLength, type Place } from './index-entry.js';
@@ -19,9 +20,13 @@ export function plainValue(
   stored: Uint8Array,
   { savedBytes }: Pick<Place, 'savedBytes'>,
 ): Uint8Array {
-  if (savedBytes === 0) return stored;
-  const block = unseal(key, stored);
-  return (block && uncompress(block)) ?? new Uint8Array(0);
+  return savedBytes === 0 ? stored : plainRecord({ dataKey: key, record: stored, savedBytes });
+}
+
+function sealedBlock(key: Uint8Array, plain: Uint8Array): Uint8Array | undefined {
+  const block = compress(plain);
+  // With a checksum of its own, it is verified like any value, without decompressing it.
+  return block.length > plain.length * MAX_RATIO ? undefined : seal(key, block, transientBytes);
 }
 
 export interface CompressionParts extends Pick<StorageOptions, 'compressedNamespaces'> {
@@ -67,18 +72,17 @@ export class Compression {
     if (operation.type === 'del') return { kind: isRecordKey(key) ? 'remove' : 'remove-raw', key };
     const { value, isNew } = operation;
     if (!isRecordKey(key)) return { kind: 'put-raw', key, value };
-    const stored = this.#compress(key, value);
+    const stored = this.#compress(key, value, operation.compressed);
     return { kind: 'put', key, value: stored?.value ?? value, original: stored?.original, isNew };
   };
 
   /** Returns the compressed form, if it is wanted and worthwhile. */
-  #compress(key: Uint8Array, plain: Uint8Array): StoredValue | undefined {
+  #compress(key: Uint8Array, plain: Uint8Array, compressed?: Uint8Array): StoredValue | undefined {
     if (this.wants(key, plain.length) !== true) return undefined;
-    const block = compress(plain);
-    if (block.length > plain.length * MAX_RATIO) return undefined;
-    // With a checksum of its own, it is verified like any value, without decompressing it.
-    const value = seal(key, block, transientBytes);
-    return { value, original: { head: headOf(plain), savedBytes: plain.length - value.length } };
+    const value = compressed ?? sealedBlock(key, plain);
+    return (
+      value && { value, original: { head: headOf(plain), savedBytes: plain.length - value.length } }
+    );
   }
 
   /** Returns the other form of an intact value of the log, if it should have that. */

@@ -78,8 +78,14 @@ export function headOf(value: Uint8Array): Uint8Array {
 }
 
 /** Whether an index entry holds its value. */
-export function isInline(entry: Uint8Array): boolean {
+function isInline(entry: Uint8Array): boolean {
   return entry[0] === INLINE;
+}
+
+/** Reads the uncompressed length of an entry's value, without verifying the entry. */
+export function describedLength(entry: Uint8Array): number {
+  if (entry.length < ENTRY) return 0;
+  return readU32be(entry, 9) + (entry[0] === COMPRESSED ? readU32be(entry, entry.length - 4) : 0);
 }
 
 /** Whether the stored bytes are a format 1 value rather than an index entry. */

@@ -1,5 +1,13 @@
 import { isOpenKey } from '../../core/serial/state-format.js';
-import type { HeadEntry, KeyRange, LogFolder, StorageEntry, ValueHead } from '../../env/storage.js';
+import type {
+  HeadEntry,
+  KeyRange,
+  LogFolder,
+  PageRange,
+  StorageEntry,
+  StoragePage,
+  ValueHead,
+} from '../../env/storage.js';
 import { eachOfPages } from '../../stdx/each-of-pages.js';
 import { whenReady, type Eventually } from '../../stdx/eventually.js';
 import { plainLength, type Place } from './index-entry.js';
@@ -86,6 +94,23 @@ export class LogReads {
 
   iterateHeads(range: KeyRange): AsyncIterable<HeadEntry> {
     return headsIn(this.#proposals.iterate(range), this.#onScanError);
+  }
+
+  async readPage(range: PageRange): Promise<StoragePage> {
+    const page: StorageEntry[] = [];
+    let leftBytes = range.maxBytes;
+    try {
+      for await (const entry of this.#proposals.iterate(range)) {
+        leftBytes -= entry.key.length + lengthOf(entry);
+        if (leftBytes >= 0 || page.length === 0) page.push(entry);
+        if (leftBytes < 0) break;
+      }
+    } catch (error) {
+      this.#onScanError(error);
+      throw error;
+    }
+    const until = leftBytes < 0 || page.length === range.limit ? page.at(-1)?.key : undefined;
+    return { entries: await this.#values.entries(page, range.asStored), until };
   }
 
   async *#readPages(

@@ -1,23 +1,28 @@
-import type { HeadEntry, LogFolder, StorageEntry, ValueHead } from '../../env/storage.js';
+import { isTombstoneRecord } from '../../core/version/record-codec.js';
+import type {
+  HeadEntry,
+  LogFolder,
+  PageEntry,
+  StorageEntry,
+  ValueHead,
+} from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { whenReady, type Eventually } from '../../stdx/eventually.js';
 import { plainValue } from './compression.js';
 import {
   decodeIndexEntry,
-  isInline,
+  describedLength,
   isPlainValue,
   plainLength,
   type IndexEntry,
   type Place,
 } from './index-entry.js';
+import { readPlaces, READS_AT_ONCE } from './read-places.js';
 import { isRecordKey, isWholeValue } from './record-keys.js';
 import { segmentName } from './segment.js';
 
-/** Maximum concurrent log reads per call. Reads share the process's thread pool with syncs. */
-const READS_AT_ONCE = 16;
-
 export interface ValueReaderParts {
-  readonly files: Pick<LogFolder, 'read'>;
+  readonly files: Pick<LogFolder, 'read' | 'readInto'>;
   /** Reads a key's current index entry. */
   readonly current: (key: Uint8Array) => Eventually<Uint8Array | undefined>;
 }
@@ -54,18 +59,29 @@ export class ValueReader {
     return values;
   }
 
-  /** Resolves a page of index entries. */
-  async entries(page: readonly StorageEntry[]): Promise<StorageEntry[]> {
-    const keys = page.map(({ key }) => key);
-    const values = await this.values(
-      keys,
-      page.map(({ value }) => value),
-    );
-    const resolved: StorageEntry[] = [];
-    // Skip records that were removed, along with their segment, after the snapshot.
-    for (const [at, value] of values.entries())
-      if (value !== undefined) resolved.push({ key: keys[at]!, value });
-    return resolved;
+  /** Resolves a page of index entries. See `PageRange` for `asStored`. */
+  async entries(page: readonly StorageEntry[], asStored = false): Promise<PageEntry[]> {
+    const held = page.map(({ key, value }) => valueOrPlace(key, value));
+    const places = held.filter((one): one is Place => !(one instanceof Uint8Array));
+    const large = places.length === 0 ? [] : await readPlaces(this.#parts.files, places);
+    const entries: PageEntry[] = [];
+    for (let at = 0, next = 0; at < page.length; at++) {
+      const { key } = page[at]!;
+      const place = held[at]!;
+      if (place instanceof Uint8Array) {
+        entries.push({ key, value: place, savedBytes: 0 });
+        continue;
+      }
+      const stored = large[next++];
+      if (stored !== undefined && asStored && !isTombstoneRecord(place.head!)) {
+        entries.push({ key, value: stored, savedBytes: place.savedBytes });
+        continue;
+      }
+      const value = stored ? plainValue(key, stored, place) : await this.valueAt(key, place);
+      // Skip records that were removed, along with their segment, after the snapshot.
+      if (value !== undefined) entries.push({ key, value, savedBytes: 0 });
+    }
+    return entries;
   }
 
   /**
@@ -163,8 +179,7 @@ export function headsIn(
   return heads;
 }
 
-/** Estimates the length of the value that an index entry describes. */
+/** Returns the length of the value that an index entry describes, unless the entry is damaged. */
 export function lengthOf({ key, value }: StorageEntry): number {
-  if (!isRecordKey(key) || isPlainValue(value) || isInline(value)) return value.length;
-  return headOf(key, value).length;
+  return !isRecordKey(key) || isPlainValue(value) ? value.length : describedLength(value);
 }

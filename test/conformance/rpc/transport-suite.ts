@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import type { DataReply, DataRequest } from '../../../src/core/messages.js';
+import { RUNS_SINCE, type DataReply, type DataRequest } from '../../../src/core/messages.js';
 import { RECORD_OVERHEAD } from '../../../src/core/version/record-codec.js';
 import type { PeerAddress, PeerLink, Transport } from '../../../src/env/transport.js';
 import { assert } from '../../../src/stdx/assert.js';
@@ -355,21 +355,26 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       });
     });
 
-    it('delivers repair requests, replies and errors unchanged', async () => {
-      for (const [query, reply] of REPAIR_EXAMPLES) {
-        answerer.repairReply = reply;
-        const request = { epoch: 7, namespace: 1, body: query };
-        const responded = await settled(link.repair(request, LEFT_MS));
-        expect(plain(responded)).toEqual(plain({ status: 'fulfilled', value: reply }));
-        expect(plain(answerer.requests.at(-1))).toEqual(plain(request));
-      }
-      answerer.controlError = new KvError('KV_EPOCH_CHANGED', 'the owners changed');
-      const body = { kind: 'begin', runs: [{ from: 0, to: 1 }] } as const;
-      const failed = await settled(link.repair({ epoch: 7, namespace: 1, body }, 1_000));
-      expect(failed).toMatchObject({
-        reason: { code: 'KV_EPOCH_CHANGED', message: 'the owners changed' },
-      });
-    });
+    it.each([1, RUNS_SINCE])(
+      'delivers repair requests, replies and errors unchanged in version %i',
+      async (wireMax) => {
+        caller.wireMax = answerer.wireMax = wireMax;
+        await send(read);
+        for (const [query, reply] of REPAIR_EXAMPLES) {
+          answerer.repairReply = reply;
+          const request = { epoch: 7, namespace: 1, body: query };
+          const responded = await settled(link.repair(request, LEFT_MS));
+          expect(plain(responded)).toEqual(plain({ status: 'fulfilled', value: reply }));
+          expect(plain(answerer.requests.at(-1))).toEqual(plain(request));
+        }
+        answerer.controlError = new KvError('KV_EPOCH_CHANGED', 'the owners changed');
+        const body = { kind: 'begin', runs: [{ from: 0, to: 1 }] } as const;
+        const failed = await settled(link.repair({ epoch: 7, namespace: 1, body }, 1_000));
+        expect(failed).toMatchObject({
+          reason: { code: 'KV_EPOCH_CHANGED', message: 'the owners changed' },
+        });
+      },
+    );
 
     it('fails pending requests when the link is closed', async () => {
       answerer.reply = undefined;

@@ -36,6 +36,7 @@ function withoutLog(tables: Storage): RecordStorage {
       return bytes && { length: bytes.length, bytes };
     },
     iterateHeads: (range) => headsOf(tables.iterate(range)),
+    readPage: () => Promise.reject(new Error('format 1 has no pages')),
     logFigures: () => ({}) as LogFigures,
     logUpkeep: () => upkeep as LogUpkeep,
   };

@@ -1,14 +1,15 @@
 import type { Socket } from 'node:net';
 import { expected as expectedError, KvError, refusesIdentity } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import type {
-  ControlReply,
-  ControlRequest,
-  DataReply,
-  DataRequest,
-  Hello,
-  MetaReply,
-  MetaRequest,
+import {
+  RUNS_SINCE,
+  type ControlReply,
+  type ControlRequest,
+  type DataReply,
+  type DataRequest,
+  type Hello,
+  type MetaReply,
+  type MetaRequest,
 } from '../../../core/messages.js';
 import type { RepairReply, RepairRequest } from '../../../core/repair/repair-messages.js';
 import type { ReplaceableLink } from '../../../env/tls.js';
@@ -28,6 +29,7 @@ import { dataCodec } from '../../../rpc/wire/data-codec.js';
 import { errorFromMessage } from '../../../rpc/wire/error-message.js';
 import { metaReplyOf, metaRequestBody } from '../../../rpc/wire/meta-message.js';
 import { repairReplyOf, repairRequestBody } from '../../../rpc/wire/repair-message.js';
+import { joinRun, REPAIR_METHOD, splitRun } from '../../../rpc/wire/repair-run.js';
 import { required } from '../../../rpc/wire/required.js';
 import { formatAddress } from '../../../stdx/address.js';
 import type { PeerDial } from '../../security/io/peer-gate.js';
@@ -190,14 +192,21 @@ export class GrpcPeerLink implements ReplaceableLink {
 
   async repair(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
     const { epoch, namespace, body: query } = request;
-    const body = repairRequestBody(query);
-    const message = { ...this.#commonFields(remainingMs), epoch, namespace, body };
+    const { rest, runOf } = splitRun(query, this.remote()?.wireMax ?? 0);
+    const body = repairRequestBody(rest);
+    const message = { epoch, namespace, body, runOf, ...this.#commonFields(remainingMs) };
     const connection = this.#repairConnection;
     const response = await this.#trackCall(
       connection,
-      connection.unary(PeerService.repair, message, remainingMs),
+      connection.unary(REPAIR_METHOD, message, remainingMs),
     );
-    return this.#parseReply(connection, () => repairReplyOf(this.#bodyOf(connection, response)));
+    return this.#parseReply(connection, () => {
+      const reply = repairReplyOf(this.#bodyOf(connection, response));
+      // A peer that was rolled back since its last hello has ignored the records.
+      if (runOf !== undefined && required(response.hello).wireMax < RUNS_SINCE)
+        throw new KvError('KV_UNREACHABLE', `${formatAddress(this.address)}: it has restarted`);
+      return joinRun(reply, response.run);
+    });
   }
 
   close(): void {

@@ -35,6 +35,7 @@ import {
   type PeerCodec,
 } from '../../../rpc/wire/peer-frame.js';
 import { repairBodyOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
+import { joinRun, REPAIR_METHOD, splitRun, type WithRun } from '../../../rpc/wire/repair-run.js';
 import { required } from '../../../rpc/wire/required.js';
 import { failure } from '../../../server/grpc/failure.js';
 import type { Call } from '../../../server/grpc/grpc-listener.js';
@@ -89,6 +90,7 @@ export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined
       ...PeerService,
       data: rawMethod(PeerService.data),
       control: rawMethod(PeerService.control),
+      repair: REPAIR_METHOD,
     },
     {
       data: stream(dataProtocol),
@@ -161,10 +163,10 @@ async function serveMeta(
 }
 
 async function serveRepair(
-  { hello, remainingMs, epoch, namespace, body }: RepairRequestMessage,
+  { hello, remainingMs, epoch, namespace, body, run }: RepairRequestMessage,
   node: PeerNode,
   call: Call,
-): Promise<RepairResponseMessage> {
+): Promise<WithRun<RepairResponseMessage>> {
   const remote = required(hello);
   const refusal = refuseHello(node, call, remote);
   if (refusal !== undefined)
@@ -172,9 +174,10 @@ async function serveRepair(
       hello: refusal.hello,
       body: { $case: 'refused', value: errorToMessage(refusal.error) },
     };
-  const request = { epoch, namespace, body: repairBodyOf(body) };
+  const request = { epoch, namespace, body: joinRun(repairBodyOf(body), run) };
   const reply = await node.handler.repair(remote, request, remainingMs);
-  return { hello: node.hello(), body: repairReplyBody(reply) };
+  const { rest, runOf } = splitRun(reply, remote.wireMax);
+  return { hello: node.hello(), body: repairReplyBody(rest), runOf };
 }
 
 function notReady(): KvError {

@@ -124,8 +124,15 @@ export class FileLogFolder implements LogFolder {
   read(name: string, position: number, length: number): Eventually<Uint8Array> {
     // Unpooled, so that one value does not pin the memory of others. Also skips zero-filling.
     const content = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+    const found = this.readInto(name, position, content);
+    if (typeof found === 'number') return content;
+    return found.then((bytes) => (bytes === length ? content : content.slice(0, bytes)));
+  }
+
+  readInto(name: string, position: number, content: Uint8Array): Eventually<number> {
+    const { length } = content;
     if (length > INLINE_BYTES || !this.#open) return this.#readInPool(name, position, content);
-    if (this.#readInline(name, position, content)) return content;
+    if (this.#readInline(name, position, content)) return length;
     return this.#inline.pooled(() => this.#readInPool(name, position, content));
   }
 
@@ -142,7 +149,7 @@ export class FileLogFolder implements LogFolder {
     }
   }
 
-  async #readInPool(name: string, position: number, content: Uint8Array): Promise<Uint8Array> {
+  async #readInPool(name: string, position: number, content: Uint8Array): Promise<number> {
     this.#requireOpen();
     const file = this.#files.take(name, 'read');
     const io = beginIo();
@@ -150,10 +157,10 @@ export class FileLogFolder implements LogFolder {
       const descriptor = file.opened ?? (await file.descriptor);
       for (let found = 0; found < content.length;) {
         const some = await readSome(descriptor, content.subarray(found), position + found);
-        if (some === 0) return content.slice(0, found);
+        if (some === 0) return found;
         found += some;
       }
-      return content;
+      return content.length;
     } catch (error) {
       const what = `${join(this.#path, name)} cannot be read`;
       throw isDamage(error)

@@ -83,9 +83,9 @@ it('a listing of long keys ends at the byte limit', async () => {
 });
 
 it('a slot scan stops before the request deadline, and reports its position', async () => {
-  const { reader, slots } = await scenarioOf([10], REPAIR_LIMITS.sumMs / 5);
-  const runs = slots.map((slot) => ({ from: slot, to: slot + 1 }));
-  const { copies, until } = await reader.scan(1, { runs, after: undefined, pageBytes: 1000 });
+  const { reader, slots } = await scenarioOf([5, 5, 5], REPAIR_LIMITS.sumMs);
+  const runs = slots.toSorted((a, b) => a - b).map((slot) => ({ from: slot, to: slot + 1 }));
+  const { copies, until } = await reader.scan(1, { runs, after: undefined, pageBytes: 9000 });
   expect(copies).toHaveLength(5);
-  expect(until).toEqual(dataKeyOf('{0}4'));
+  expect(until).toEqual(copies[4]?.dataKey);
 });

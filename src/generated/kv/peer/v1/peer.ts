@@ -642,6 +642,8 @@ export interface RepairRequest {
     | { readonly $case: "page"; readonly value: ScanPage }
     | { readonly $case: "spans"; readonly value: RepairSpans }
     | undefined;
+  /** The copies of `apply`, as a run of stored records. Requires wire version 6. */
+  readonly run?: Uint8Array | undefined;
 }
 
 export interface RepairResponse {
@@ -662,6 +664,8 @@ export interface RepairResponse {
     | { readonly $case: "paged"; readonly value: ScanPaged }
     | { readonly $case: "spans"; readonly value: SlotSpans }
     | undefined;
+  /** The copies of `scanned`, as a run of stored records, if the request's hello has wire version 6. */
+  readonly run?: Uint8Array | undefined;
 }
 
 /** The slots in [from, to). */
@@ -5163,7 +5167,7 @@ export const ReportedLinks: MessageFns<ReportedLinks> = {
 };
 
 function createBaseRepairRequest(): RepairRequest {
-  return { hello: undefined, remainingMs: 0, epoch: 0, namespace: 0, body: undefined };
+  return { hello: undefined, remainingMs: 0, epoch: 0, namespace: 0, body: undefined, run: undefined };
 }
 
 export const RepairRequest: MessageFns<RepairRequest> = {
@@ -5214,6 +5218,9 @@ export const RepairRequest: MessageFns<RepairRequest> = {
       case "spans":
         RepairSpans.encode(message.body.value, writer.uint32(122).fork()).join();
         break;
+    }
+    if (message.run !== undefined) {
+      writer.uint32(242).bytes(message.run);
     }
     return writer;
   },
@@ -5351,6 +5358,14 @@ export const RepairRequest: MessageFns<RepairRequest> = {
             message.body = { $case: "spans", value: RepairSpans.decode(reader, reader.uint32()) };
             continue;
           }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.run = reader.bytes();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5365,7 +5380,7 @@ export const RepairRequest: MessageFns<RepairRequest> = {
 };
 
 function createBaseRepairResponse(): RepairResponse {
-  return { hello: undefined, body: undefined };
+  return { hello: undefined, body: undefined, run: undefined };
 }
 
 export const RepairResponse: MessageFns<RepairResponse> = {
@@ -5410,6 +5425,9 @@ export const RepairResponse: MessageFns<RepairResponse> = {
       case "spans":
         SlotSpans.encode(message.body.value, writer.uint32(106).fork()).join();
         break;
+    }
+    if (message.run !== undefined) {
+      writer.uint32(242).bytes(message.run);
     }
     return writer;
   },
@@ -5529,6 +5547,14 @@ export const RepairResponse: MessageFns<RepairResponse> = {
             }
 
             message.body = { $case: "spans", value: SlotSpans.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.run = reader.bytes();
             continue;
           }
         }
