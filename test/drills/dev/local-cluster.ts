@@ -12,6 +12,7 @@ export interface RecordedState {
     readonly pid?: number | undefined;
     readonly state: string;
     readonly listen: string;
+    readonly http: string;
   }[];
   readonly router?: RecordedState['nodes'][number];
 }

@@ -1,161 +1,172 @@
-import { mkdirSync, symlinkSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { shellQuote } from '../../../src/stdx/shell-words.js';
-import { shellBlocksOf, USER_PAGES, type ShellBlock } from '../../support/docs/pages.js';
-import { startNode } from '../../support/processes/real-node.js';
-import { Stage, type CommandEnd } from '../../support/processes/stage.js';
-import { ROOT } from '../../support/processes/staged-process.js';
-import { endLocalCluster, recordedState } from './local-cluster.js';
+import { examplesOf, USER_PAGES, type Example } from '../../support/docs/pages.js';
+import { PASSWORD, Reader } from './reader.js';
 
-/** Every other `sh` block with a `kv` command runs. `manual-commands.test.ts` parses these too. */
-const SECTIONS_NOT_RUN: Readonly<Record<string, string>> = {
-  'docs/deployment.md#a-cluster-by-hand': 'by-hand.test.ts runs it',
+/**
+ * Every example of every user page runs here, on the tutorial's cluster, unless this table says why
+ * it cannot. A key is the id of one example, or a whole page. `manual-commands.test.ts` still parses
+ * the commands of these.
+ */
+const NOT_RUN: Readonly<Record<string, string>> = {
+  'README.md#kv': 'CI itself runs it',
+  'README.md#start-a-cluster': 'by-hand.test.ts runs it',
+  'README.md#start-a-cluster (2)': 'by-hand.test.ts runs it',
+  'README.md#start-a-cluster (3)': 'by-hand.test.ts runs it',
+  'README.md#from-a-program': 'needs a package registry',
+  'docs/backup.md#s3': 'needs an S3 server',
+  'docs/backup.md#encryption': 'needs nodes with the key',
+  'docs/backup.md#live-disks': 'needs a spare disk',
+  'docs/cli.md': 'has the examples of the help texts, which form no sequence',
   'docs/data.md#batches': 'needs jq',
-  'docs/load-testing.md#choosing-a-load': 'takes minutes; bench.test.ts runs short loads',
-  'docs/modes.md#locks': 'needs jq',
+  'docs/data-centres.md#add-a-data-centre': 'data-centres.test.ts runs it',
+  'docs/data-centres.md#retire-a-data-centre': 'data-centres.test.ts runs it',
+  'docs/data-centres.md#abandon-a-lost-data-centre': 'data-centres.test.ts runs it',
+  'docs/deployment.md#a-cluster-by-hand': 'by-hand.test.ts runs it',
   'docs/deployment.md#systemd': 'test/deploy runs it',
+  'docs/deployment.md#the-image-and-compose': 'needs Docker',
   'docs/deployment.md#routers-with-systemd': 'test/deploy runs it',
-  'docs/protocol.md#quick-start': 'test/deploy runs it',
-  'docs/deployment.md#rolling-restarts': 'needs other machines',
-  'docs/upgrading.md#upgrade-a-cluster': 'needs other machines',
-  'docs/upgrading.md#upgrading-by-rack': 'needs other machines',
   'docs/deployment.md#several-nodes-on-one-machine': 'needs other machines',
+  'docs/deployment.md#rolling-restarts': 'needs other machines',
   'docs/incidents.md#a-node-is-permanently-lost': 'needs dead nodes',
   'docs/incidents.md#a-node-has-lost-its-volume': 'in-place.test.ts runs it',
   'docs/incidents.md#most-voters-are-lost': 'needs dead nodes',
   'docs/incidents.md#most-owners-of-a-range-are-lost': 'needs dead nodes',
+  'docs/incidents.md#most-owners-of-a-range-are-lost (2)': 'needs dead nodes',
   'docs/incidents.md#nodes-were-restored-from-snapshots': 'needs dead nodes',
-  'docs/operations.md#removing-nodes': 'needs five nodes',
+  'docs/kubernetes.md': 'needs Kubernetes; test/deploy runs its procedures',
+  'docs/load-testing.md#choosing-a-load': 'takes minutes; bench.test.ts runs short loads',
+  'docs/modes.md#locks': 'needs jq',
+  'docs/protocol.md#quick-start': 'test/deploy runs it',
+  'docs/protocol.md#go': 'test/deploy runs it',
+  'docs/protocol.md#java': 'test/deploy runs it',
+  'docs/protocol.md#listeners': 'needs grpcurl',
+  'docs/protocol.md#listeners (2)': 'needs grpcurl',
+  'docs/redis.md#the-redis-protocol': 'test/redis runs it',
+  'docs/redis.md#scripts': 'test/redis runs it',
+  'docs/redis.md#security': 'needs other machines',
+  'docs/router.md#start-a-router': 'needs other machines',
+  'docs/router.md#security': 'needs other machines',
+  'docs/router.md#if-a-routers-key-leaks': 'needs a router with a certificate',
+  'docs/scenarios.md#a-large-cluster': 'takes half an hour',
+  'docs/scenarios.md#data-centres': 'takes minutes',
   'docs/security.md#set-up-a-new-cluster': 'needs other machines',
   'docs/security.md#secure-a-running-cluster': 'needs other machines',
   'docs/security.md#connect': 'needs other machines',
   'docs/security.md#certificates': 'needs an authority from elsewhere',
   'docs/tls.md#peer-identity': 'needs other machines',
-  'docs/backup.md#s3': 'needs an S3 server',
-  'docs/backup.md#encryption': 'needs nodes with the key',
+  'docs/upgrading.md#upgrade-a-cluster': 'needs other machines',
+  'docs/upgrading.md#upgrading-by-rack': 'needs other machines',
+  'docs/upgrading.md#upgrading-by-rack (2)': 'needs other machines',
   'docs/users.md#recover-access': 'asks for a password',
 };
 
-/** Lines that need a terminal, never end, or have placeholders. */
-const LINE_NOT_RUN = /^kv (?:dashboard|hints purge|whoami --user)|--follow|--worker|DIR ID/;
-
-/** What the text around a block assumes. */
+/** What the text around an example assumes. Each page starts with a cluster without data. */
 const SET_UP: Readonly<Record<string, string>> = {
-  'README.md#try-it': 'kv status --until healthy',
-  'docs/backup.md#make-a-backup': 'kv namespace create orders; kv put -n orders order:1042 tea',
+  'docs/audit.md#reading-it': 'kv user enable app',
+  'docs/backup.md#make-a-backup': 'kv namespace create orders && kv put -n orders order:1042 tea',
   'docs/backup.md#restore': 'kv namespace drop orders --confirm orders',
   'docs/backup.md#restore-with-many-cores-and-machines':
     'kv namespace drop orders --confirm orders',
   'docs/backup.md#restore-beside-live-data':
     'kv put -n orders order:1042 milk; now=$(node -p "new Date().toISOString()")',
+  'docs/client.md#serial-mode': 'kv namespace create accounts --mode serial',
+  'docs/client.md#siblings-mode': 'kv namespace create carts --mode siblings',
+  'docs/client.md#tls-and-logins': `(umask 077; echo ${PASSWORD} > password) &&
+    kv user enable app && kv user passwd app --new-password-file password && kv cert user app --out .`,
+  'docs/data.md#scan': 'kv namespace create orders',
+  'docs/hot-keys.md#finding': 'kv put post:9 Hello && yes post:9 | head -2000 | kv get --batch',
+  'docs/hot-keys.md#limits': 'kv namespace create imports; kv namespace create carts',
   'docs/incidents.md#the-disk-is-nearly-full': 'echo hello > keys.txt',
-  'docs/operations.md#namespaces': 'kv namespace drop sessions --confirm sessions',
-  'docs/security.md#users-and-roles': 'kv namespace create orders',
+  'docs/operations.md#adding-nodes': 'kv put hello world',
+  'docs/data-centres.md#data-centres': 'kv put hello world',
 };
 
-/** Fits the examples to this machine, to three nodes, and to a script that cannot answer prompts. */
-const REPLACEMENTS: readonly (readonly [RegExp, string])[] = [
-  [/^npx /, ''],
-  [/ \/(?=(?:mnt|tmp|var)\/)/g, ' $HOME/'],
-  [/HOST:PORT/, `$(node -p "require('$(ls $HOME/tmp/drill/*/state.json)').nodes[0].listen")`],
-  [/\bn[4-9]\b/g, 'n3'],
-  [/--rack r3/, '--rack rack1'],
-  [/--at 2026\S+/, '--at $now'],
-  [/^kv namespace drop (\S+)/, '$& --confirm $1'],
-  [/^kv namespace alter .* --replication \S+/, '$& --yes'],
-  [/^kv user create app /, '$&--no-password '],
+/** Transcripts whose numbers depend on the load or on what ran before. */
+const FIGURES_VARY = [
+  'docs/backup.md#make-a-backup',
+  'docs/capacity.md#capacity',
+  'docs/data-centres.md#data-centres',
+  'docs/hot-keys.md#finding',
+  'docs/load-testing.md#load-testing',
+  'docs/operations.md#compaction',
+  'docs/tls.md#tls',
 ];
 
-/**
- * A restore needs empty namespaces, so its page comes first. `cli.md` has no sequence to follow,
- * `data-centres.test.ts` runs its own page, and `test/deploy` runs that of Kubernetes.
- */
-const PAGES = [...new Set(['docs/backup.md', ...USER_PAGES])].filter(
-  (one) => !['docs/cli.md', 'docs/data-centres.md', 'docs/kubernetes.md'].includes(one),
+const ALL = USER_PAGES.flatMap(examplesOf);
+const pageOf = ({ id }: Example): string => id.replace(/#.*/, '');
+const remaining = new Set(ALL.filter((one) => !(one.id in NOT_RUN || pageOf(one) in NOT_RUN)));
+const RUN = [...remaining];
+
+/** Takes the remaining examples with these ids or on these pages, in the order of the names. */
+function take(...names: readonly string[]): readonly Example[] {
+  return names
+    .flatMap((name) => RUN.filter((one) => one.id === name || pageOf(one) === name))
+    .filter((one) => remaining.delete(one));
+}
+
+const tutorial = take('docs/tutorial.md');
+const withNodeDown = take(
+  'docs/incidents.md#incidents',
+  'docs/consistency.md#consistency',
+  'docs/errors.md#error-format',
 );
-const scripts = PAGES.flatMap(shellBlocksOf).filter(({ isScript }) => isScript);
-const blocks = scripts.filter(({ section }) => !(section in SECTIONS_NOT_RUN));
-const isSecure = ({ section }: ShellBlock): boolean => section.startsWith('docs/security.md');
+const secure = take(
+  'docs/security.md',
+  'docs/users.md',
+  'docs/audit.md',
+  'docs/client.md#tls-and-logins',
+  'docs/tls.md',
+);
+/** These add to the cluster for good. */
+const growing = take('docs/router.md', 'docs/data-centres.md');
 
-const named = (some: readonly ShellBlock[]): readonly (readonly [string, ShellBlock])[] =>
-  some.map((block) => [block.section, block]);
+const reader = new Reader();
 
-const stage = new Stage();
-const devDir = join(stage.dir, 'kv/dev');
-
-beforeAll(() => {
-  mkdirSync(join(stage.dir, 'bin'));
-  symlinkSync(join(ROOT, 'bin/run.js'), join(stage.dir, 'bin/kv'));
-  symlinkSync(join(ROOT, 'examples'), join(stage.dir, 'examples'));
-});
-
-afterAll(async () => {
-  for (const dir of ['tmp/drill/old', 'tmp/drill/new', 'kv/dev'])
-    await endLocalCluster(join(stage.dir, dir));
-  await stage.clear();
-});
-
-/** Stops at a line whose exit code is not 0, or not the one that its comment announces. */
-function scriptOf({ section, lines }: ShellBlock): string {
-  const checked = lines
-    .filter((line) => !LINE_NOT_RUN.test(line))
-    .map((line) => {
-      const code = /# .*exits with (\d+)/.exec(line)?.[1] ?? '0';
-      const expected = line.includes('# fails') ? '!= 0' : `= ${code}`;
-      const fitted = REPLACEMENTS.reduce((text, [from, to]) => text.replace(from, to), line);
-      return `${fitted}\n[ $? ${expected} ] || { echo ${shellQuote(`failed: ${line}`)}; exit 1; }`;
-    });
-  return ['set -o pipefail', SET_UP[section] ?? '', ...checked].join('\n');
+function run(examples: readonly Example[]): void {
+  it.each(examples.map((one) => [one.id, one] as const))('%s', async (id, example) => {
+    await reader.run(example, { setUp: SET_UP[id], figuresVary: FIGURES_VARY.includes(id) });
+  });
 }
 
-async function run(script: string, endpoints: string): Promise<CommandEnd> {
-  const env = { PATH: `${stage.dir}/bin:${process.env['PATH'] ?? ''}`, KV_ENDPOINTS: endpoints };
-  const shell = stage.run(['bash', '-c', script], { env, cwd: stage.dir });
-  return { ...(await shell.ended), stdout: shell.stdout, stderr: shell.stderr };
+function runByPage(examples: readonly Example[]): void {
+  describe.each([...new Set(examples.map(pageOf))])('without data, from %s,', (page) => {
+    beforeAll(() => reader.empty());
+    run(examples.filter((one) => pageOf(one) === page));
+  });
 }
 
-function expectSuccess({ code, stdout, stderr }: CommandEnd): void {
-  expect(code, `${stdout}${stderr}`).toBe(0);
-}
+beforeAll(() => reader.install(RUN));
+afterAll(() => reader.leave());
 
-it('the sections that are not run or need a set-up exist', () => {
-  const sections = scripts.map(({ section }) => section);
-  const listed = Object.keys({ ...SECTIONS_NOT_RUN, ...SET_UP });
-  expect(listed.filter((section) => !sections.includes(section))).toEqual([]);
+it('the tables name only examples and pages that exist', () => {
+  const names = [...USER_PAGES, ...ALL.map(({ id }) => id)];
+  const listed = [...Object.keys({ ...NOT_RUN, ...SET_UP }), ...FIGURES_VARY];
+  expect(listed.filter((name) => !names.includes(name))).toEqual([]);
 });
 
-describe('on a local cluster, the commands run in', () => {
-  let endpoints: string;
+describe('from an installed package, the tutorial runs:', () => {
+  run(tutorial);
 
+  it('the node that it added has exited', async () => {
+    expect(await reader.addedNodes[0]?.ended).toEqual({ code: 0, signal: null });
+  });
+});
+
+runByPage([...remaining]);
+
+describe('while n2 is down,', () => {
+  beforeAll(async () => void (await reader.shell('kv dev kill n2')));
+  afterAll(async () => void (await reader.shell('kv dev start n2 && kv status --until healthy')));
+  run(withNodeDown);
+});
+
+runByPage(growing);
+
+describe('on a secure cluster,', () => {
   beforeAll(async () => {
-    expectSuccess(await stage.command(['dev', 'up']));
-    endpoints = recordedState(devDir)
-      .nodes.map(({ listen }) => listen)
-      .join(',');
+    await Promise.all(reader.addedNodes.map((node) => node.kill()));
+    await reader.shell('kv dev down');
+    reader.isSecure = true;
   });
-
-  afterAll(async () => {
-    await endLocalCluster(devDir);
-  });
-
-  it.each(named(blocks.filter((block) => !isSecure(block))))('%s', async (_, block) => {
-    expectSuccess(await run(scriptOf(block), endpoints));
-  });
-});
-
-describe('on a secure node, the commands run in', () => {
-  let endpoint: string;
-
-  beforeAll(async () => {
-    expectSuccess(await stage.command(['cert', 'init', '--name', 'prod']));
-    expectSuccess(await stage.command(['cert', 'node', 'n1']));
-    const tlsDir = join(stage.dir, '.config/kv/certs/prod/nodes/n1');
-    endpoint = (await startNode(stage, 'n1', ['--init', '--tls-dir', tlsDir])).ready.listen;
-    expectSuccess(await stage.command(['context', 'add', 'prod', '-e', endpoint]));
-  });
-
-  it.each(named(blocks.filter(isSecure)))('%s', async (_, block) => {
-    expectSuccess(await run(`unset KV_ENDPOINTS\n${scriptOf(block)}`, endpoint));
-  });
+  run(secure);
 });

@@ -39,26 +39,60 @@ export function anchorsOf(prose: string): readonly string[] {
   );
 }
 
-/** A fenced block of shell commands. */
-export interface ShellBlock {
+/** A fenced block. */
+export interface Block {
   /** The page and the anchor of the heading above the block. */
+  readonly section: string;
+  readonly language: string;
+  readonly code: string;
+}
+
+export function blocksOf(page: string): readonly Block[] {
+  const text = textOf(page);
+  return [...text.matchAll(FENCED)].map(({ 1: language = '', 2: code = '', index }) => {
+    const anchor = anchorsOf(text.slice(0, index).replace(FENCED, '')).at(-1) ?? '';
+    return { section: `${page}#${anchor}`, language, code };
+  });
+}
+
+/** A block that a reader can run: a script, a transcript or a program. */
+export interface Example extends Block {
+  /** The section, followed by ` (2)` for its second example, and so on. */
+  readonly id: string;
+}
+
+export const EXAMPLE_LANGUAGES: readonly string[] = ['sh', 'console', 'ts', 'js'];
+
+export function examplesOf(page: string): readonly Example[] {
+  return blocksOf(page)
+    .filter(({ language }) => EXAMPLE_LANGUAGES.includes(language))
+    .map((block, at, all) => {
+      const earlier = all.slice(0, at).filter(({ section }) => section === block.section).length;
+      return { id: earlier === 0 ? block.section : `${block.section} (${earlier + 1})`, ...block };
+    });
+}
+
+/** Returns a block's whole commands with their comments. Those that span lines are joined. */
+export function commandLinesOf({ language, code }: Block): readonly string[] {
+  const prompt =
+    language === 'console' ? /^\$ (.*)/ : language === 'sh' ? /^([^#].*)/ : /^(kv [a-z].*)/;
+  const all = code.replace(/(?:\\|(?<=\|))\n\s*/g, ' ').split('\n');
+  return all.flatMap((line) => prompt.exec(line)?.[1] ?? []);
+}
+
+/** A fenced block with a `kv` command. */
+interface ShellBlock {
   readonly section: string;
   /** False for a transcript, which shows one state of a cluster. */
   readonly isScript: boolean;
-  /** Whole commands with their comments. Those that span lines are joined. */
   readonly lines: readonly string[];
 }
 
 export function shellBlocksOf(page: string): readonly ShellBlock[] {
-  const text = textOf(page);
-  return [...text.matchAll(FENCED)].flatMap(({ 1: language, 2: code = '', index }) => {
-    const anchor = anchorsOf(text.slice(0, index).replace(FENCED, '')).at(-1) ?? '';
-    const all = code.replace(/(?:\\|(?<=\|))\n\s*/g, ' ').split('\n');
-    const isScript = language === 'sh';
-    const prompt = language === 'console' ? /^\$ (.*)/ : isScript ? /^([^#].*)/ : /^(kv [a-z].*)/;
-    const lines = all.flatMap((line) => prompt.exec(line)?.[1] ?? []);
+  return blocksOf(page).flatMap((block) => {
+    const lines = commandLinesOf(block);
     const hasKv = lines.some((line) => kvCommandsIn(line).length > 0);
-    return hasKv ? [{ section: `${page}#${anchor}`, isScript, lines }] : [];
+    return hasKv ? [{ section: block.section, isScript: block.language === 'sh', lines }] : [];
   });
 }
 

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
+import { blocksOf } from '../../support/docs/pages.js';
 
 const ROOT = new URL('../../../', import.meta.url);
 const PAGE = readFileSync(new URL('docs/scenarios.md', ROOT), 'utf8');
@@ -33,13 +34,15 @@ function lineOf(form: string): string {
 }
 
 describe('docs/scenarios.md', () => {
+  const [example = '', refusal = ''] = blocksOf('docs/scenarios.md')
+    .filter(({ section }) => section.endsWith('#scenario-files'))
+    .map(({ code }) => code);
+
   it('has a valid example', () => {
-    const [, example = ''] = PAGE.split('```\n');
     expect(parseScenario(example)).toMatchObject({ name: 'cut-and-restart', nodes: 5, minutes: 4 });
   });
 
   it('shows the actual error for an invalid line', () => {
-    const [, , , refusal = ''] = PAGE.split('```\n');
     const refused = (): unknown => parseScenario(`${'\n'.repeat(8)}at 1s rot n9`);
     const line = refusal.trim().replace('Error: cut-and-restart.txt: ', '');
     expect(refused).toThrow(new KvError('KV_USAGE', line));
