@@ -30,7 +30,7 @@ export type Condition = { readonly key: Uint8Array } &
 /**
  * A change of one key. `add` counts a missing key as 0. Without `ttlMs`, it keeps the expiry of an
  * existing counter and gives a new one the namespace's default. With `originMs`, the record stores
- * that origin, or the counter's if that is earlier; see `version/origin.ts`.
+ * that origin; see `version/origin.ts`.
  */
 export type TransactionWrite = { readonly key: Uint8Array; readonly originMs?: number } & (
   | ({ readonly kind: 'put'; readonly value: Uint8Array } & Lifetime)

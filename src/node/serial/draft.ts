@@ -98,6 +98,14 @@ export function keysReadBy(command: Command): readonly Uint8Array[] {
   return keys;
 }
 
+/**
+ * Whether a transaction only adds to one counter, and so keeps that counter's origin. With a second
+ * write it cannot, because its caller gets one version for both.
+ */
+export function isAddition({ writes }: Transaction): boolean {
+  return writes.length === 1 && writes[0]!.kind === 'add';
+}
+
 /** Runs commands in order against a partition's decided state, and collects what they write. */
 export class Draft {
   /** The receipts to propose. */
@@ -280,7 +288,7 @@ export class Draft {
     return version && version.ms > this.#basis.quorumState.watermarkMs ? version : undefined;
   }
 
-  #write(write: Write, version: Version): Effect {
+  #write(write: Write, issued: Version): Effect {
     const { id, hash, call } = write;
     const { nowMs, expiry } = this.#basis;
     const name = byteText(id);
@@ -290,6 +298,8 @@ export class Draft {
     // The receipt of so old a request may be gone, so running it could apply it twice.
     if (call.ms + SERIAL_LIMITS.retryMs <= nowMs)
       return { kind: 'refused', error: tooOld(call.ms, nowMs) };
+    const counter = isAddition(write) ? this.#liveOf(write.writes[0]!.key) : undefined;
+    const version = counter ? withOrigin(issued, originOf(counter.version)) : issued;
     const result =
       conditionsRefusal(
         write.conditions,
@@ -332,7 +342,7 @@ export class Draft {
         value = utf8Encode(`${sum}`);
       }
       contents.push({
-        version: this.#versionOf(write, version),
+        version: write.originMs === undefined ? version : withOrigin(version, write.originMs),
         tombstone: false,
         expiresAtMs,
         value,
@@ -340,12 +350,6 @@ export class Draft {
     }
     for (const [at, { key }] of writes.entries()) this.#put(key, contents[at]!);
     return sums;
-  }
-
-  #versionOf({ kind, key, originMs }: TransactionWrite, version: Version): Version {
-    if (originMs === undefined) return version;
-    const counter = kind === 'add' ? this.#liveOf(key) : undefined;
-    return withOrigin(version, Math.min(originMs, counter ? originOf(counter.version) : Infinity));
   }
 
   #put(key: Uint8Array, content: RecordContent): void {

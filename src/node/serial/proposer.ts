@@ -13,6 +13,7 @@ import { OperationTimer } from '../routing/operation-timers.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import {
   Draft,
+  isAddition,
   keysReadBy,
   type Command,
   type DraftBasis,
@@ -306,8 +307,9 @@ export class Proposer {
       if (isDecided || isRefusedByAll(round.poll))
         for (const waiting of fresh) waiting.mayApply = false;
       if (!isDecided) {
-        for (const [at, waiting] of live.entries())
-          waiting.proposed = [...waiting.proposed, versions[at]!];
+        for (const [at, effect] of effects.entries())
+          if (effect.kind === 'written' && !effect.isRepeat)
+            live[at]!.proposed = [...live[at]!.proposed, effect.version];
         return false;
       }
     }
@@ -445,7 +447,8 @@ function fallbackOf({ submission: { command } }: QueuedCommand): Fallback | unde
 }
 
 function keepsOrigin({ submission: { command } }: QueuedCommand): boolean {
-  return command.kind === 'write' && command.writes.some(({ originMs }) => originMs !== undefined);
+  if (command.kind !== 'write') return false;
+  return isAddition(command) || command.writes.some(({ originMs }) => originMs !== undefined);
 }
 
 function addsValue({ submission: { command } }: QueuedCommand): boolean {

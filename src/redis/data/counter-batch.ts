@@ -4,9 +4,6 @@ import { amountOf, increment } from './commands/numbers.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { ttlOf, type Job } from './job.js';
 
-/** Later than any origin, so that the counter keeps its own. */
-const OWN_ORIGIN = Number.MAX_SAFE_INTEGER;
-
 /** One `add` that has the effect of a whole batch. */
 export interface Addition {
   readonly key: Uint8Array;
@@ -49,7 +46,7 @@ export function additionOf(jobs: readonly Job[], isContended: boolean): Addition
   const mustExist = jobs[0]!.steps[0]?.spec.apply !== increment;
   const transaction: Transaction = {
     conditions: mustExist ? [{ kind: 'present', key }] : [],
-    writes: [{ kind: 'add', key, amount, ttlMs, isStrict: true, originMs: OWN_ORIGIN }],
+    writes: [{ kind: 'add', key, amount, ttlMs, isStrict: true }],
   };
   return { key, amount, transaction };
 }

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { KvClient } from '../../../src/client/client.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
@@ -62,8 +63,11 @@ describe.each(['serial', 'lww'] as const)('a flush in %s mode', (mode) => {
 });
 
 describe('a flush of busy keys', () => {
+  /** A Redis command, or calls of the library. */
+  type Step = string | ((kv: KvClient) => Promise<void>);
+
   /** Runs commands after the flush has begun, and before its first scan or its first delete. */
-  async function flushAround(before: 'scan' | 'execute', commands: readonly string[]) {
+  async function flushAround(before: 'scan' | 'execute', commands: readonly Step[]) {
     const cluster = await BootedCluster.of(3);
     await addNamespace(cluster, { name: 'redis' });
     const writer = new MemoryListener(cluster, 'n2').connect();
@@ -83,7 +87,8 @@ describe('a flush of busy keys', () => {
     flusher.send(['FLUSHDB']);
     await cluster.run(reached.promise);
     for (const command of commands)
-      expect(await writer.call(command)).not.toEqual(expect.stringMatching(/^-/));
+      if (typeof command !== 'string') await cluster.run(command(cluster.client('app').client));
+      else expect(await writer.call(command)).not.toEqual(expect.stringMatching(/^-/));
     written.resolve();
     expect(await flusher.take(1)).toEqual(['+OK']);
     return ((await writer.call('KEYS *')) as string[]).sort();
@@ -107,6 +112,20 @@ describe('a flush of busy keys', () => {
       expect(left).toEqual(['{t}10', '{t}11', '{t}12', '{t}13']);
     },
   );
+
+  it('deletes an old counter that the library adds to, and keeps a new one', async () => {
+    const namespace = 'redis';
+    const left = await flushAround('execute', [
+      async (kv) => {
+        await kv.put('{t}1', '5', { namespace });
+        for (const key of ['{t}0', '{t}0', '{t}1', '{t}new', '{t}new']) {
+          const { version } = await kv.add(key, 1, { namespace });
+          expect((await kv.get(key, { namespace })).version).toEqual(version);
+        }
+      },
+    ]);
+    expect(left).toEqual(['{t}1', '{t}new']);
+  });
 });
 
 it('a flush in lww mode goes on after the nodes refuse versions as old as its start', async () => {

@@ -209,9 +209,9 @@ export interface Write {
     | boolean
     | undefined;
   /**
-   * For put and add, from Redis listeners: the value builds on content from this version time, its
-   * origin. An addition takes the counter's origin if that is earlier. The key's version then holds
-   * the origin in place of a writer id, and so differs from the version in the result.
+   * For put, from Redis listeners: the value builds on content from this version time, its origin.
+   * The key's version then holds the origin in place of a writer id, and so differs from the version
+   * in the result.
    */
   readonly originMs?: number | undefined;
 }
