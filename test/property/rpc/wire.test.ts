@@ -73,8 +73,7 @@ function dataBytes(frame: {
 function plain(results: readonly OpResult[]): unknown {
   return results.map(({ id, result }) => {
     if (!(result instanceof KvError)) return { id, result };
-    const { code, message, outcome, replicas, hints, supersededBy } = result;
-    return { id, code, message, outcome, replicas, hints, supersededBy };
+    return { id, message: result.message, fields: Object.fromEntries(Object.entries(result)) };
   });
 }
 

@@ -4,7 +4,8 @@ import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
-import { A, B, SerialCluster } from '../../support/serial/serial-cluster.js';
+import { ADD, GET } from '../../support/serial/scenarios.js';
+import { A, B, C, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 
 const WHERE = { namespace: NAMESPACE };
 
@@ -53,6 +54,24 @@ it('a retry of the call that applied an id is unmarked on any node, and a repeat
   ] as const)
     marks.push(await stage.run(stage.send(node, { ...request, version: ballotAt(callMs) })));
   expect(marks).toMatchObject([false, false, true].map((repeated) => ({ repeated, sums: [25n] })));
+});
+
+it('an addition that a rival finished is unmarked, and has the version of its record', async () => {
+  const stage = await SerialCluster.open();
+  await stage.call(Y, ADD);
+  stage.steer(X, { ...via(A, B), holds: [B, C] });
+  stage.steer(Y, via(A, B));
+  const adding = stage.send(X, stage.requestOf(ADD), 50_000);
+  await stage.scheduler.advance(100);
+  const read = await stage.run(stage.send(Y, stage.requestOf(GET)));
+  assert('version' in read, 'the read succeeds');
+  await stage.call(Y, ADD);
+  stage.release(X);
+  expect(await stage.run(adding)).toMatchObject({
+    repeated: false,
+    sums: [2n],
+    version: read.version,
+  });
 });
 
 it.each(['order', undefined])(
