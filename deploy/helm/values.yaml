@@ -6,9 +6,15 @@ imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
 # The number of nodes. Without it, a running cluster keeps its size, a reinstalled one gets a pod for
-# each volume claim, and a new one has three.
+# each volume claim, and a new one fills three machines.
 # Set it if your tool renders the chart without access to the cluster, as Argo CD does.
 replicas: null
+# The most nodes on one machine. Above 1, a node's host is its machine. Without it, a running cluster
+# keeps its limit, and a new one has 1.
+podsPerMachine: null
+# The first pods, which joined while `podsPerMachine` was 1, and so must keep a machine each. Helm counts
+# them when you raise that limit. Set it for a reinstall, or if your tool only renders the chart.
+unsharedPods: null
 # The first write waits for this many nodes. Without it, for all that you install.
 initialNodes: null
 # An admission policy that refuses to scale away members. It covers this `namespace`, or

@@ -2,7 +2,8 @@
 # Generated from deploy/helm by `npm run gen:manifests`.
 ---
 # Lowering `replicas` stops all surplus pods at once, whatever the disruption budget says. This
-# refuses it unless each has the label kv/left=true. Scaling to 0 is a deliberate shutdown.
+# refuses it unless each has the label kv/left=true, or is held by the Service during a Helm
+# rollback and so keeps running. Scaling to 0 is a deliberate shutdown.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -25,9 +26,10 @@ spec:
     - expression: >-
         variables.after == 0 || variables.ordinal < variables.after || variables.ordinal >= variables.before
         || params.metadata.labels[?'kv/left'].orValue('') == 'true'
+        || params.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'Service')
       messageExpression: >-
         'there are ' + string(variables.before) + ' pods, and ' + params.metadata.name
-        + ' may hold data: keep the number of replicas, or decommission the node and label its pod kv/left=true. Instead of helm rollback, run helm upgrade with the earlier values and --set replicas=null'
+        + ' may hold data: keep the number of replicas, or decommission the node and label its pod kv/left=true. To go back to a Helm revision of chart 0.4.0, run helm upgrade with its values and --set replicas=null'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

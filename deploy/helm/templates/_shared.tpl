@@ -2,8 +2,28 @@
 {{- define "kv.replicas" -}}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name -}}
 {{- if .Values.replicas }}{{ int .Values.replicas }}
-{{- else if $live }}{{ int $live.spec.replicas }}
-{{- else }}{{ max 3 (include "kv.claimed" .) }}
+{{- else if $live }}{{ include "kv.size" $live }}
+{{- else }}{{ include "kv.claimed" . | int | default (include "kv.podsPerMachine" . | mul 3) | max 3 }}
+{{- end }}
+{{- end }}
+
+{{/* The number of pods of a running StatefulSet, including those that a failed rollback still holds. */}}
+{{- define "kv.size" -}}
+{{ max (dig "spec" "replicas" 0 .) (dig "metadata" "annotations" "kv/size-before-rollback" 0 .) }}
+{{- end }}
+
+{{/* The most pods on one machine: as set, or as running. */}}
+{{- define "kv.podsPerMachine" -}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name -}}
+{{ .Values.podsPerMachine | default (dig "metadata" "annotations" "kv/pods-per-machine" 1 $live) | int }}
+{{- end }}
+
+{{/* The number of pods that joined with their own name as host: as set, or as running. */}}
+{{- define "kv.unsharedPods" -}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name -}}
+{{- if not (kindIs "invalid" .Values.unsharedPods) }}{{ int .Values.unsharedPods }}
+{{- else if $live }}{{ dig "metadata" "annotations" "kv/unshared-pods" (include "kv.size" $live | int | default (include "kv.claimed" .)) $live }}
+{{- else }}0
 {{- end }}
 {{- end }}
 
@@ -39,6 +59,24 @@
 metadata:
   name: {{ quote . }}
   labels: { app: {{ quote . }} }
+{{- end }}
+
+{{/* Takes the name and the events of a hook. */}}
+{{- define "kv.hook" -}}
+metadata:
+  name: {{ first . }}
+  annotations:
+    helm.sh/hook: {{ last . }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end }}
+
+{{/* A login to the API server, for the containers that mount it. */}}
+{{- define "kv.apiVolume" -}}
+- name: api
+  projected:
+    sources:
+      - serviceAccountToken: { path: token }
+      - configMap: { name: kube-root-ca.crt }
 {{- end }}
 
 {{- define "kv.join" -}}

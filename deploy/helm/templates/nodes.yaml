@@ -4,6 +4,14 @@
 {{- $zones := .Values.zones }}
 {{- $backup := .Values.backup }}
 
+{{- $perMachine := include "kv.podsPerMachine" . | int }}
+{{- $isShared := gt $perMachine 1 }}
+{{- $unshared := and $isShared (include "kv.unsharedPods" .) | int }}
+{{- $fillsTwo := add (min $unshared 2) (mul $perMachine (max 0 (sub 2 $unshared))) }}
+{{- if and $isShared $replicas (le $replicas $fillsTwo) }}
+{{- fail (printf "%d pods would fit on two machines, and losing one would cost a quorum: lower podsPerMachine, or raise replicas to %d" $replicas (add1 $fillsTwo)) }}
+{{- end }}
+
 {{- /* A running cluster keeps its number, so that growing does not outdate its pods. */}}
 {{- $initial := max 3 $replicas }}
 {{- range dig "spec" "template" "spec" "containers" list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
@@ -15,6 +23,7 @@
 
 {{- $settings := dict "name" "$(POD)" "advertise" "$(POD).$(DOMAIN)" "data-dir" "/data/node" "tls-dir" "/etc/kv/tls" }}
 {{- $_ := merge $settings (dict "init" true "initial-nodes" (.Values.initialNodes | default $initial) "join" (include "kv.join" .)) }}
+{{- if $isShared }}{{ $_ = set $settings "host" "$(MACHINE)" }}{{ end }}
 {{- if $zones.label }}{{ $_ = set $settings "config" "/tmp/zone.toml" }}{{ end }}
 {{- if .Values.redis.enabled }}{{ $_ = set $settings "redis-listen" "[::]:6379" }}{{ end }}
 {{- if and .Values.monitoring.enabled (not .Values.monitoring.certificateSecret) }}
@@ -46,6 +55,7 @@ spec:
     {{- include "kv.clientPorts" . | nindent 4 }}
 ---
 # With three replicas, every range keeps its quorum while one pod is away.
+{{- /* Also if pods share machines: a budget of two could take them from different machines. */}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 {{ include "kv.metadata" $name }}
@@ -57,6 +67,9 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "kv.metadata" $name }}
+  {{- if $isShared }}
+  annotations: { kv/pods-per-machine: {{ quote $perMachine }}, kv/unshared-pods: {{ quote $unshared }} }
+  {{- end }}
 spec:
   serviceName: {{ quote $name }}
   replicas: {{ $replicas }}
@@ -78,20 +91,51 @@ spec:
       {{- include "kv.pod" $values | nindent 6 }}
       # The preStop hook, up to 10 s for running requests, and closing the store.
       terminationGracePeriodSeconds: 40
+      {{- if not $isShared }}
       # kv counts each pod as a host, so no two may share a machine.
+      {{- end }}
       affinity:
         podAntiAffinity:
+          {{- if or (not $isShared) $unshared }}
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: { app: {{ quote $name }} }
-      {{- if $zones.label }}
+                {{- if $isShared }}
+                # kv counts each of these pods as a host. The rule works both ways, so they stay alone.
+                matchExpressions:
+                  - { key: apps.kubernetes.io/pod-index, operator: In, values: {{ until $unshared | toStrings | toJson }} }
+                {{- end }}
+          {{- end }}
+          {{- if $isShared }}
+          # The emptiest machine comes first. A second spread constraint with this key would break patches.
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: { app: {{ quote $name }} }
+          {{- end }}
+      {{- if or $isShared $zones.label }}
       topologySpreadConstraints:
+      {{- end }}
+        {{- if $isShared }}
+        # With fewer machines than minDomains, the skew counts from 0, which makes it a limit.
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: {{ $perMachine }}
+          minDomains: 100000
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: { app: {{ quote $name }} }
+        {{- end }}
+        {{- if and $zones.label (not (and $isShared (eq $zones.label "kubernetes.io/hostname"))) }}
         - topologyKey: {{ quote $zones.label }}
           maxSkew: 1
           whenUnsatisfiable: {{ $zones.whenUnsatisfiable }}
           labelSelector:
             matchLabels: { app: {{ quote $name }} }
+        {{- end }}
+      {{- if $zones.label }}
       initContainers:
         - name: zone
           {{- include "kv.container" $values | nindent 10 }}
@@ -121,6 +165,9 @@ spec:
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            {{- if $isShared }}
+            - { name: MACHINE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+            {{- end }}
             - { name: DOMAIN, value: {{ $name }}.$(NAMESPACE).svc }
             {{- include "kv.settings" (list "KV_NODE_" $settings .Values.settings) | trim | nindent 12 }}
             {{- with $backup.endpoint }}
@@ -199,11 +246,7 @@ spec:
         - name: tmp
           emptyDir: {}
         {{- if $zones.label }}
-        - name: api
-          projected:
-            sources:
-              - serviceAccountToken: { path: token }
-              - configMap: { name: kube-root-ca.crt }
+        {{- include "kv.apiVolume" . | nindent 8 }}
         {{- end }}
         {{- with $backup.keySecret }}
         - name: backup-key

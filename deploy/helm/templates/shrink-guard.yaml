@@ -1,7 +1,7 @@
 {{- $name := .Release.Name }}
 {{- $advice := "may hold data: keep the number of replicas, or decommission the node and label its pod kv/left=true" }}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- range untilStep (include "kv.replicas" . | int) (dig "spec" "replicas" 0 $live | int) 1 }}
+{{- range untilStep (include "kv.replicas" . | int) (include "kv.size" $live | int) 1 }}
 {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) }}
 {{- if ne (dig "metadata" "labels" "kv/left" "" $pod) "true" }}
 {{- fail (printf "%s-%d %s" $name . $advice) }}
@@ -9,7 +9,8 @@
 {{- end }}
 {{- if ne .Values.shrinkGuard "none" }}
 # Lowering `replicas` stops all surplus pods at once, whatever the disruption budget says. This
-# refuses it unless each has the label kv/left=true. Scaling to 0 is a deliberate shutdown.
+# refuses it unless each has the label kv/left=true, or is held by the Service during a Helm
+# rollback and so keeps running. Scaling to 0 is a deliberate shutdown.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -36,9 +37,10 @@ spec:
     - expression: >-
         variables.after == 0 || variables.ordinal < variables.after || variables.ordinal >= variables.before
         || params.metadata.labels[?'kv/left'].orValue('') == 'true'
+        || params.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'Service')
       messageExpression: >-
         'there are ' + string(variables.before) + ' pods, and ' + params.metadata.name
-        + ' {{ $advice }}. Instead of helm rollback, run helm upgrade with the earlier values and --set replicas=null'
+        + ' {{ $advice }}. To go back to a Helm revision of chart 0.4.0, run helm upgrade with its values and --set replicas=null'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
