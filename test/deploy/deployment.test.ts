@@ -25,9 +25,8 @@ beforeAll(async () => {
 
 beforeEach(async ({ onTestFinished }) => {
   stage = new Stage();
-  // These hooks run in reverse order, so the site has killed its processes by then.
-  onTestFinished(() => stage.clear());
   site = await Site.create(stage, image);
+  onTestFinished(() => site.clear());
 });
 
 afterAll(async () => {
@@ -74,7 +73,8 @@ describe('the image', () => {
       await outputOf(stage.run(['npm', 'run', 'build'], { cwd: release }));
       expect(readdirSync(release)).toContain('vendor');
 
-      const [n1] = composeMembers(await Site.create(stage, await buildImage(builds, release)));
+      site = await Site.create(stage, await buildImage(builds, release));
+      const [n1] = composeMembers(site);
       const waiting = n1?.start();
       if (waiting === undefined) throw new Error('the Compose file has no service');
       await waiting.line(/waiting for/);

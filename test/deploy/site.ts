@@ -1,6 +1,6 @@
 import { chmodSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished } from 'vitest';
+import { expect } from 'vitest';
 import { shellBlocksOf } from '../support/docs/pages.js';
 import type { Stage } from '../support/processes/stage.js';
 import { ROOT, type StagedProcess } from '../support/processes/staged-process.js';
@@ -23,6 +23,7 @@ export class Site {
   /** The operator's home directory, which the shell sees as `/root`. */
   readonly home: string;
   readonly #stage: Stage;
+  readonly #started: StagedProcess[] = [];
 
   private constructor(stage: Stage, image: Image, network: Network) {
     this.#stage = stage;
@@ -51,8 +52,14 @@ export class Site {
     };
     const whole = { ...sandbox, readable, root: this.image.root, isReadOnly: true };
     const started = this.network.run(sandboxed(whole, command));
-    onTestFinished(() => killInside(started));
+    this.#started.push(started);
     return started;
+  }
+
+  /** Kills every process, and clears the stage. */
+  async clear(): Promise<void> {
+    for (const started of this.#started) killInside(started);
+    await this.#stage.clear();
   }
 
   /** Runs a script as the operator, in the project's root, and returns its output. */
@@ -65,7 +72,8 @@ export class Site {
     const sandbox = {
       writable: { '/root': this.home, '/tmp': this.directory(0o1777), ...writable },
       readable: { '/project': ROOT },
-      env: { HOME: '/root' },
+      // Helm and kubectl end too soon to gain from collecting garbage.
+      env: { HOME: '/root', GOGC: '800' },
       cwd: '/project',
     };
     return this.run(['bash', '-euo', 'pipefail', '-c', script], sandbox);

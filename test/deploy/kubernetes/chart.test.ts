@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
@@ -6,20 +6,10 @@ import { defined } from '../../support/defined.js';
 import { textOf } from '../../support/docs/pages.js';
 import { Stage } from '../../support/processes/stage.js';
 import { endOf, outputOf } from '../sandbox.js';
-import { commandsOf } from '../site.js';
 import { tool } from '../tools.js';
-import { POLL, ZONE_LABEL } from './control-plane.js';
-import { startPlatform } from './platform.js';
-import { PodSandbox, type Pod } from './pod.js';
+import { OPTIONS, type Pod } from './objects.js';
 
 const RULES = 'deploy/prometheus/kv-rules.yml';
-const OPTIONS = [
-  'router.enabled=true,router.service.type=LoadBalancer,redis.enabled=true,networkPolicy.enabled=true',
-  'backup.target=s3://bucket/prod,backup.endpoint=http://127.0.0.1:8333,backup.region=test',
-  'backup.credentialsSecret=s3,backup.keySecret=backup,nodeSelector.pool=kv,tolerations[0].key=kv',
-  'imagePullSecrets[0].name=pull,podAnnotations.a=b,serviceAccount.annotations.role=kv',
-  'settings.vnodes=16,env[0].name=A,env[0].value=b,tls.issuer.name=ca',
-].join();
 
 const stage = new Stage();
 const helm = (words: string) => stage.run([tool('helm'), ...words.split(' ')]);
@@ -51,6 +41,9 @@ it.for([
   ['replica=5', 'replica'],
   ['replicas=2', 'replicas'],
   ['initialNodes=4', 'initialNodes is more'],
+  ['podsPerMachine=0', 'podsPerMachine'],
+  ['podsPerMachine=4,replicas=8', 'raise replicas to 9'],
+  ['podsPerMachine=4,replicas=5,unsharedPods=1', 'raise replicas to 6'],
   ['storage.size=20GB', 'storage/size'],
   ['resources.limits.memory=4GiB', 'limits/memory'],
   ['backup.target=bucket', 'backup/target'],
@@ -136,6 +129,12 @@ it('an image, a label and a release stay text, although YAML would read them oth
   );
 });
 
+it('a chart that is only rendered has its number of pods, and no hook that would run at once', async () => {
+  const objects = await render('--set podsPerMachine=4');
+  expect(objects.find(({ kind }) => kind === 'StatefulSet')).toHaveProperty('spec.replicas', 12);
+  expect(JSON.stringify(objects)).not.toContain('helm.sh/hook');
+});
+
 it('nodes mount extra volumes', async () => {
   const [set] = await specsOf<{ template: Pod }>(
     'volumes[0].name=s3,volumes[0].configMap.name=ca,volumeMounts[0].name=s3,volumeMounts[0].mountPath=/s3',
@@ -151,85 +150,3 @@ it('tls-secret.sh prints no Secret if a file is missing', async () => {
   expect(end).toMatchObject({ code: 2, stdout: '' });
   expect(end.stderr).toMatch(/^cannot read .*ca\.crt: .*\n$/);
 });
-
-it(
-  'Helm takes over five pods of 0.3.0, guards them and finds them again, and a node starts with every option',
-  { timeout: 400_000 },
-  async () => {
-    const { site, plane } = await startPlatform();
-    const pods = async (app: string) =>
-      (await plane.call<{ items: Pod[] }>('GET', `pods?labelSelector=app=${app}`)).items;
-    const ids = async () => (await pods('kv')).map(({ metadata }) => metadata.uid);
-    const refusal = (script: string) => site.shell(script).then(() => 'accepted', String);
-    await site.shell(`kubectl create namespace storage
-    kubectl label namespace storage pod-security.kubernetes.io/enforce=restricted
-    kubectl config set-context --current --namespace storage
-    kubectl apply -f ~/old-kv.yaml -f ~/old-router.yaml
-    kubectl scale statefulset kv --replicas 5
-    kubectl apply --dry-run=server -f deploy/kubernetes
-    echo 'router: { enabled: true }' >~/values.yaml`);
-    await expect.poll(ids, POLL).toHaveLength(5);
-    const before = await ids();
-    await site.shell(
-      commandsOf('docs/kubernetes.md#from-the-manifests-of-030').replace(/\n.*/s, ''),
-    );
-    const scale = 'kubectl scale statefulset kv --dry-run=server --replicas';
-    await expect.poll(() => refusal(`${scale} 4`), POLL).toContain('kv-4 may hold data');
-    await site.shell(`${scale} 0; kubectl label pod kv-4 kv/left=true`);
-    expect(await refusal('helm upgrade kv deploy/helm --set replicas=3')).toContain(
-      'kv-3 may hold',
-    );
-    expect(await ids()).toEqual(before);
-    await site.shell('helm upgrade kv deploy/helm --set replicas=4');
-    await expect.poll(ids, POLL).toEqual(before.slice(0, 4));
-
-    const size = 'kubectl get statefulset kv -o jsonpath={.spec.replicas}';
-    const goBack = commandsOf('docs/kubernetes.md#go-back-to-an-earlier-revision').split('\n');
-    await site.shell('helm upgrade kv deploy/helm --set replicas=5');
-    await expect.poll(ids, POLL).toHaveLength(5);
-    expect(await refusal('helm rollback kv 2')).toContain('--set replicas=null');
-    await site.shell(goBack.slice(0, 2).join('\n').replace('--revision 1', '--revision 2'));
-    expect(await site.shell(size)).toBe('5');
-    await site.shell('helm uninstall kv; helm install kv deploy/helm');
-    expect(await site.shell(size)).toBe('5');
-    const fewer = 'helm uninstall kv; helm install kv deploy/helm --set replicas=4';
-    expect(await site.shell(fewer)).toContain('claims exist for 5 pods');
-
-    const items = (await render(`--set ${OPTIONS}`)).filter(({ kind }) => kind !== 'Certificate');
-    writeFileSync(
-      join(site.home, 'db.json'),
-      JSON.stringify({ apiVersion: 'v1', kind: 'List', items }),
-    );
-    await plane.addMachines(['a1']);
-    await site.shell(`kubectl delete statefulset/kv pod/kv-{0..3} --force --ignore-not-found
-    kubectl label node a1 pool=kv
-    kv cert init --name prod
-    for pod in db-0 db-1 db-2; do
-      kv cert node $pod --out /tmp/$pod; cd /tmp/$pod
-      kubectl create secret generic $pod-tls --from-file ca.crt,tls.crt=node.crt,tls.key=node.key
-    done
-    kv backup keygen key
-    kubectl create secret generic backup --from-file key
-    kubectl create secret generic s3 --from-literal AWS_ACCESS_KEY_ID=test --from-literal AWS_SECRET_ACCESS_KEY=test
-    kubectl apply -f ~/db.json`);
-    const scheduled = async () => (await pods('db')).find(({ spec }) => spec.nodeName === 'a1');
-    await expect.poll(scheduled, POLL).toBeDefined();
-    await expect.poll(() => pods('db-router'), POLL).toHaveLength(2);
-    const pod = defined(await scheduled());
-    const images = { kv: join(site.image.root, 'usr/local/bin') };
-    const sandbox = new PodSandbox({ site, plane, images }, pod);
-    await sandbox.mount();
-    const zone = () => endOf(sandbox.run(defined(pod.spec.initContainers?.[0])));
-    expect(await zone()).toMatchObject({ code: 0, stdout: 'rack zone-a\n' });
-    await sandbox.run(pod.spec.containers[0]).line(/waiting for db-/);
-
-    await site.shell(
-      `kubectl delete clusterrolebinding db.storage; kubectl label node a1 ${ZONE_LABEL}-`,
-    );
-    await expect.poll(zone, POLL).toMatchObject({ code: 1 });
-    await site.shell((await zone()).stderr.replace(/.*run: /, ''));
-    await expect.poll(async () => (await zone()).stdout, POLL).toContain('default rack');
-    Object.assign(pod.metadata.labels, { [ZONE_LABEL]: 'of-the-pod' });
-    expect(await zone()).toMatchObject({ stdout: 'rack of-the-pod\n' });
-  },
-);

@@ -4,14 +4,16 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { request, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { expect } from 'vitest';
+import { vi } from 'vitest';
 import type { Site } from '../site.js';
 import { tool } from '../tools.js';
+import type { Pod } from './objects.js';
 
 export const POLL = { timeout: 120_000, interval: 200 };
 export const API = { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: '6443' };
 export const ZONE_LABEL = 'topology.kubernetes.io/zone';
 
+const DISKS_LABEL = 'disks';
 const SERVER = 'https://127.0.0.1:6443';
 const CONTROLLERS = [
   'statefulset,deployment,replicaset,disruption,serviceaccount,root-ca-cert-publisher',
@@ -55,34 +57,30 @@ export class ControlPlane {
       --service-account-key-file sa.key --service-account-signing-key-file sa.key
       --service-account-issuer test`,
     );
-    await expect.poll(() => server.stderr, POLL).toContain('Serving securely');
+    await vi.waitUntil(() => server.stderr.includes('Serving securely'), POLL);
     const bridge = [process.execPath, join(import.meta.dirname, 'bridge.mjs'), 'bridge'];
     const env = { NODE_EXTRA_CA_CERTS: 'apiserver.crt' };
     await network.run(bridge, { cwd, env }).line(/listening/);
-    await expect.poll(() => this.fetch(`${SERVER}/readyz`), POLL).toMatchObject({ status: 200 });
+    await vi.waitUntil(async () => (await this.fetch(`${SERVER}/readyz`)).status === 200, POLL);
     const common = '--kubeconfig config --leader-elect=false --secure-port 0';
     run('kube-scheduler', common);
     run(
       'kube-controller-manager',
       `${common} --root-ca-file apiserver.crt --controllers ${CONTROLLERS}`,
     );
-  }
-
-  /** Adds machines whose names start with their zone's letter. Each has three local volumes. */
-  async addMachines(names: readonly string[]): Promise<void> {
     const annotations = { 'storageclass.kubernetes.io/is-default-class': 'true' };
     await this.call('POST', '/apis/storage.k8s.io/v1/storageclasses', {
       metadata: { name: 'local', annotations },
       provisioner: 'kubernetes.io/no-provisioner',
       volumeBindingMode: 'WaitForFirstConsumer',
     });
+  }
+
+  /** Adds machines whose names start with their zone's letter. Each has three local volumes. */
+  async addMachines(names: readonly string[]): Promise<void> {
     for (const name of names) {
-      const key = 'kubernetes.io/hostname';
-      await this.call('POST', '/api/v1/nodes', {
-        metadata: { name, labels: { [key]: name, [ZONE_LABEL]: `zone-${name.charAt(0)}` } },
-        status: { capacity: { cpu: '64', memory: '256Gi', pods: '110' } },
-      });
-      const nodeSelectorTerms = [{ matchExpressions: [{ key, operator: 'In', values: [name] }] }];
+      await this.addMachineFor(name, name);
+      const matchExpressions = [{ key: DISKS_LABEL, operator: 'In', values: [name] }];
       for (const disk of [1, 2, 3])
         await this.call('POST', '/api/v1/persistentvolumes', {
           metadata: { name: `${name}-${disk}` },
@@ -91,10 +89,32 @@ export class ControlPlane {
             capacity: { storage: '20Gi' },
             accessModes: ['ReadWriteOnce'],
             local: { path: this.#site.directory(0o2775) },
-            nodeAffinity: { required: { nodeSelectorTerms } },
+            nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
           },
         });
     }
+  }
+
+  /** Adds a machine that reaches the volumes of `owner`, as if they were on the network. */
+  async addMachineFor(owner: string, name: string): Promise<void> {
+    const place = { 'kubernetes.io/hostname': name, [ZONE_LABEL]: `zone-${name.charAt(0)}` };
+    await this.call('POST', '/api/v1/nodes', {
+      metadata: { name, labels: { [DISKS_LABEL]: owner, ...place } },
+      status: { capacity: { cpu: '64', memory: '256Gi', pods: '110' } },
+    });
+  }
+
+  /** Returns the pods with this `app` label, sorted by name. */
+  async pods(app: string): Promise<Pod[]> {
+    return (await this.call<{ items: Pod[] }>('GET', `pods?labelSelector=app=${app}`)).items;
+  }
+
+  /** Returns each pod's machine, `nowhere` if the scheduler has found none, or else `undecided`. */
+  async machinesOf(app: string): Promise<string[]> {
+    return (await this.pods(app)).map(({ spec, status }) => {
+      const isRefused = status.conditions?.some(({ reason }) => reason === 'Unschedulable');
+      return spec.nodeName ?? (isRefused === true ? 'nowhere' : 'undecided');
+    });
   }
 
   /** Calls the API. A relative path is in the namespace `storage`. Rejects unless it succeeds. */

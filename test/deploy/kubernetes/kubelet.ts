@@ -1,9 +1,15 @@
 import { setTimeout as nextPoll } from 'node:timers/promises';
 import { defined } from '../../support/defined.js';
 import type { StagedProcess } from '../../support/processes/staged-process.js';
-import { killInside, outputOf } from '../sandbox.js';
+import { endOf, killInside, outputOf } from '../sandbox.js';
 import { POLL } from './control-plane.js';
-import { PodSandbox, type Pod, type PodHost } from './pod.js';
+import type { Pod } from './objects.js';
+import { PodSandbox, type PodHost } from './pod.js';
+
+/** A pod that is ready is probed less often, as each probe costs its node CPU time. */
+const POLLS_PER_PROBE = 10;
+/** Otherwise each list decodes every object from etcd, including Helm's large records. */
+const CACHED = 'resourceVersion=0';
 
 interface Running {
   readonly sandbox: PodSandbox;
@@ -21,14 +27,20 @@ export class Kubelet {
   readonly outages: string[][] = [];
   readonly away = new Set<string>();
   readonly errors: unknown[] = [];
+  /** What Helm's hooks have printed as errors. */
+  hookErrors = '';
   readonly #host: PodHost;
+  readonly #runs: 'all' | 'hooks';
+  readonly #hooks = new Set<string>();
   readonly #tasks: Promise<unknown>[] = [];
   readonly #lostMachines = new Set<string | undefined>();
   #secrets = '';
   #isStopped = false;
 
-  constructor(host: PodHost) {
+  /** With `hooks`, only Helm's hooks run, and they need no machine. */
+  constructor(host: PodHost, runs: 'all' | 'hooks') {
     this.#host = host;
+    this.#runs = runs;
     this.#track(this.#watch());
   }
 
@@ -57,11 +69,19 @@ export class Kubelet {
     const { plane } = this.#host;
     while (!this.#isStopped) {
       await nextPoll(2 * POLL.interval);
-      const secrets = await plane.call<{ items: unknown }>('GET', 'secrets?labelSelector=app');
+      const secrets = await plane.call<{ items: unknown }>(
+        'GET',
+        `secrets?labelSelector=app&${CACHED}`,
+      );
       this.#secrets = JSON.stringify(secrets.items);
-      for (const pod of (await plane.call<{ items: Pod[] }>('GET', 'pods')).items) {
+      for (const pod of (await plane.call<{ items: Pod[] }>('GET', `pods?${CACHED}`)).items) {
         const { name, uid, deletionTimestamp } = pod.metadata;
-        if (pod.spec.nodeName === undefined) continue;
+        if (pod.spec.restartPolicy === 'Never' && !this.#hooks.has(uid)) {
+          this.#hooks.add(uid);
+          this.#track(this.#runHook(pod));
+        }
+        if (this.#runs === 'hooks' || this.#hooks.has(uid) || pod.spec.nodeName === undefined)
+          continue;
         if (this.pods.get(name)?.sandbox.pod.metadata.uid !== uid) {
           const sandbox = new PodSandbox(this.#host, pod);
           this.pods.set(name, { sandbox, starts: [], isReady: false, isDeleted: false });
@@ -72,6 +92,15 @@ export class Kubelet {
     }
   }
 
+  async #runHook(pod: Pod): Promise<void> {
+    const sandbox = new PodSandbox(this.#host, pod);
+    await sandbox.mount();
+    const { code, stderr } = await endOf(sandbox.run(pod.spec.containers[0]));
+    this.hookErrors += stderr;
+    const status = { phase: code === 0 ? 'Succeeded' : 'Failed' };
+    await this.#host.plane.call('PATCH', `pods/${pod.metadata.name}/status`, { status });
+  }
+
   async #run(running: Running): Promise<void> {
     const { sandbox, starts } = running;
     const { metadata, spec } = sandbox.pod;
@@ -79,18 +108,22 @@ export class Kubelet {
     let mounted = this.#secrets;
     await sandbox.mount();
     for (const init of spec.initContainers ?? []) await outputOf(sandbox.run(init));
-    while (!running.isDeleted) {
+    for (let polls = 0; !running.isDeleted; polls++) {
       if (this.#isStopped || this.#lostMachines.has(spec.nodeName)) return;
       if (starts.at(-1)?.running !== true) starts.push(this.#start(sandbox));
       if (mounted !== this.#secrets) {
         mounted = this.#secrets;
         await sandbox.mount();
       }
-      await this.#report(running, await sandbox.passes('readinessProbe'));
+      if (!running.isReady || this.away.has(metadata.name) || polls % POLLS_PER_PROBE === 0)
+        await this.#report(running, await sandbox.passes('readinessProbe'));
       await nextPoll(POLL.interval);
     }
     await this.#report(running, false);
-    const hook = container.lifecycle?.preStop.exec.command;
+    // The hook waits for a Service to stop sending connections, and there is none here.
+    const hook = container.lifecycle?.preStop.exec.command.map((word) =>
+      word.replace(/^\d+$/, '0'),
+    );
     if (hook !== undefined) await outputOf(sandbox.run(container, hook));
     starts.forEach((one) => killInside(one, 'SIGTERM'));
     const kill = (): void => starts.forEach((one) => killInside(one));

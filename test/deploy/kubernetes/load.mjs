@@ -21,7 +21,7 @@ let rounds = 0;
 process.on('SIGTERM', () => (isStopping = true));
 await Promise.all([...values.keys()].map(write));
 console.log('loaded');
-for await (const _ of setInterval(100)) {
+for await (const _ of setInterval(250)) {
   if (isStopping) break;
   // The other half is written once, so only the volumes and the plans can preserve it.
   const key = rounds++ % (KEYS / 2);

@@ -1,56 +1,39 @@
-import { chmodSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { StatusView } from '../../../src/core/views/status-views.js';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { defined } from '../../support/defined.js';
-import { earlierBuild, RELEASE_0_3_0 } from '../../support/processes/earlier-build.js';
-import type { StagedProcess } from '../../support/processes/staged-process.js';
-import { killInside, outputOf } from '../sandbox.js';
-import { commandsOf, type Site } from '../site.js';
-import { POLL, type ControlPlane } from './control-plane.js';
-import { Kubelet } from './kubelet.js';
-import { linkProgram, startPlatform } from './platform.js';
+import { outputOf } from '../sandbox.js';
+import type { Site } from '../site.js';
+import { POLL } from './control-plane.js';
+import type { Kubelet } from './kubelet.js';
+import { linesOf, Platform } from './platform.js';
+import { FIVE, PodCluster } from './pod-cluster.js';
 
-const TEST_MS = 900_000;
-const FIVE = ['kv-0', 'kv-1', 'kv-2', 'kv-3', 'kv-4'];
+const TEST_MS = 600_000;
+const REDIS = { redis: { enabled: true } };
 
+let platform: Platform;
 let site: Site;
-let plane: ControlPlane;
 let kubelet: Kubelet;
-let load: StagedProcess | undefined;
+let cluster: PodCluster;
 
-beforeEach(async () => {
-  load = undefined;
-  ({ site, plane } = await startPlatform());
-  await plane.addMachines(['a1', 'a2', 'b1', 'b2', 'c1', 'c2']);
-  const [launcher, old] = [await earlierBuild(RELEASE_0_3_0), site.directory(0o755)];
-  chmodSync(join(launcher, '../..'), 0o755);
-  linkProgram(launcher, join(old, 'kv'));
-  const images = { kv: join(site.image.root, 'usr/local/bin'), 'kv:0.3.0': old };
-  kubelet = new Kubelet({ site, plane, images });
+beforeAll(async () => {
+  platform = await Platform.create();
+  ({ site } = platform);
+  [kubelet] = await Promise.all([platform.start('all'), platform.addOldImage()]);
+  cluster = new PodCluster(platform, kubelet);
+  await platform.plane.addMachines(['a1', 'a2', 'b1', 'b2', 'c1', 'c2']);
 }, TEST_MS);
 
-afterEach(async ({ task }) => {
-  if (task.result?.state === 'fail')
-    for (const name of kubelet.pods.keys()) console.error(name, logOf(name).slice(-3_000));
-  await kubelet.stop();
-  expect(kubelet.errors).toEqual([]);
+afterEach(({ task }) => {
+  if (task.result?.state === 'fail') cluster.printLogs();
 });
 
-/** Runs the commands of a section of the manual, or a slice of them. */
-function manual(section: string, from?: number, to?: number): Promise<string> {
-  const lines = commandsOf(`docs/kubernetes.md#${section}`).split('\n');
-  return site.shell(lines.slice(from, to).join('\n'));
-}
+afterAll(() => platform.clear());
 
-const logOf = (name: string): string =>
-  kubelet
-    .pod(name)
-    .starts.map(({ stdout, stderr }) => stdout + stderr)
-    .join('');
-const machineOf = (name: string): string => defined(kubelet.pod(name).sandbox.pod.spec.nodeName);
-const zoneOf = (name: string): string => `zone-${machineOf(name).charAt(0)}`;
-const ready = (): string[] => FIVE.filter((name) => kubelet.pods.get(name)?.isReady);
+const zoneOf = (name: string): string => `zone-${cluster.machineOf(name).charAt(0)}`;
+const setValues = (values: object): void =>
+  writeFileSync(join(site.home, 'values.yaml'), JSON.stringify(values));
 
 /** Returns the pods of a zone that has two. */
 function fullZone(): string[] {
@@ -58,53 +41,12 @@ function fullZone(): string[] {
   return defined(zones.find(({ length }) => length === 2));
 }
 
-async function status(): Promise<StatusView> {
-  return (JSON.parse(await site.shell('kv status --json')) as { result: StatusView }).result;
-}
-
-async function healthy(nodes: number): Promise<void> {
-  await expect.poll(ready, POLL).toEqual(FIVE.slice(0, nodes));
-  await site.shell(`kv status --until healthy --nodes ${nodes} --interval 500ms --timeout 2m`);
-}
-
-async function expectEviction(outcome: RegExp): Promise<void> {
-  const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: 'kv-3' } };
-  const evict = () =>
-    plane.call('POST', 'pods/kv-3/eviction?dryRun=All', eviction).then(() => 'allowed', String);
-  await expect.poll(evict, POLL).toMatch(outcome);
-}
-
-/**
- * Returns the sets of nodes that were away together during some work. A client rides out a short
- * loss of a quorum, so the load alone would not show one.
- */
-async function outagesOf(work: () => Promise<unknown>): Promise<string[][]> {
-  await work();
-  expect(load?.running, load?.stderr).toBe(true);
-  return kubelet.outages.splice(0);
-}
-
-async function startLoad(): Promise<void> {
-  await healthy(3);
-  load = site.start('exec node test/deploy/kubernetes/load.mjs');
-  await load.line(/loaded/);
-}
-
-/** Loses the zone with the most pods, and then ends the load, which reads all that it wrote. */
-async function expectToSurviveZone(): Promise<void> {
-  const racks = (await status()).nodes.map(({ name, rack }) => `${name} ${rack}`);
-  expect(racks.sort()).toEqual(FIVE.map((name) => `${name} ${zoneOf(name)}`));
-  const lost = fullZone();
-  await site.shell(`kv node safe-to-stop ${lost.join(' ')} --wait --timeout 2m`);
-  for (const name of lost) kubelet.loseMachineOf(name);
-  const outcome = async () => {
-    const { nodes, ranges } = await status();
-    const down = nodes.filter(({ liveness }) => liveness === 'down').map(({ name }) => name);
-    return { down: down.sort(), noQuorum: ranges.noQuorum };
-  };
-  await expect.poll(outcome, { ...POLL, interval: 2_000 }).toEqual({ down: lost, noQuorum: 0 });
-  killInside(defined(load), 'SIGTERM');
-  expect(await outputOf(defined(load))).toContain('calls succeeded');
+/** The tests pass one cluster on. A test that is run alone installs one like it. */
+async function needFivePods(values: object = {}): Promise<void> {
+  if (cluster.hasLoad) return;
+  setValues({ replicas: 5, ...values });
+  await cluster.installFive();
+  await cluster.startLoad(5);
 }
 
 /** Expects a pod to serve both protocols under the name of its Service. */
@@ -121,23 +63,19 @@ async function expectToServe(name: string, service: string): Promise<void> {
 }
 
 async function upgradeWithPodDown(): Promise<void> {
-  const values = {
-    redis: { enabled: true },
-    router: { enabled: true, replicas: 1, settings: { workers: 1 } },
-  };
-  writeFileSync(join(site.home, 'values.yaml'), JSON.stringify(values));
+  setValues({ router: { enabled: true, replicas: 1, settings: { workers: 1 } }, ...REDIS });
   await Promise.all([
-    manual('routers'),
-    site.shell(`kubectl cordon ${machineOf('kv-0')}; kubectl delete pod kv-0`),
+    platform.manual('routers'),
+    site.shell(`kubectl cordon ${cluster.machineOf('kv-0')}; kubectl delete pod kv-0`),
   ]);
   await site.shell('kubectl rollout restart statefulset kv');
-  const upgrade = site.start(commandsOf('docs/kubernetes.md#upgrade'));
+  const upgrade = site.start(linesOf('upgrade').join('\n'));
   await expect.poll(() => upgrade.stderr, POLL).toMatch(/no quorum.*kv-0 is/);
-  expect(ready()).not.toContain('kv-0');
-  await site.shell(`kubectl uncordon ${machineOf('kv-0')}`);
+  expect(cluster.ready()).not.toContain('kv-0');
+  await site.shell(`kubectl uncordon ${cluster.machineOf('kv-0')}`);
   await outputOf(upgrade);
-  await healthy(5);
-  for (const name of FIVE) expect(logOf(name)).toContain('serving Redis clients');
+  await cluster.healthy(5);
+  for (const name of FIVE) expect(cluster.logOf(name)).toContain('serving Redis clients');
   await expectToServe(
     defined([...kubelet.pods.keys()].find((name) => name.includes('router'))),
     'kv-router',
@@ -147,72 +85,83 @@ async function upgradeWithPodDown(): Promise<void> {
 async function shrinkAndGrowAgain(): Promise<void> {
   const expectStandby = async (starts: number): Promise<void> => {
     await expect.poll(() => kubelet.pod('kv-4').starts.length, POLL).toBe(starts);
-    await expect.poll(() => logOf('kv-4'), POLL).toContain('standing by');
-    await expect.poll(ready, POLL).toEqual(FIVE);
-    await expectEviction(/^allowed/);
+    await expect.poll(() => cluster.logOf('kv-4'), POLL).toContain('standing by');
+    await expect.poll(() => kubelet.away.size, POLL).toBe(0);
+    await expect.poll(() => cluster.ready(), POLL).toEqual(FIVE);
+    await cluster.expectEviction('kv-3', /^allowed/);
     await expectToServe('kv-4', 'kv-client');
   };
-  await manual('shrink', 0, 1);
+  await platform.manual('shrink', 0, 1);
   await expectStandby(2);
-  await manual('shrink', 1);
+  await platform.manual('shrink', 1);
   await site.shell('kubectl scale statefulset kv --replicas 5');
   await expectStandby(1);
-  await manual('grow', 1, 3);
-  await expect.poll(() => logOf('kv-4'), POLL).toContain('is waiting to join');
-  await manual('grow', 3);
-  await healthy(5);
+  await platform.manual('grow', 1, 3);
+  await expect.poll(() => cluster.logOf('kv-4'), POLL).toContain('is waiting to join');
+  await platform.manual('grow', 3);
+  await cluster.healthy(5);
 }
 
 /** The pod's zone has no other machine for it, so it also changes its rack. */
 async function loseVolume(name: string): Promise<void> {
   const zone = zoneOf(name);
-  const lines = commandsOf('docs/kubernetes.md#a-lost-volume').replaceAll('kv-1', name).split('\n');
-  await site.shell([`kubectl cordon ${machineOf(name)}`, ...lines.slice(0, -1)].join('\n'));
-  await expect.poll(() => logOf(name), POLL).toContain('waiting to join');
+  const lines = linesOf('a-lost-volume').map((line) => line.replaceAll('kv-1', name));
+  await site.shell([`kubectl cordon ${cluster.machineOf(name)}`, ...lines.slice(0, -1)].join('\n'));
+  await expect.poll(() => cluster.logOf(name), POLL).toContain('waiting to join');
   expect(zoneOf(name)).not.toBe(zone);
-  await expectEviction(/disruption budget/);
+  await cluster.expectEviction('kv-3', /disruption budget/);
   await site.shell(defined(lines.at(-1)));
-  await healthy(5);
-  await expectEviction(/^allowed/);
+  await cluster.healthy(5);
+  await cluster.expectEviction('kv-3', /^allowed/);
 }
 
-it(
-  'the chart keeps every quorum as it grows, upgrades, shrinks, and loses a volume and a zone',
-  { timeout: TEST_MS },
-  async () => {
-    expect(await outagesOf(() => manual('install').then(startLoad))).toEqual([]);
-    expect(await outagesOf(() => manual('grow').then(() => manual('upgrade', 0, 1)))).toEqual([]);
-    await healthy(5);
-    const outages = await outagesOf(upgradeWithPodDown);
-    expect(outages.filter((names) => new Set(names.map(zoneOf)).size > 1)).toEqual([]);
-    expect(await outagesOf(shrinkAndGrowAgain)).toEqual([['kv-4'], ['kv-4']]);
-    const founder = defined(fullZone()[0]);
-    expect(await outagesOf(() => loseVolume(founder))).toEqual([[founder]]);
-    await expectToSurviveZone();
-  },
-);
-
-it(
-  'a cluster of 0.3.0 upgrades in place to the plain manifest, and then survives a zone',
-  { timeout: TEST_MS },
-  async () => {
-    await manual('install', 0, -1);
+describe('a cluster under load keeps every quorum', { timeout: TEST_MS }, () => {
+  it('as it moves from 0.3.0 to the plain manifest and to Helm, and grows', async () => {
+    await platform.manual('install', 0, -1);
     await site.shell('kubectl apply -f ~/old-kv.yaml');
-    await startLoad();
-    const ids = async () => (await status()).nodes.map(({ nodeId }) => nodeId);
+    await cluster.startLoad(3);
+    const ids = async () => (await cluster.status()).nodes.map(({ nodeId }) => nodeId);
     const before = await ids();
     const apply = () => site.shell('kubectl apply -f deploy/kubernetes/kv.yaml');
-    const outages = await outagesOf(() =>
-      apply().then(() => manual('from-the-manifests-of-030', 1)),
+    const outages = await cluster.outagesOf(() =>
+      apply().then(() => platform.manual('from-the-manifests-of-030', 1)),
     );
     expect(outages.map(String).sort()).toEqual(['kv-0', 'kv-1', 'kv-2']);
     expect(await ids()).toEqual(before);
 
-    await site.shell('kv cert node kv-0');
-    expect(await outagesOf(() => manual('grow'))).toEqual([]);
-    await expect(apply()).rejects.toThrow(/there are 5 pods, and kv-[34] may hold data/);
-    await expect.poll(() => logOf('kv-0'), POLL).toContain('loaded the certificates');
-    await healthy(5);
-    await expectToSurviveZone();
-  },
-);
+    const grow = async (): Promise<void> => {
+      await platform.manual('from-the-manifests-of-030', 0, 1);
+      await site.shell('kv cert node kv-0');
+      await platform.manual('grow');
+      await expect(apply()).rejects.toThrow(/there are 5 pods, and kv-[34] may hold data/);
+      await platform.manual('upgrade', 0, 1);
+      await expect.poll(() => cluster.logOf('kv-0'), POLL).toContain('loaded the certificates');
+      await cluster.healthy(5);
+    };
+    expect(await cluster.outagesOf(grow)).toEqual([]);
+  });
+
+  it('as it is upgraded while a pod is down', async () => {
+    await needFivePods();
+    const outages = await cluster.outagesOf(upgradeWithPodDown);
+    expect(outages.filter((names) => new Set(names.map(zoneOf)).size > 1)).toEqual([]);
+  });
+
+  it('as it shrinks and grows again', async () => {
+    await needFivePods(REDIS);
+    expect(await cluster.outagesOf(shrinkAndGrowAgain)).toEqual([['kv-4'], ['kv-4']]);
+  });
+
+  it('as Helm rolls back to its first revision, and as it loses a volume and a zone', async () => {
+    await needFivePods();
+    expect(await cluster.outagesOf(() => platform.manual('roll-back', 0, 2))).toEqual([]);
+    const founder = defined(fullZone()[0]);
+    expect(await cluster.outagesOf(() => loseVolume(founder))).toEqual([[founder]]);
+
+    const racks = (await cluster.status()).nodes.map(({ name, rack }) => `${name} ${rack}`);
+    expect(racks.sort()).toEqual(FIVE.map((name) => `${name} ${zoneOf(name)}`));
+    await site.shell(`kv node safe-to-stop ${fullZone().join(' ')} --wait --timeout 2m`);
+    await cluster.expectToSurvive(fullZone());
+    await cluster.endLoad();
+  });
+});

@@ -1,34 +1,79 @@
 import { execFileSync } from 'node:child_process';
-import { symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { onTestFinished } from 'vitest';
-import { RELEASE_0_3_0 } from '../../support/processes/earlier-build.js';
+import { expect } from 'vitest';
+import { earlierBuild, RELEASE_0_3_0, RELEASES } from '../../support/processes/earlier-build.js';
 import { Stage } from '../../support/processes/stage.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 import { buildsParent, checkoutImage } from '../image.js';
-import { Site } from '../site.js';
+import { commandsOf, Site } from '../site.js';
 import { tool } from '../tools.js';
 import { ControlPlane } from './control-plane.js';
+import { Kubelet } from './kubelet.js';
 
-/** Links to a program of the checkout, as sandboxes see it. */
-export function linkProgram(path: string, link: string): void {
-  symlinkSync(join('/project', relative(ROOT, path)), link);
+/** Kubernetes for the tests of one file. */
+export class Platform {
+  readonly site: Site;
+  readonly plane: ControlPlane;
+  readonly images: Record<string, string>;
+  #kubelet: Kubelet | undefined;
+
+  private constructor(site: Site) {
+    this.site = site;
+    this.plane = new ControlPlane(site);
+    this.images = { kv: join(site.image.root, 'usr/local/bin') };
+  }
+
+  /** The operator has kubectl, Helm, `~/old-*.yaml` of 0.3.0, and the chart of 0.4.0 in `~/0.4.0`. */
+  static async create(): Promise<Platform> {
+    const stage = new Stage(buildsParent());
+    const site = await Site.create(stage, await checkoutImage(stage));
+    for (const name of ['kubectl', 'helm'])
+      linkProgram(tool(name), join(site.image.root, 'usr/local/bin', name));
+    const git = (...words: string[]) => execFileSync('git', words, { cwd: ROOT });
+    for (const file of ['kv.yaml', 'router.yaml']) {
+      const text = String(git('show', `${RELEASE_0_3_0}:deploy/kubernetes/${file}`));
+      writeFileSync(join(site.home, `old-${file}`), text.replace('image: kv', 'image: kv:0.3.0'));
+    }
+    const input = git('archive', '--prefix=0.4.0/', `${RELEASES['0.4.0']}:deploy/helm`);
+    execFileSync('tar', ['-xf', '-', '-C', site.home], { input });
+    writeFileSync(join(site.home, 'values.yaml'), '');
+    return new Platform(site);
+  }
+
+  /** Starts Kubernetes without machines. */
+  async start(runs: 'all' | 'hooks'): Promise<Kubelet> {
+    await this.plane.start();
+    this.#kubelet = new Kubelet(this, runs);
+    return this.#kubelet;
+  }
+
+  /** Adds the image `kv:0.3.0`. */
+  async addOldImage(): Promise<void> {
+    const [launcher, bin] = [await earlierBuild(RELEASE_0_3_0), this.site.directory(0o755)];
+    chmodSync(join(launcher, '../..'), 0o755);
+    linkProgram(launcher, join(bin, 'kv'));
+    this.images['kv:0.3.0'] = bin;
+  }
+
+  /** Runs the commands of a section of the manual, or a slice of them. */
+  manual(section: string, from?: number, to?: number): Promise<string> {
+    return this.site.shell(linesOf(section).slice(from, to).join('\n'));
+  }
+
+  async clear(): Promise<void> {
+    await this.#kubelet?.stop();
+    await this.site.clear();
+    expect(this.#kubelet?.errors ?? []).toEqual([]);
+  }
 }
 
-/** Starts Kubernetes without machines. The operator has kubectl, Helm, and `~/old-*.yaml` of 0.3.0. */
-export async function startPlatform(): Promise<{ site: Site; plane: ControlPlane }> {
-  const stage = new Stage(buildsParent());
-  onTestFinished(() => stage.clear());
-  const site = await Site.create(stage, await checkoutImage(stage));
-  for (const name of ['kubectl', 'helm'])
-    linkProgram(tool(name), join(site.image.root, 'usr/local/bin', name));
-  for (const file of ['kv.yaml', 'router.yaml']) {
-    const show = ['show', `${RELEASE_0_3_0}:deploy/kubernetes/${file}`];
-    const text = execFileSync('git', show, { cwd: ROOT, encoding: 'utf8' });
-    writeFileSync(join(site.home, `old-${file}`), text.replace('image: kv', 'image: kv:0.3.0'));
-  }
-  writeFileSync(join(site.home, 'values.yaml'), '');
-  const plane = new ControlPlane(site);
-  await plane.start();
-  return { site, plane };
+/** Returns the commands of a section of the manual. */
+export function linesOf(section: string): string[] {
+  return commandsOf(`docs/kubernetes.md#${section}`).split('\n');
+}
+
+/** Links to a program of the checkout, as sandboxes see it. */
+function linkProgram(path: string, link: string): void {
+  symlinkSync(join('/project', relative(ROOT, path)), link);
 }

@@ -15,54 +15,10 @@ import { listeningOn } from '../compose.js';
 import type { Variables } from '../sandbox.js';
 import type { Site } from '../site.js';
 import { API, type ControlPlane } from './control-plane.js';
+import type { Container, Pod, ProbeName, Source, Volume } from './objects.js';
 
-/** These types have the fields that the tests act on. */
-export interface Pod {
-  readonly metadata: Readonly<Record<'name' | 'namespace' | 'uid', string>> & {
-    readonly labels: Variables;
-    readonly deletionTimestamp?: string;
-  };
-  readonly spec: {
-    readonly nodeName?: string;
-    readonly subdomain?: string;
-    readonly serviceAccountName: string;
-    readonly terminationGracePeriodSeconds: number;
-    readonly securityContext: Readonly<Record<'runAsUser' | 'runAsGroup' | 'fsGroup', number>>;
-    readonly initContainers?: readonly Container[];
-    readonly containers: readonly [Container];
-    readonly volumes: readonly Volume[];
-  };
-}
-
-type ProbeName = 'startupProbe' | 'livenessProbe' | 'readinessProbe';
-
-interface Container extends Record<ProbeName, { httpGet: { path: string; port: string } }> {
-  readonly image: string;
-  readonly command?: readonly string[];
-  readonly args?: readonly string[];
-  readonly env: readonly {
-    name: string;
-    value?: string;
-    valueFrom?: { fieldRef: { fieldPath: string } };
-  }[];
-  readonly envFrom?: readonly { secretRef: { name: string } }[];
-  readonly ports: readonly { name: string; containerPort: number }[];
-  readonly lifecycle?: { preStop: { exec: { command: string[] } } };
-  readonly volumeMounts: readonly { name: string; mountPath: string; readOnly?: boolean }[];
-}
-
-interface Volume {
-  readonly name: string;
-  readonly persistentVolumeClaim?: { claimName: string };
-  readonly secret?: { secretName: string; defaultMode: number };
-  readonly projected?: { sources: readonly Source[]; defaultMode: number };
-}
-
-interface Source {
-  readonly secret?: { name: string; items?: readonly { key: string; path: string }[] };
-  readonly configMap?: { name: string };
-  readonly serviceAccountToken?: { path: string };
-}
+/** Fewer ranges than the default, because every plan spends CPU time on each. */
+const FEW_VNODES = { KV_NODE_VNODES: '16' };
 
 export interface PodHost {
   readonly site: Site;
@@ -115,7 +71,11 @@ export class PodSandbox {
       );
     const { command, args = command === undefined ? site.image.command : [] } = container;
     return site.run(other ?? [...(command ?? site.image.entrypoint), ...args], {
-      env: listeningOn(this.address, { ...site.image.env, ...this.#variables(container) }),
+      env: listeningOn(this.address, {
+        ...site.image.env,
+        ...FEW_VNODES,
+        ...this.#variables(container),
+      }),
       user: `${runAsUser}:${runAsGroup}`,
       hostname: this.pod.metadata.name,
       writable: mounts(false),
