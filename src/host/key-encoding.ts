@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { toHex, utf8DecodeStrict } from '../stdx/bytes.js';
 
 export const KEY_ENCODINGS = ['utf8', 'hex', 'base64'] as const;
@@ -12,7 +13,8 @@ export function encodeKey(
   wanted: KeyEncoding,
 ): { readonly text: string; readonly encoding: KeyEncoding } {
   if (wanted === 'hex') return { text: toHex(key), encoding: 'hex' };
-  const text = wanted === 'utf8' ? utf8DecodeStrict(key) : undefined;
+  // The decoder would throw for binary data, which costs far more than this check.
+  const text = wanted === 'utf8' && isUtf8(key) ? utf8DecodeStrict(key) : undefined;
   if (text !== undefined) return { text, encoding: 'utf8' };
   return { text: toBase64(key), encoding: 'base64' };
 }

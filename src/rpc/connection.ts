@@ -29,6 +29,7 @@ import {
 import { DialCredentials, type DialSecurity } from './dial-credentials.js';
 import { http2StreamOf } from './frame-channel.js';
 import { pingRarelyWhileIdle } from './idle-pings.js';
+import type { ResponseParts } from './response-parts.js';
 
 /** A listener's address. */
 export interface Target {
@@ -38,6 +39,8 @@ export interface Target {
 
 /** A stream of frames that are encoded and decoded elsewhere. */
 export type FrameCall = ClientDuplexStream<Buffer, Buffer>;
+
+type UnaryMethod<Q, R> = RoutedMethod<Q, R> & { readonly parts?: ResponseParts };
 
 const asIs = (bytes: Buffer): Buffer => bytes;
 
@@ -170,7 +173,7 @@ export class Connection {
    * @throws KvError KV_UNREACHABLE, KV_NOT_A_KV_NODE, KV_READ_TIMEOUT at the deadline, or the
    * server's error
    */
-  unary<Q, R>(method: RoutedMethod<Q, R>, request: Q, timeoutMs: number): Promise<R> {
+  unary<Q, R>(method: UnaryMethod<Q, R>, request: Q, timeoutMs: number): Promise<R> {
     return this.#call(method, request, { timeoutMs, isMutation: false });
   }
 
@@ -183,7 +186,7 @@ export class Connection {
   }
 
   #call<Q, R>(
-    method: RoutedMethod<Q, R>,
+    method: UnaryMethod<Q, R>,
     request: Q,
     { timeoutMs, isMutation }: { readonly timeoutMs: number; readonly isMutation: boolean },
   ): Promise<R> {
@@ -215,6 +218,7 @@ export class Connection {
         },
       );
       this.#track(call);
+      method.parts?.watch(call);
       const dial = this.#clock.after(this.dialMs, () => {
         if (!this.#isReached(client)) call.cancel();
       });

@@ -4,6 +4,7 @@ import { LIMITS } from '../core/limits.js';
 const DATA_HEADER_BYTES = 9;
 /** The longest varint that a tag or a length needs. */
 const VARINT_BYTES = 5;
+const FIXED64 = 1;
 const LENGTH_DELIMITED = 2;
 
 /**
@@ -19,6 +20,11 @@ export class FrameJoiner {
   #runs: Buffer[] = [];
   /** Where the last part ended in its buffer, before it was moved. */
   #lastEnd = 0;
+  readonly #maxBytes: number;
+
+  constructor(maxBytes: number = LIMITS.streamMessageBytes) {
+    this.#maxBytes = maxBytes;
+  }
 
   get isEmpty(): boolean {
     return this.#runs.length === 0;
@@ -41,14 +47,14 @@ export class FrameJoiner {
   finish(): readonly Buffer[] {
     const runs = this.#runs;
     this.#runs = [];
-    return runs.length === 1 ? runs : (cutAtFields(runs) ?? [Buffer.concat(runs)]);
+    return runs.length === 1 ? runs : (cutAtFields(runs, this.#maxBytes) ?? [Buffer.concat(runs)]);
   }
 }
 
 /** Returns undefined for a malformed or oversized frame, which its decoder must see whole. */
-function cutAtFields(runs: readonly Buffer[]): Buffer[] | undefined {
+function cutAtFields(runs: readonly Buffer[], maxBytes: number): Buffer[] | undefined {
   const cursor = new BufferCursor(runs);
-  if (cursor.leftBytes > LIMITS.streamMessageBytes) return undefined;
+  if (cursor.leftBytes > maxBytes) return undefined;
   const frames: Buffer[] = [];
   let frameAt = 0;
   for (let fields = 1; cursor.leftBytes > 0; fields++) {
@@ -82,10 +88,10 @@ class BufferCursor {
     for (const run of runs) this.leftBytes += run.length;
   }
 
-  /** Returns false unless a whole length-delimited field follows. */
+  /** Returns false unless a whole length-delimited or 64-bit field follows. */
   skipField(): boolean {
-    const tag = this.#varint();
-    const length = tag % 8 === LENGTH_DELIMITED ? this.#varint() : Infinity;
+    const type = this.#varint() % 8;
+    const length = type === LENGTH_DELIMITED ? this.#varint() : type === FIXED64 ? 8 : Infinity;
     if (length > this.leftBytes) return false;
     this.#skip(length);
     return true;

@@ -13,6 +13,8 @@ const INTERNALS = [
       'server/grpc/grpc-listener.ts': 'http2Servers',
       'rpc/idle-pings.ts': 'session.ping',
       'rpc/frame-channel.ts': 'nextCall',
+      'rpc/response-parts.ts': "on('data'",
+      'rpc/wire/frame-slabs.ts': 'serializeMessage',
       'server/grpc/serving-stream.ts': 'rstCode',
       'server/grpc/access-gate.ts': '.register',
     },

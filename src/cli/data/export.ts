@@ -28,8 +28,7 @@ export function formatOfName(path: string): FileFormat {
 }
 
 export function exportWriter(format: FileFormat, hasHeader = true): ExportWriter {
-  const lines = (records: readonly KeyRecord[]): readonly string[] =>
-    records.map((record) => jsonLine(recordItem(record)));
+  const lines = (records: readonly KeyRecord[]): readonly string[] => records.map(lineOf);
   if (format === 'jsonl') return { start: '', records: (all) => lines(all).join(''), end: '' };
   if (format === 'json')
     return {
@@ -47,6 +46,15 @@ export function exportWriter(format: FileFormat, hasHeader = true): ExportWriter
     records: (all) => stringify(all.map(cellsOf), { delimiter, quoted_match: /[,;\t]/ }),
     end: '',
   };
+}
+
+function lineOf(record: KeyRecord): string {
+  const item = recordItem(record);
+  if (item.valueEncoding !== 'base64') return jsonLine(item);
+  // Base64 needs no escapes, and searching it for them would take longer than encoding it.
+  const line = jsonLine({ ...item, value: '' });
+  const at = line.lastIndexOf('","valueEncoding"');
+  return `${line.slice(0, at)}${item.value ?? ''}${line.slice(at)}`;
 }
 
 function cellsOf(record: KeyRecord): readonly string[] {

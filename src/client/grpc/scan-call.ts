@@ -2,9 +2,10 @@ import { isMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import { decodeCursor } from '../../core/scan/scan-cursor.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import { AdminService } from '../../generated/kv/v1/admin.js';
-import { KvService } from '../../generated/kv/v1/kv.js';
+import { KvService, type ScanResponse } from '../../generated/kv/v1/kv.js';
 import type { Connection } from '../../rpc/connection.js';
-import { scanFromMessage } from '../../rpc/wire/scan-message.js';
+import { ResponseParts } from '../../rpc/response-parts.js';
+import { decodeScanResponse, scanFromMessage } from '../../rpc/wire/scan-message.js';
 
 /**
  * Fetches one page. On the wire a stream of one message is a unary call, so each page has its own
@@ -16,10 +17,12 @@ export async function scanPage(
   { caller, ...request }: ScanRequest,
   timeoutMs: number,
 ): Promise<ScanResult> {
+  const parts = new ResponseParts();
+  const responseDeserialize = (bytes: Buffer): ScanResponse => decodeScanResponse(parts.of(bytes));
   try {
     const page = scanFromMessage(
       await connection.unary(
-        { ...KvService.scan, caller },
+        { ...KvService.scan, caller, parts, responseDeserialize },
         // A router passes on its caller's request, whose bounds are those of a whole stream.
         { ...request, maxPages: 1, limit: 0 },
         timeoutMs,

@@ -66,6 +66,11 @@ export interface PageRequestBody extends Pick<ScanFilter, 'prefix' | 'tag'> {
   readonly lt: Uint8Array;
   /** `open` lists the keys that open Paxos proposals would write, without their records. */
   readonly content: 'values' | 'heads' | 'open';
+  /**
+   * With `values`: the slots in which heads are enough, also of sibling sets. The page still ends
+   * where a page of values would. A replica before 0.5.0 ignores this, and sends the values.
+   */
+  readonly digestRuns?: readonly SlotRun[] | undefined;
   /** The replica may stop after this many live records. */
   readonly limit: number;
 }

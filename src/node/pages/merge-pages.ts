@@ -36,10 +36,15 @@ const NO_VALUE = new Uint8Array(0);
  * hold a tombstone that it has not sent. @throws KvError KV_CORRUPT
  */
 export function pageOf(replies: readonly PageReply[], lt: Uint8Array): Page {
-  const until = coveredBy(replies, lt);
+  const extent = extentOf(replies, lt);
+  const copies = replies.map((reply) => copiesOf(reply, extent.until)).reduce(mergeCopies, []);
+  return { copies, ...extent };
+}
+
+/** Returns all that the replies say of their page, except its records. */
+export function extentOf(replies: readonly PageReply[], lt: Uint8Array): Omit<Page, 'copies'> {
   return {
-    copies: replies.map((reply) => copiesOf(reply, until)).reduce(mergeCopies, []),
-    until,
+    until: coveredBy(replies, lt),
     restMs: Math.max(0, ...replies.map(({ restMs }) => restMs)),
     clockMs: Math.max(0, ...replies.map(({ clockMs }) => clockMs)),
   };

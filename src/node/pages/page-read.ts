@@ -1,9 +1,15 @@
 import { KvError } from '../../core/errors.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
+import { slotOf } from '../../core/ring/token.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
 import type { PagedCopy, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { recordOfSet, setOf } from '../../core/siblings/set-codec.js';
-import { DATA_KEY_HEADER, decodeDataKey, type DataKey } from '../../core/version/data-key.js';
+import {
+  DATA_KEY_HEADER,
+  decodeDataKey,
+  tokenOfData,
+  type DataKey,
+} from '../../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import { writeU32be } from '../../stdx/bytes.js';
@@ -39,6 +45,7 @@ export interface LocalPage {
 
 interface Match {
   readonly dataKey: Uint8Array;
+  readonly isDigest: boolean;
   record: StoredRecord | RecordHead;
 }
 
@@ -95,7 +102,9 @@ export class PageRead {
       }
       spent.records += 1;
       if (!matchesKey(body, dataKey.subarray(DATA_KEY_HEADER))) continue;
-      this.#matches.push({ dataKey, record });
+      const slot = slotOf(tokenOfData(dataKey));
+      const isDigest = body.digestRuns?.some(({ from, to }) => from <= slot && slot < to) === true;
+      this.#matches.push({ dataKey, isDigest, record });
       spent.bytes += dataKey.length + (this.#needsValue(record) ? record.encodedBytes : HEAD_BYTES);
       if (!record.tombstone) spent.live += 1;
     }
@@ -107,7 +116,7 @@ export class PageRead {
    */
   async #loadValues(): Promise<void> {
     const large = this.#listCovered().filter(
-      ({ record }) => !('encoded' in record) && this.#needsValue(record),
+      ({ record, isDigest }) => !isDigest && !('encoded' in record) && this.#needsValue(record),
     );
     if (large.length === 0) return;
     const values = await this.#parts.store.readSystem(large.map(({ dataKey }) => dataKey));
@@ -164,12 +173,12 @@ export class PageRead {
   }
 }
 
-function copyOf({ dataKey, record }: Match, { content }: PageRequestBody): PagedCopy {
+function copyOf({ dataKey, record, isDigest }: Match, { content }: PageRequestBody): PagedCopy {
   const length = record.encodedBytes;
   if (!('encoded' in record)) return { dataKey, bytes: record.header, length };
-  if (content === 'values' || length <= HEAD_BYTES)
+  if ((content === 'values' && !isDigest) || length <= HEAD_BYTES)
     return { dataKey, bytes: record.encoded, length };
-  if (!isSetRecord(record)) return { dataKey, bytes: headOf(record.encoded), length };
+  if (isDigest || !isSetRecord(record)) return { dataKey, bytes: headOf(record.encoded), length };
   const set = setOf(record);
   const values = set.values.map((one) => ({ ...one, value: lengthOf(one.value) }));
   const { encoded } = recordOfSet(dataKey, { ...set, values });

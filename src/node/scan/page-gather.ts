@@ -9,7 +9,7 @@ import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/sc
 import { within } from '../../env/within.js';
 import { assert } from '../../stdx/assert.js';
 import { dataBound } from '../../store/api/access.js';
-import { pageOf, type Page } from '../pages/merge-pages.js';
+import type { Page } from '../pages/merge-pages.js';
 import { isBelow, lower, slotsOf, startOfToken } from '../pages/scan-range.js';
 import type { RepairReplica } from '../repair/repair-replica.js';
 import type { OperationContext } from '../routing/operation-context.js';
@@ -17,6 +17,7 @@ import type { ReplicaPlanCache } from '../routing/replica-plan-cache.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 import type { PeerDirectory } from '../services.js';
 import { planPage, type PagePlan } from './page-plan.js';
+import { readPage, type AskReplicas, type PageQuery } from './read-page.js';
 import { SerialPage } from './serial-page.js';
 import { WideRead } from './wide-read.js';
 
@@ -31,7 +32,7 @@ export interface PageGatherParts {
 interface GatherTask {
   readonly namespace: Namespace;
   readonly level: string;
-  readonly body: Omit<PageRequestBody, 'runs'>;
+  readonly body: PageQuery;
   /** Where the page ends at the latest, if it turns out to be sparse. */
   readonly wideLt: Uint8Array;
   /** Counts the wide reads of all scans on this node, which are limited together. */
@@ -142,7 +143,9 @@ export class PageGather {
   async #gather(round: Round): Promise<Page | undefined> {
     const { namespace, body } = this.#task;
     const lt = lower(body.lt, dataBound(namespace.id, round.endSlot * SLOT_SIZE));
-    return await this.#read({ ...body, lt }, (request) => this.#sendToAll(round, request));
+    return await this.#read({ ...body, lt }, (query, allowsDigests = false) =>
+      this.#sendToAll(round, query, allowsDigests),
+    );
   }
 
   /** Whether the page is nearly empty, and ended only because its plan did. */
@@ -199,15 +202,9 @@ export class PageGather {
     };
   }
 
-  async #read(
-    body: GatherTask['body'],
-    query: (request: GatherTask['body']) => Promise<readonly PageReply[] | undefined>,
-  ): Promise<Page | undefined> {
+  async #read(body: PageQuery, query: AskReplicas): Promise<Page | undefined> {
     const { namespace, deadlineMs } = this.#task;
-    if (namespace.mode !== 'serial') {
-      const replies = await query(body);
-      return replies && pageOf(replies, body.lt);
-    }
+    if (namespace.mode !== 'serial') return await readPage(query, body);
     const spareMs = this.#remainingMs() / 2;
     const parts = {
       namespace: namespace.id,
@@ -220,14 +217,19 @@ export class PageGather {
   }
 
   async #sendToAll(
-    { epoch, runs }: Round,
-    body: GatherTask['body'],
+    { epoch, runs, digestRuns }: Round,
+    query: PageQuery,
+    allowsDigests: boolean,
   ): Promise<readonly PageReply[] | undefined> {
-    const namespace = this.#task.namespace.id;
+    const { id: namespace, defaultLevel } = this.#task.namespace;
+    // Operators read at `all` to check and heal records, so that level must see every value.
+    const takesDigests = allowsDigests && (this.#task.level || defaultLevel) !== 'all';
     const replies = await Promise.all(
-      [...runs].map(([nodeId, own]) =>
-        this.#call(nodeId, { epoch, namespace, body: { runs: own, ...body } }),
-      ),
+      [...runs].map(([nodeId, own]) => {
+        const digests = takesDigests ? digestRuns.get(nodeId) : undefined;
+        const body = { runs: own, digestRuns: digests, ...query };
+        return this.#call(nodeId, { epoch, namespace, body });
+      }),
     );
     return replies.every((reply) => reply !== undefined) ? replies : undefined;
   }

@@ -20,9 +20,13 @@ export interface PagePlanOptions {
   readonly failed: ReadonlyMap<NodeId, KvError>;
 }
 
+type RunsByNode = ReadonlyMap<NodeId, readonly SlotRun[]>;
+
 /** The runs to ask of each node, so that every slot below `endSlot` meets the level. */
 export interface PagePlan {
-  readonly runs: ReadonlyMap<NodeId, readonly SlotRun[]>;
+  readonly runs: RunsByNode;
+  /** The parts of those runs that have a nearer replica, so that digests are enough. */
+  readonly digestRuns: RunsByNode;
   readonly endSlot: number;
 }
 
@@ -35,6 +39,7 @@ type Quorums = Pick<PlannedRequest, 'plan' | 'requirement' | 'preferred'>;
 export function planPage(options: PagePlanOptions, wanted: SlotRun): PagePlan {
   const ranges = options.plans.view.ownerMapOf(options.namespace).pieces();
   const runs = new Map<NodeId, SlotRun[]>();
+  const digestRuns = new Map<NodeId, SlotRun[]>();
   let from = wanted.from;
   while (from < wanted.to) {
     const chosen = chooseReplicas(options, from * SLOT_SIZE);
@@ -42,19 +47,24 @@ export function planPage(options: PagePlanOptions, wanted: SlotRun): PagePlan {
       if (from === wanted.from) throw chosen;
       break;
     }
-    if (from > wanted.from && !hasRoom(runs, chosen)) break;
+    if (from > wanted.from && !(hasRoom(runs, chosen) && hasRoom(digestRuns, chosen.slice(1))))
+      break;
     const to = Math.min(wanted.to, endOfRange(ranges, from));
     for (const nodeId of chosen) {
-      const own = listAt(runs, nodeId);
-      const adjacent = own.at(-1)?.to === from ? own.pop() : undefined;
-      own.push({ from: adjacent?.from ?? from, to });
+      append(listAt(runs, nodeId), { from, to });
+      if (nodeId !== chosen[0]) append(listAt(digestRuns, nodeId), { from, to });
     }
     from = to;
   }
-  return { runs, endSlot: from };
+  return { runs, digestRuns, endSlot: from };
 }
 
-function hasRoom(runs: PagePlan['runs'], chosen: readonly NodeId[]): boolean {
+function append(runs: SlotRun[], { from, to }: SlotRun): void {
+  const adjacent = runs.at(-1)?.to === from ? runs.pop() : undefined;
+  runs.push({ from: adjacent?.from ?? from, to });
+}
+
+function hasRoom(runs: RunsByNode, chosen: readonly NodeId[]): boolean {
   const added = chosen.filter((nodeId) => !runs.has(nodeId)).length;
   if (added > 0 && runs.size + added > SCAN_LIMITS.nodes) return false;
   return chosen.every((nodeId) => (runs.get(nodeId)?.length ?? 0) < SCAN_LIMITS.runs);
@@ -76,7 +86,7 @@ export function quorumsOf(
     : plans.request(namespace, { operation: 'read', token, level });
 }
 
-/** Picks the nearest replicas that meet the requirement of a read of this token. */
+/** Picks the nearest replicas that meet the requirement of a read of this token, nearest first. */
 function chooseReplicas(options: PagePlanOptions, token: number): readonly NodeId[] | KvError {
   const { router, failed } = options;
   const quorums = quorumsOf(options, token);
@@ -92,7 +102,9 @@ function chooseReplicas(options: PagePlanOptions, token: number): readonly NodeI
   const chosen = requirement.groups.flatMap(({ members, needed }) =>
     ranked.filter((replica) => members.includes(replica)).slice(0, needed),
   );
-  return [...new Set(chosen)].map((replica) => plan.replicas[replica]!.nodeId);
+  return ranked
+    .filter((replica) => chosen.includes(replica))
+    .map((replica) => plan.replicas[replica]!.nodeId);
 }
 
 /** The causes that keep their code, because the advice for them differs. */

@@ -1,23 +1,21 @@
 import { KvError } from '../../core/errors.js';
 import { partitionOf } from '../../core/ring/token.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
-import type { PageRequestBody, PageReply } from '../../core/scan/scan-messages.js';
 import { DATA_KEY_HEADER, decodeDataKey, tokenOfData } from '../../core/version/data-key.js';
 import { compareVersions } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound } from '../../store/api/access.js';
-import { coveredBy, mergeCopies, pageOf, type Copy, type Page } from '../pages/merge-pages.js';
+import { coveredBy, mergeCopies, type Copy, type Page } from '../pages/merge-pages.js';
 import { higher, intersect, isBelow, lower } from '../pages/scan-range.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
-
-type PageQuery = Omit<PageRequestBody, 'runs'>;
+import { readPage, type AskReplicas, type PageQuery } from './read-page.js';
 
 interface SerialPageParts {
   readonly namespace: number;
   readonly coordinator: Pick<SerialCoordinator, 'readRecord' | 'readSnapshot'>;
-  /** Asks the same quorum of voters each time. Returns undefined if one of them failed. */
-  readonly query: (query: PageQuery) => Promise<readonly PageReply[] | undefined>;
+  /** Asks the same quorum of voters each time. */
+  readonly query: AskReplicas;
   /** Monotonic time. */
   readonly deadlineMs: number;
   /** Whether there is time to make the page longer. */
@@ -71,9 +69,8 @@ export class SerialPage {
   ): Promise<Page | undefined> {
     let page: Page = { copies: [], until: query.gte, restMs: 0, clockMs: 0 };
     while (isBelow(page.until, query.lt)) {
-      const replies = await this.#parts.query({ ...query, gte: page.until });
-      if (replies === undefined) return undefined;
-      const more = pageOf(replies, query.lt);
+      const more = await readPage(this.#parts.query, { ...query, gte: page.until });
+      if (more === undefined) return undefined;
       const isStuck = !isBelow(page.until, more.until);
       page = {
         ...more,

@@ -15,8 +15,7 @@ import { dataBound } from '../../store/api/access.js';
 import { higher, isBelow, lower, slotsOf, startOfToken } from '../pages/scan-range.js';
 import { findUnavailable } from '../routing/explain.js';
 import { endOfRange, quorumsOf, type PagePlanOptions } from './page-plan.js';
-
-type PageQuery = Omit<PageRequestBody, 'runs'>;
+import type { PageQuery } from './read-page.js';
 
 interface WideReadParts extends Pick<PagePlanOptions, 'plans' | 'namespace' | 'level'> {
   readonly clock: Clock;

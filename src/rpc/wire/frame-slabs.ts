@@ -28,3 +28,13 @@ export function giveSlab(slab: ArrayBufferLike): void {
     if (byteLength === sizeBytes && free.length * sizeBytes < KEPT_BYTES)
       free.push(Buffer.from(slab));
 }
+
+let response: Buffer | undefined;
+
+/**
+ * Returns the one buffer for serialising pages, with room for twice a usual one. It is free again at
+ * once, because the `serializeMessage` of a gRPC server copies what it gets.
+ */
+export function responseSlab(): Buffer {
+  return (response ??= Buffer.allocUnsafeSlow(2 * 1024 * 1024));
+}

@@ -68,7 +68,7 @@ export function repairRequestBody(body: RepairRequestBody): NonNullable<RequestM
     case 'scan':
       return { $case: 'scan', value: body };
     case 'page':
-      return { $case: 'page', value: body };
+      return { $case: 'page', value: { ...body, digestRuns: body.digestRuns ?? [] } };
     case 'apply': {
       const drops = body.drops.map(({ dataKey, digest: { version, checksum } }) => ({
         dataKey,

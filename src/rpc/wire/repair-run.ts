@@ -5,8 +5,16 @@ import type {
   SentCopy,
 } from '../../core/repair/repair-messages.js';
 import { decodeRun, encodeRun, plainRecord, runBytes } from '../../core/version/record-run.js';
-import { PeerService, RepairRequest, RepairResponse } from '../../generated/kv/peer/v1/peer.js';
+import {
+  Hello,
+  PeerService,
+  RepairRequest,
+  RepairResponse,
+  type ScanPaged,
+} from '../../generated/kv/peer/v1/peer.js';
 import { BadFrame } from './bad-frame.js';
+import { responseSlab } from './frame-slabs.js';
+import { ProtoWriter } from './proto-writer.js';
 
 type Body = RepairRequestBody | RepairReply;
 
@@ -23,8 +31,28 @@ export const REPAIR_METHOD = {
   requestSerialize: (message: WithRun<RepairRequest>): Buffer =>
     appendRun(RepairRequest.encode(message).finish(), message.runOf),
   responseSerialize: (message: WithRun<RepairResponse>): Buffer =>
-    appendRun(RepairResponse.encode(message).finish(), message.runOf),
+    message.body?.$case === 'paged'
+      ? encodePaged(message.hello, message.body.value)
+      : appendRun(RepairResponse.encode(message).finish(), message.runOf),
 };
+
+function encodePaged(hello: Hello | undefined, page: ScanPaged): Buffer {
+  const writer = new ProtoWriter(responseSlab());
+  if (hello !== undefined) writer.bytesAlways(1, Hello.encode(hello).finish());
+  const body = writer.begin(12);
+  for (const { dataKey, bytes, length } of page.copies) {
+    const copy = writer.begin(1);
+    writer.bytes(1, dataKey);
+    writer.bytes(2, bytes);
+    writer.uint(3, length);
+    writer.end(copy);
+  }
+  writer.bytes(2, page.until);
+  writer.double(3, page.restMs);
+  writer.uint(4, page.clockMs);
+  writer.end(body);
+  return writer.finish();
+}
 
 function appendRun(fields: Uint8Array, copies: readonly SentCopy[] | undefined): Buffer {
   if (copies === undefined) return Buffer.from(fields.buffer, fields.byteOffset, fields.length);

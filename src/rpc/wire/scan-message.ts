@@ -1,17 +1,42 @@
 import { KvError } from '../../core/errors.js';
 import type { Sibling } from '../../core/operations.js';
 import type { ScannedKey, ScanResult } from '../../core/scan/scan-messages.js';
-import type {
-  ScanEntry,
+import {
   ScanResponse,
-  Sibling as SiblingMessage,
+  Siblings,
+  type ScanEntry,
+  type Sibling as SiblingMessage,
 } from '../../generated/kv/v1/kv.js';
 import { keptBytes } from '../../stdx/transient-bytes.js';
+import { responseSlab } from './frame-slabs.js';
 import { siblingsToMessage } from './mode-message.js';
-import { versionFromBytes, versionToBytes } from './version-bytes.js';
+import { ProtoWriter } from './proto-writer.js';
+import { versionFromBytes } from './version-bytes.js';
 
-export function scanToMessage(page: ScanResult): ScanResponse {
-  return { ...page, entries: page.entries.map(entryToMessage) };
+/** Serialises a ScanResponse for a gRPC server; see `responseSlab`. */
+export function encodeScanResponse(page: ScanResult): Buffer {
+  const writer = new ProtoWriter(responseSlab());
+  for (const entry of page.entries) writeEntry(writer, entry);
+  writer.string(2, page.cursor);
+  writer.string(3, page.startCursor);
+  writer.double(4, page.progress);
+  writer.string(5, page.clusterId);
+  return writer.finish();
+}
+
+/** Decodes a ScanResponse from parts that each hold whole fields. */
+export function decodeScanResponse(parts: readonly Uint8Array[]): ScanResponse {
+  const entries: ScanEntry[] = [];
+  const page = { entries, cursor: '', startCursor: '', progress: 0, clusterId: '' };
+  for (const bytes of parts) {
+    const part = ScanResponse.decode(bytes);
+    for (const entry of part.entries) entries.push(entry);
+    page.cursor ||= part.cursor;
+    page.startCursor ||= part.startCursor;
+    page.progress ||= part.progress;
+    page.clusterId ||= part.clusterId;
+  }
+  return page;
 }
 
 /** @throws KvError if the page is malformed */
@@ -19,17 +44,17 @@ export function scanFromMessage(page: ScanResponse): ScanResult {
   return { ...page, entries: page.entries.map(entryFromMessage) };
 }
 
-function entryToMessage(entry: ScannedKey): ScanEntry {
-  const { key, value, sizeBytes, version, expiresAtMs, context } = entry;
-  return {
-    key,
-    value,
-    sizeBytes,
-    version: versionToBytes(version),
-    expiresAtMs,
-    siblings: siblingsToMessage(entry),
-    context,
-  };
+function writeEntry(writer: ProtoWriter, entry: ScannedKey): void {
+  const start = writer.begin(1);
+  writer.bytes(1, entry.key);
+  writer.bytes(2, entry.value);
+  writer.uint(3, entry.sizeBytes);
+  writer.version(4, entry.version);
+  if (entry.expiresAtMs !== undefined) writer.uintAlways(5, entry.expiresAtMs);
+  const siblings = siblingsToMessage(entry);
+  if (siblings !== undefined) writer.bytesAlways(6, Siblings.encode(siblings).finish());
+  if (entry.context !== undefined) writer.bytesAlways(7, entry.context);
+  writer.end(start);
 }
 
 function entryFromMessage(entry: ScanEntry): ScannedKey {

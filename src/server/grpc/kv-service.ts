@@ -23,6 +23,7 @@ import {
   transactionFromMessage,
 } from '../../rpc/wire/mode-message.js';
 import { versionFromBytes, versionToBytes } from '../../rpc/wire/version-bytes.js';
+import { encodeScanResponse } from '../../rpc/wire/scan-message.js';
 import { assert } from '../../stdx/assert.js';
 import { remainingOf } from './call-deadline.js';
 import type { DataServiceEnv } from './data-service-env.js';
@@ -36,7 +37,11 @@ import type { Sessions } from './sessions.js';
 /** Serves kv.v1.Kv on the listener. */
 export function addKvService(env: DataServiceEnv, sessions: Sessions): void {
   env.listener.server.addService(
-    { ...KvService, session: rawMethod(KvService.session) },
+    {
+      ...KvService,
+      session: rawMethod(KvService.session),
+      scan: { ...KvService.scan, responseSerialize: encodeScanResponse },
+    },
     {
       session: (call: FrameServerCall) => sessions.serve(call),
       get: unary(env, (message: GetRequest) => readRequest('get', message), readResponse),

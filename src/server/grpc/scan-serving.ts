@@ -3,14 +3,14 @@ import { canonicalLevel } from '../../core/consistency-level.js';
 import { asKvError, KvError } from '../../core/errors.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
-import type { ScanRequest, ScanResponse } from '../../generated/kv/v1/kv.js';
-import { scanToMessage } from '../../rpc/wire/scan-message.js';
+import type { ScanResult } from '../../core/scan/scan-messages.js';
+import type { ScanRequest } from '../../generated/kv/v1/kv.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import { remainingOf } from './call-deadline.js';
 import type { DataServiceEnv } from './data-service-env.js';
 import { failure } from './failure.js';
 
-type ScanCall = ServerWritableStream<ScanRequest, ScanResponse>;
+type ScanCall = ServerWritableStream<ScanRequest, ScanResult>;
 
 /** The rest of the caller's time is for delivering the page, or the reason that it failed. */
 const WORK_SHARE = 0.9;
@@ -18,7 +18,7 @@ const WORK_SHARE = 0.9;
 /** Serves `Scan`. A page is read only after the previous one is sent, so a stream holds at most one. */
 export function scanHandler(
   env: DataServiceEnv,
-): handleServerStreamingCall<ScanRequest, ScanResponse> {
+): handleServerStreamingCall<ScanRequest, ScanResult> {
   let streams = 0;
   return (call) => {
     if (streams >= SCAN_LIMITS.streams) {
@@ -59,7 +59,7 @@ async function sendPages(
       remainingMs,
       caller,
     );
-    await send(call, scanToMessage(page), ended);
+    await send(call, page, ended);
     if (page.cursor === '' || ended.aborted) return;
     cursor = page.cursor;
     keysLeft -= page.entries.length;
@@ -67,7 +67,7 @@ async function sendPages(
 }
 
 /** Resolves when the page has left or the stream has ended. Keepalive detects a dead reader. */
-async function send(call: ScanCall, page: ScanResponse, ended: AbortSignal): Promise<void> {
+async function send(call: ScanCall, page: ScanResult, ended: AbortSignal): Promise<void> {
   if (ended.aborted) return;
   await new Promise<void>((resolve) => {
     const forget = onAbort(ended, resolve);

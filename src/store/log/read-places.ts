@@ -4,7 +4,7 @@ import type { Place } from './index-entry.js';
 import { segmentName } from './segment.js';
 
 /** Maximum concurrent log reads per call. Reads share the process's thread pool with syncs. */
-export const READS_AT_ONCE = 16;
+const READS_AT_ONCE = 16;
 
 /** Values that follow each other in a segment, and so take one read. */
 interface Stretch {

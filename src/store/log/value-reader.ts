@@ -17,7 +17,7 @@ import {
   type IndexEntry,
   type Place,
 } from './index-entry.js';
-import { readPlaces, READS_AT_ONCE } from './read-places.js';
+import { readPlaces } from './read-places.js';
 import { isRecordKey, isWholeValue } from './record-keys.js';
 import { segmentName } from './segment.js';
 
@@ -38,25 +38,16 @@ export class ValueReader {
     this.#parts = parts;
   }
 
-  /** Returns the values of the keys in order, given their bytes in the index. */
+  /** Returns the values of the keys in order, given their bytes in the index. Large ones share a buffer. */
   async values(
     keys: readonly Uint8Array[],
     held: readonly (Uint8Array | undefined)[],
   ): Promise<(Uint8Array | undefined)[]> {
-    const values: (Uint8Array | undefined)[] = [];
-    let waiting: Promise<void>[] = [];
-    for (const [at, key] of keys.entries()) {
-      const stored = held[at] && valueOrPlace(key, held[at]);
-      const isHere = stored === undefined || stored instanceof Uint8Array;
-      const value = isHere ? stored : this.valueAt(key, stored);
-      values.push(value instanceof Promise ? undefined : value);
-      if (value instanceof Promise) waiting.push(value.then((later) => void (values[at] = later)));
-      if (waiting.length < READS_AT_ONCE) continue;
-      await Promise.all(waiting);
-      waiting = [];
-    }
-    if (waiting.length > 0) await Promise.all(waiting);
-    return values;
+    const page: StorageEntry[] = [];
+    for (const [at, value] of held.entries()) if (value) page.push({ key: keys[at]!, value });
+    const entries = await this.entries(page);
+    let next = 0;
+    return keys.map((key) => (entries[next]?.key === key ? entries[next++]?.value : undefined));
   }
 
   /** Resolves a page of index entries. See `PageRange` for `asStored`. */

@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto';
+import { crc32 } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { DataReply, DataRequest } from '../../../src/core/messages.js';
 import type { ClientResult } from '../../../src/core/operations.js';
+import type { ScanResult } from '../../../src/core/scan/scan-messages.js';
 import type { PeerLink } from '../../../src/env/transport.js';
-import { ScanResponse } from '../../../src/generated/kv/v1/kv.js';
-import { scanFromMessage, scanToMessage } from '../../../src/rpc/wire/scan-message.js';
+import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import {
   openClientPort,
@@ -26,10 +27,19 @@ let link: PeerLink;
 
 const valueOf = (bytes: number): Uint8Array => NOISE.subarray(bytes % 1_000).subarray(0, bytes);
 
-/** The key of a get is the size of its value. */
+function pageOf(sizes: readonly number[]): ScanResult {
+  const entries = sizes.map((sizeBytes) => ({
+    ...{ key: KEY, value: valueOf(sizeBytes), sizeBytes, version: VERSION },
+    ...{ expiresAtMs: sizeBytes % 2 === 0 ? undefined : 2 ** 41, context: KEY },
+  }));
+  return { entries, cursor: 'next', startCursor: 'this', progress: 0.25, clusterId: 'c1' };
+}
+
+/** The key of a get is the size of its value, and the cursor of a scan lists the sizes of its values. */
 beforeAll(async () => {
   const common = { version: VERSION, coordinator: 'n1', tookMs: 0, trace: undefined };
   port = await openClientPort({
+    scan: ({ cursor }) => Promise.resolve(pageOf(JSON.parse(cursor) as number[])),
     execute: (request, done) => {
       if (request.kind !== 'get') {
         done({ kind: 'written', acks: [], warnings: [], ...common });
@@ -56,6 +66,13 @@ function succeeded(result: ClientResult | KvError): ClientResult {
 async function get(bytes: number): Promise<Uint8Array> {
   const result = succeeded(await port.get(String(bytes)));
   return (result.kind === 'read' ? result.value : undefined) ?? new Uint8Array(0);
+}
+
+function scan(sizes: readonly number[]): Promise<ScanResult> {
+  const all = { prefix: valueOf(0), tag: valueOf(0), from: valueOf(0), to: valueOf(0) };
+  const request = { namespace: 'default', level: '', keysOnly: false, pageSize: 0, ...all };
+  assert(port.connection.scan !== undefined, 'the gRPC transport scans');
+  return port.connection.scan({ cursor: JSON.stringify(sizes), ...request }, 5_000);
 }
 
 async function put(bytes: number): Promise<void> {
@@ -123,21 +140,32 @@ describe('bytes that a program keeps', () => {
     expect(kept.filter((value) => !isCompact(value)).map(({ length }) => length)).toEqual([]);
   });
 
-  it('do not hold their page of a scan', () => {
-    const entries = SIZES.map((sizeBytes) => ({
-      ...{ key: KEY, value: valueOf(sizeBytes), sizeBytes, version: VERSION },
-      ...{ expiresAtMs: undefined, siblings: undefined, context: KEY },
-    }));
-    const page = scanToMessage({
-      ...scanFromMessage(ScanResponse.decode(KEY.subarray(1))),
-      entries,
-    });
-    const decoded = scanFromMessage(ScanResponse.decode(ScanResponse.encode(page).finish()));
-    const fields = decoded.entries.flatMap(({ key, value, context }) => [
-      key,
-      value,
-      context ?? KEY,
-    ]);
+  it('do not hold their page of a scan', async () => {
+    const { entries } = await scan([...SIZES, ...SIZES]);
+    const fields = entries.flatMap(({ key, value, context }) => [key, value, context ?? KEY]);
     expect(fields.filter((field) => !isCompact(field)).length).toBe(0);
+  });
+});
+
+describe('a page of a scan', () => {
+  const tenKilobytes = Array.from({ length: 100 }, (_, i) => 10_000 + i);
+
+  it.each([[[]], [[1]], [tenKilobytes], [[1_900_000, 0, 1_900_001]]])(
+    'arrives unchanged (case %#)',
+    async (sizes) => {
+      const plain = ({ entries, ...rest }: ScanResult): object => ({
+        ...rest,
+        entries: entries.map(({ key, value, context = KEY, ...fields }) => ({
+          ...fields,
+          bytes: [key, value, context].map((bytes) => crc32(bytes)),
+        })),
+      });
+      expect(plain(await scan(sizes))).toEqual(plain(pageOf(sizes)));
+    },
+  );
+
+  // gRPC copies it once at the server, and Node.js allocates it when it reads the socket.
+  it('takes both ends together at most 2.6 bytes for each of its own', async () => {
+    expect((await allocatedBy(() => scan(tenKilobytes))) / 1_000_000).toBeLessThan(2.6);
   });
 });

@@ -3,6 +3,7 @@ import type { ScanOptions, ScanPage } from '../../../src/client/scan.js';
 import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import { repairReplyBytes } from '../../../src/core/repair/repair-size.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
+import type { PageRequestBody } from '../../../src/core/scan/scan-messages.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { eachTurn } from '../../../src/host/turn.js';
@@ -20,6 +21,10 @@ export class ScanCluster extends ChangingCluster {
   deaf: string | undefined;
   /** The pages that replicas sent to other nodes. */
   readonly sent: { readonly by: string; readonly bytes: number }[] = [];
+  /** Makes the peers ignore `digestRuns`, as those of release 0.4.0 do. */
+  ignoresDigests = false;
+  /** Runs before a request for a page leaves for a peer. */
+  beforePage: ((body: PageRequestBody) => Promise<void>) | undefined;
   #clients = 0;
 
   static override async of(
@@ -94,7 +99,10 @@ export class ScanCluster extends ChangingCluster {
       else data(request, remainingMs, done);
     };
     link.repair = async (request, remainingMs) => {
-      const reply = await repair(request, remainingMs);
+      if (this.beforePage && request.body.kind === 'page') await this.beforePage(request.body);
+      const isOlder = this.ignoresDigests && request.body.kind === 'page';
+      const body = isOlder ? { ...request.body, digestRuns: [] } : request.body;
+      const reply = await repair({ ...request, body }, remainingMs);
       if (reply.kind === 'paged') this.sent.push({ by: host, bytes: repairReplyBytes(reply) });
       return reply;
     };

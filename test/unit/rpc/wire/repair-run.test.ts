@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { RUNS_SINCE } from '../../../../src/core/messages.js';
 import type { RepairRequestBody } from '../../../../src/core/repair/repair-messages.js';
 import { decodeRun, encodeRun } from '../../../../src/core/version/record-run.js';
+import { Hello, RepairResponse } from '../../../../src/generated/kv/peer/v1/peer.js';
 import { BadFrame } from '../../../../src/rpc/wire/bad-frame.js';
 import { repairBodyOf, repairRequestBody } from '../../../../src/rpc/wire/repair-message.js';
 import { joinRun, REPAIR_METHOD, splitRun } from '../../../../src/rpc/wire/repair-run.js';
@@ -31,6 +32,22 @@ it('an older peer gets uncompressed records in the field that it knows', () => {
   const { body, run } = sentTo(RUNS_SINCE - 1);
   const copy = { dataKey: Buffer.from(plain.dataKey), record: Buffer.from(plain.record) };
   expect([repairBodyOf(body), run]).toEqual([{ ...apply, copies: [copy, copy] }, undefined]);
+});
+
+it('the page of a scan is encoded as the generated decoder expects it', () => {
+  const copies = [{ dataKey: plain.dataKey, bytes: plain.record, length: 30_000 }];
+  const value = {
+    copies: [...copies, ...copies],
+    until: plain.dataKey,
+    restMs: 1.5,
+    clockMs: 2 ** 41,
+  };
+  const message = {
+    hello: Hello.decode(Uint8Array.of()),
+    body: { $case: 'paged', value },
+  } as const;
+  const bytes = new Uint8Array(REPAIR_METHOD.responseSerialize(message));
+  expect(RepairResponse.decode(bytes)).toEqual(message);
 });
 
 it('a run is refused if it is cut within a record, or has another format or kind of key', () => {

@@ -914,6 +914,11 @@ export interface ScanPage {
   readonly content: string;
   /** The replica may stop after this many live records. */
   readonly limit: number;
+  /**
+   * With `values`: the slots in which heads are enough, also of sibling sets. The page still ends
+   * where a page of values would. A replica before 0.5.0 sends the values.
+   */
+  readonly digestRuns: readonly Slots[];
 }
 
 export interface PagedCopy {
@@ -7509,6 +7514,7 @@ function createBaseScanPage(): ScanPage {
     tag: new Uint8Array(0),
     content: "",
     limit: 0,
+    digestRuns: [],
   };
 }
 
@@ -7534,6 +7540,9 @@ export const ScanPage: MessageFns<ScanPage> = {
     }
     if (message.limit !== 0) {
       writer.uint32(56).uint32(message.limit);
+    }
+    for (const v of message.digestRuns) {
+      Slots.encode(v!, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -7605,6 +7614,14 @@ export const ScanPage: MessageFns<ScanPage> = {
             }
 
             message.limit = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.digestRuns.push(Slots.decode(reader, reader.uint32()));
             continue;
           }
         }

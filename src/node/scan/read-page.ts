@@ -1,0 +1,81 @@
+import type { PageReply, PageRequestBody } from '../../core/scan/scan-messages.js';
+import { compareHeads } from '../../core/version/reconcile.js';
+import { isSetRecord } from '../../core/version/record-codec.js';
+import { compareBytes } from '../../stdx/bytes.js';
+import {
+  copiesOf,
+  extentOf,
+  mergeCopies,
+  pageOf,
+  type Copy,
+  type Page,
+} from '../pages/merge-pages.js';
+import { higher, isBelow, lower } from '../pages/scan-range.js';
+
+export type PageQuery = Omit<PageRequestBody, 'runs' | 'digestRuns'>;
+
+/**
+ * Asks enough replicas for the level, and returns undefined if one of them failed. With
+ * `allowsDigests`, only one replica of each range has to send values.
+ */
+export type AskReplicas = (
+  query: PageQuery,
+  allowsDigests?: boolean,
+) => Promise<readonly PageReply[] | undefined>;
+
+/**
+ * Reads the winning records of a page. Like a get, it takes one value and the digests of the other
+ * replicas. Where a digest shows a record that it lacks, it reads again with the values of all.
+ * Returns undefined if a replica failed. @throws KvError KV_CORRUPT
+ */
+export async function readPage(ask: AskReplicas, query: PageQuery): Promise<Page | undefined> {
+  const wantsValues = query.content === 'values';
+  const replies = await ask(query, wantsValues);
+  if (replies === undefined) return undefined;
+  if (!wantsValues) return pageOf(replies, query.lt);
+  const extent = extentOf(replies, query.lt);
+  const lists = replies.map((reply) => copiesOf(reply, extent.until));
+  const copies = lists.map((list) => list.filter(isWhole)).reduce(mergeCopies, []);
+  const missed = lists.flatMap((list) => missedKeys(copies, list));
+  if (missed.length === 0) return { copies, ...extent };
+
+  const gte = missed.reduce(lower);
+  const lt = Uint8Array.of(...missed.reduce(higher), 0);
+  const repeated = await ask({ ...query, gte, lt });
+  if (repeated === undefined) return undefined;
+  const again = pageOf(repeated, lt);
+  const until = isBelow(again.until, lt) ? again.until : extent.until;
+  return {
+    copies: [
+      ...copies.filter(({ dataKey }) => isBelow(dataKey, gte)),
+      ...again.copies,
+      ...copies.filter(({ dataKey }) => !isBelow(dataKey, lt) && isBelow(dataKey, until)),
+    ],
+    until,
+    restMs: extent.restMs + again.restMs,
+    clockMs: Math.max(extent.clockMs, again.clockMs),
+  };
+}
+
+function isWhole({ record }: Copy): boolean {
+  return 'encoded' in record;
+}
+
+/** Returns the keys of a reply's digests whose records could change the merged ones. */
+function missedKeys(merged: readonly Copy[], reply: readonly Copy[]): readonly Uint8Array[] {
+  const missed: Uint8Array[] = [];
+  let at = 0;
+  for (const digest of reply) {
+    if (isWhole(digest)) continue;
+    while (at < merged.length && isBelow(merged[at]!.dataKey, digest.dataKey)) at += 1;
+    if (!includes(merged[at], digest)) missed.push(digest.dataKey);
+  }
+  return missed;
+}
+
+function includes(copy: Copy | undefined, { dataKey, record }: Copy): boolean {
+  if (copy === undefined || compareBytes(copy.dataKey, dataKey) !== 0) return false;
+  const order = compareHeads(copy.record, record);
+  // A sibling set with a lower version may still hold a value that the other lacks.
+  return order === 0 || (order > 0 && !isSetRecord(record));
+}
