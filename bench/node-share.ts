@@ -11,8 +11,7 @@ import { needProgram } from './peers/contender.js';
  *
  * It takes the options of `mission`, with these defaults.
  */
-const DEFAULTS =
-  '--case steady,search --minutes 2 --writes 1000 --reads 3333 --connections 32 --no-floor';
+const DEFAULTS = '--case steady,search --minutes 2 --writes 1000 --reads 3333 --connections 32';
 
 /** The first two cores on which this process may run. */
 function twoCores(): readonly [number, number] {
@@ -37,9 +36,8 @@ function pinTo(core: number): void {
 
 needProgram('taskset', 'install util-linux');
 const [nodeCore, clientCore] = twoCores();
-// The node must start pinned, because it sizes its thread pool by its cores.
-pinTo(nodeCore);
 await runCases([...DEFAULTS.split(' '), ...process.argv.slice(2)], {
   nodes: 1,
-  onStarted: () => pinTo(clientCore),
+  // A node must start pinned, because it sizes its thread pool by its cores.
+  prepare: (role) => pinTo(role === 'nodes' ? nodeCore : clientCore),
 });

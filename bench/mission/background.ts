@@ -19,7 +19,7 @@ const OVERWRITES_PER_STEP = 200;
 
 /** Work that runs beside kv's rounds. It stops for the floor's, or kv would decide which count. */
 interface Background {
-  start(): Promise<void>;
+  start(): Promise<void> | void;
   /** Keeps the work going, and returns a counter of its bytes. */
   poll(): Promise<number>;
   stop?(): Promise<void> | void;
@@ -93,6 +93,33 @@ export async function repair(stage: Stage): Promise<Result> {
     poll: () => loadOf(2),
     stop: () => signalAll('SIGSTOP'),
   }).finally(() => signalAll('SIGCONT'));
+}
+
+/** Scans all values, again and again. */
+export function scan(stage: Stage): Promise<Result> {
+  let bytes = 0;
+  let stopping = new AbortController();
+  let cursor: string | undefined;
+  let running = Promise.resolve();
+  const run = async (signal: AbortSignal): Promise<void> => {
+    for (;;)
+      for await (const page of stage.admin.scan({ cursor }).pages()) {
+        bytes += page.entries.length * stage.options.valueBytes;
+        cursor = page.cursor;
+        if (signal.aborted) return;
+      }
+  };
+  return during(stage, {
+    start() {
+      stopping = new AbortController();
+      running = run(stopping.signal);
+    },
+    poll: () => Promise.resolve(bytes),
+    async stop() {
+      stopping.abort();
+      await running;
+    },
+  });
 }
 
 /** Takes one full backup after another, each with copies in a new directory. */

@@ -7,10 +7,10 @@ import { asError } from '../../src/stdx/as-error.js';
 import { DataSet, LongKeys } from '../data-set.js';
 import { startRealCluster } from '../real-cluster.js';
 import { printReport } from '../report.js';
-import { backup, collection, repair } from './background.js';
+import { backup, collection, repair, scan } from './background.js';
 import { COLD_FLAGS, disk } from './disk.js';
 import { parseOptions, type Options } from './options.js';
-import { startClient, startFloor, type Side } from './processes.js';
+import { startClient, startFloor, type Layout, type Side } from './processes.js';
 import { printResult, type Result } from './results.js';
 import { leadIn, measure, p99sOf, roundsOf, warmUp, type Round, type Stage } from './rounds.js';
 
@@ -69,29 +69,24 @@ const search: Case = async ({ kv, floor, options }) => {
 
 /** The cases that share a cluster. Those that leave garbage, a cold node or differences run last. */
 const GROUPS: readonly Readonly<Record<string, Case>>[] = [
-  { steady, idle, search, backup, collection, restart, repair },
+  { steady, idle, search, scan, backup, collection, restart, repair },
   { disk },
   { tls: steady },
 ];
 
-interface Layout {
-  readonly nodes: number;
-  /** Called after the nodes have started, and before their client does. */
-  readonly onStarted?: () => void;
-}
-
 async function runGroup(
   cases: ReadonlyMap<string, Case>,
   options: Options,
-  { nodes, onStarted, floor }: Layout & { readonly floor: Side | undefined },
+  { nodes, prepare, floor }: Layout & { readonly floor: Side | undefined },
 ): Promise<void> {
   const { keys, valueBytes, build, connections, json } = options;
   const isCold = cases.has('disk');
+  prepare?.('nodes');
   const cluster = await startRealCluster(nodes, join(build, 'bin/run.js'), {
     secure: cases.has('tls'),
     nodeFlags: isCold ? COLD_FLAGS : [],
   });
-  onStarted?.();
+  prepare?.('client');
   process.stderr.write(`loading ${keys} values and warming up\n`);
   const admin = cluster.client();
   const data = new (isCold ? LongKeys : DataSet)('mission', keys, valueBytes);
@@ -107,7 +102,12 @@ async function runGroup(
     const result = await run(stage);
     if (name === 'steady') base = result;
     const isCompared = name === 'idle' || name === 'restart';
-    if (result) printResult(name, result, { json, steady: isCompared ? base : undefined });
+    if (result)
+      printResult(name, result, {
+        json,
+        rate: options.load.rate,
+        steady: isCompared ? base : undefined,
+      });
   }
   client.kill();
   await admin.close();
@@ -128,7 +128,7 @@ export async function runCases(args: string[], layout: Layout): Promise<never> {
     const reads = Math.round(load.rate) - writes;
     const row = { writes, reads, valueBytes, keys, nodes: layout.nodes, nodeJs: process.version };
     printReport(`quorum operations a second on ${options.build}`, [row], options);
-    const floor = floorMs === 0 ? undefined : await startFloor(valueBytes);
+    const floor = floorMs === 0 ? undefined : await startFloor(options, layout);
     if (floor) await measure(floor, { durationMs: Math.min(warmUpMs, FLOOR_WARM_UP_MS), ...load });
     for (const group of GROUPS) {
       const chosen = new Map(Object.entries(group).filter(([name]) => cases.includes(name)));

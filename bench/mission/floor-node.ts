@@ -5,7 +5,8 @@ import { dial, KINDS, listen, type FloorLink, type Handler } from './floor-link.
 
 /**
  * One node of the floor. A put is checksummed, appended and synced on three nodes, and answered
- * after two. A get reads the local value and asks one peer for its version.
+ * after two. A get reads the local value and asks one peer for its version. Without peers, the node
+ * does what a replica does.
  */
 
 interface Write {
@@ -64,7 +65,7 @@ function put(key: number, value: Buffer, reply: () => void): void {
     key,
     value,
     done() {
-      if (++acknowledged === QUORUM) reply();
+      if (++acknowledged === Math.min(QUORUM, 1 + peers.length)) reply();
     },
   };
   for (const peer of peers) peer.request({ kind: KINDS.store, key, value }, write.done);
@@ -73,9 +74,11 @@ function put(key: number, value: Buffer, reply: () => void): void {
 
 function get(key: number, reply: (value: Buffer) => void): void {
   const value = Buffer.allocUnsafe(valueBytes);
-  peers[reads++ % peers.length]!.request({ kind: KINDS.version, key }, () => reply(value));
+  const peer = peers[reads++ % peers.length];
+  peer?.request({ kind: KINDS.version, key }, () => reply(value));
   readSync(file, value, 0, valueBytes, offsets.get(key) ?? 0);
   crc32(value);
+  if (peer === undefined) reply(value);
 }
 
 const handle: Handler = ({ kind, key, value = EMPTY }, reply) => {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildSync } from 'esbuild';
 import type { ClientSetup } from './client.js';
+import type { Options } from './options.js';
 
 /** Few enough to load at once, and to stay in the page cache. */
 const FLOOR_KEYS = 2_000;
@@ -36,17 +37,29 @@ export async function startClient(setup: ClientSetup): Promise<ChildProcess> {
   return client;
 }
 
-/** Starts the floor: three nodes that do only what a synced quorum needs in Node.js, over HTTP/2. */
-export async function startFloor(valueBytes: number): Promise<Side> {
+export interface Layout {
+  readonly nodes: number;
+  /** Called before the processes of a role start. */
+  readonly prepare?: (role: 'nodes' | 'client') => void;
+}
+
+/** Starts the floor: nodes that do only what a synced quorum needs in Node.js, over HTTP/2. */
+export async function startFloor(
+  { valueBytes, connections }: Pick<Options, 'valueBytes' | 'connections'>,
+  { nodes: length, prepare }: Layout,
+): Promise<Side> {
   const file = bundled('floor-node');
-  const nodes = ['n1', 'n2', 'n3'].map((name) =>
-    fork(file, [join(SCRATCH, name), String(valueBytes)], { execArgv: FLOOR_ARGS }),
+  prepare?.('nodes');
+  const nodes = Array.from({ length }, (_, i) =>
+    fork(file, [join(SCRATCH, `n${i + 1}`), String(valueBytes)], { execArgv: FLOOR_ARGS }),
   );
+  prepare?.('client');
   const ports = await Promise.all(nodes.map((node) => answer<number>(node)));
   await Promise.all(nodes.map((node, i) => answer(node, ports.toSpliced(i, 1))));
+  const links = Array.from({ length: connections }, () => ports).flat();
   return {
     servers: { pids: nodes.flatMap(({ pid }) => pid ?? []) },
-    client: await startClient({ keys: FLOOR_KEYS, valueBytes, store: { ports } }),
+    client: await startClient({ keys: FLOOR_KEYS, valueBytes, store: { ports: links } }),
   };
 }
 

@@ -20,16 +20,28 @@ export function meanOf(
 /** Prints one case. With `steady`, it adds the ratios to that case's p99. */
 export function printResult(
   name: string,
-  { rounds, facts = {}, flaw }: Result,
-  { json, steady }: { readonly json: boolean; readonly steady: Result | undefined },
+  { rounds, flaw, ...own }: Result,
+  {
+    json,
+    rate,
+    steady,
+  }: { readonly json: boolean; readonly rate: number; readonly steady: Result | undefined },
 ): void {
+  const floors = [...new Set(rounds.flatMap((round) => round.floors))];
+  const usOf = (all: readonly Measured[]): number => (1e6 * meanOf(all, 'nodeCores')) / rate;
+  const [nodeUs, floorUs] = [usOf(rounds), usOf(floors)];
+  const facts = {
+    ...own.facts,
+    nodeUs,
+    ...(floors.length > 0 && { floorUs, overFloor: nodeUs / floorUs }),
+  };
   const counted = rounds.filter(counts).length;
   const noResult = flaw ?? (hasResult(rounds) ? undefined : 'too few rounds counted');
   const usable = (all: readonly Round[] = []) => (hasResult(all) ? all.filter(counts) : []);
   const rows = [
     ...rowsOf('counted', flaw === undefined ? usable(rounds) : [], usable(steady?.rounds)),
     ...rowsOf('all', rounds, steady?.rounds),
-    ...rowsOf('floor', [...new Set(rounds.flatMap(({ floors }) => floors))]),
+    ...rowsOf('floor', floors),
   ];
   if (json) {
     const head = { case: name, rounds: rounds.length, counted, noResult };
@@ -38,7 +50,7 @@ export function printResult(
   }
   const verdict = noResult === undefined ? '' : `; no result: ${noResult}`;
   printReport(`${name}: ${counted} of ${rounds.length} rounds counted${verdict}`, rows, { json });
-  if (Object.keys(facts).length > 0) printReport('', [rounded(facts)], { json });
+  printReport('', [rounded(facts)], { json });
   process.stdout.write('\n');
 }
 
