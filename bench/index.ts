@@ -31,6 +31,7 @@ const ALL = [
   'limits',
   'paused',
   'availability',
+  'soak',
   'serial',
   'redis',
   'import',

@@ -7,11 +7,14 @@ import { numberOf, positiveOf, sizeOf } from '../flags.js';
 
 const text = (value: string | number) => ({ type: 'string', default: String(value) }) as const;
 
+/** One machine's part of the design load, per second. It is share 1. */
+export const MACHINE_LOAD = { writes: 333, reads: 1_667, valueBytes: 10_000 } as const;
+
 const FLAGS = {
   case: text('steady'),
   share: text(1),
-  writes: text(333),
-  reads: text(1_667),
+  writes: text(MACHINE_LOAD.writes),
+  reads: text(MACHINE_LOAD.reads),
   minutes: text(10),
   round: text(20),
   'floor-round': text(3),
@@ -20,7 +23,7 @@ const FLAGS = {
   idle: text(180),
   'search-round': text(10),
   'backup-rate': text(BACKUP_LIMITS.bytesPerSecond.default),
-  size: text(10_000),
+  size: text(MACHINE_LOAD.valueBytes),
   data: text('512MiB'),
   connections: text(1),
   build: text(fileURLToPath(new URL('../..', import.meta.url))),
