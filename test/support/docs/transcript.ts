@@ -14,8 +14,8 @@ const VARYING: Readonly<Record<string, RegExp>> = {
   NODES: /(?<=by|primary|replica|%)(?: n\d)+|^ n\d(?= up)/gm,
 };
 
-/** A number, or the dash that stands for a missing one. */
-const FIGURE = /(?<![\w.])\d[\d.]*[x%]?|(?<= )-(?=\s)/g;
+/** A number, a share that is already replaced, or the dash that stands for a missing figure. */
+const FIGURE = /\bSHARE\b|(?<![\w.])\d[\d.]*[x%]?|(?<= )-(?=\s)/g;
 
 /** One command of a `console` block. */
 export interface Step {

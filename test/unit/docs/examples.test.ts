@@ -42,6 +42,14 @@ describe('a transcript', () => {
     expect(isShown('imported 2 rows in 80ms\none\ntwo\ndone by n1 n2', shown)).toBe(true);
   });
 
+  it('accepts other figures only where they are said to vary', () => {
+    const [row, other] = ['n1  20 MiB  75.3%  1  -\n', 'n1  7.0 KiB  99.3%  2  1.5x\n'];
+    expect([isShown(other, row, { figuresVary: true }), isShown(other, row)]).toEqual([
+      true,
+      false,
+    ]);
+  });
+
   it.each([
     ['another count', 'imported 3 rows in 3.3s\ndone by n3 n1'],
     ['a further line', 'imported 2 rows in 3.3s\ndone by n3 n1\nwarning: slow'],
