@@ -99,8 +99,8 @@ async function measure(): Promise<readonly Sample[]> {
     const dueMs = (number * durationMs) / count;
     await (number < count ? sleep(Math.max(0, startMs + dueMs - performance.now())) : load);
     const calls = drain(current);
-    for (const { count, code, message } of calls.failures.values())
-      report(`${count} calls failed with ${code}: ${message}`);
+    for (const one of calls.failures.values())
+      report(`${one.count} calls failed with ${one.code}: ${one.message}`);
     all.merge(calls.toData());
     if (number > count / 2) lastHalf.merge(calls.toData());
     const sample = sampleOf(dueMs / 1_000, calls);

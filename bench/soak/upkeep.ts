@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { KvClient } from '../../src/client/client.js';
+import { assert } from '../../src/stdx/assert.js';
 import { defaultEnvironment } from '../availability/server.js';
 import { MODES } from './workload.js';
 
@@ -44,7 +45,10 @@ export class Upkeep {
   async noteBackup(): Promise<void> {
     const { client, report } = this.#parts;
     try {
-      const status = await client.askAny((node, ms) => node.backup!({ action: 'status' }, ms));
+      const status = await client.askAny((node, ms) => {
+        assert(node.backup !== undefined, 'the gRPC transport makes backup calls');
+        return node.backup({ action: 'status' }, ms);
+      });
       const { last, problem } = status.scheduled ?? {};
       if (last !== undefined) this.backups.add(last.upToMs);
       if (problem !== undefined) report(`a backup has failed: ${problem}`);

@@ -155,8 +155,12 @@ describe('from an installed package, the tutorial runs:', () => {
 runByPage([...remaining]);
 
 describe('while n2 is down,', () => {
-  beforeAll(async () => void (await reader.shell('kv dev kill n2')));
-  afterAll(async () => void (await reader.shell('kv dev start n2 && kv status --until healthy')));
+  beforeAll(async () => {
+    await reader.shell('kv dev kill n2');
+  });
+  afterAll(async () => {
+    await reader.shell('kv dev start n2 && kv status --until healthy');
+  });
   run(withNodeDown);
 });
 

@@ -71,9 +71,11 @@ export class Reader {
   }
 
   async run(example: Example, { setUp, figuresVary }: RunOptions): Promise<void> {
-    if (example.language === 'sh') return await this.#runScript(example, setUp ?? '');
-    if (setUp !== undefined) await this.shell(setUp);
-    if (example.language === 'console') await this.#runTranscript(example, figuresVary);
+    const { language } = example;
+    // A script's set-up shares its shell, so that it can set variables.
+    if (setUp !== undefined && language !== 'sh') await this.shell(setUp);
+    if (language === 'sh') await this.#runScript(example, setUp ?? '');
+    else if (language === 'console') await this.#runTranscript(example, figuresVary);
     else await this.#runProgram(example);
   }
 
