@@ -28,7 +28,7 @@ export function wayBackNotice(
   );
   if (lost.length === 0) return undefined;
   const releases = lost.map(({ release }) => release).join(' and ');
-  return `this change ends the way back to kv ${releases}, which cannot read ${kind} format ${to}`;
+  return `after this change, you cannot downgrade to kv ${releases}, which cannot read ${kind} format ${to}`;
 }
 
 /**

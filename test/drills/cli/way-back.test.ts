@@ -24,7 +24,7 @@ it('a command says that it ends the way back before it does, and only then', asy
   });
   expect(await kv('namespace create plain --mode serial')).toMatchObject({
     code: 0,
-    stderr: expect.not.stringContaining('way back') as unknown,
+    stderr: expect.not.stringContaining('cannot downgrade') as unknown,
   });
 
   // A client that closes at the notice changes nothing, directly or through another node.

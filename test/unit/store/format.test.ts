@@ -13,7 +13,7 @@ it('a new directory starts with format 1 and is accepted from then on', async ()
   await checkFormat(disk);
   expect(await disk.readFile(FORMAT_FILE)).toEqual(utf8Encode('kv-data 1\n'));
   expect(await hasRecordLog(disk)).toBe(false);
-  expect(await checkFormat(disk)).toContain('ends the way back to kv 0.1.0');
+  expect(await checkFormat(disk)).toContain('cannot downgrade to kv 0.1.0');
   await noteRecordLog(disk);
   expect(await hasRecordLog(disk)).toBe(true);
   expect(await checkFormat(disk)).toBeUndefined();
