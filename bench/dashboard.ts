@@ -1,6 +1,7 @@
 /**
- * Measures the built dashboard with 300 nodes at 160x48: its share of a core at one tick a second,
- * the time to answer a key, and its heap over many frames in which all figures change.
+ * Measures the built dashboard with 300 nodes at 160x48: its share of a core while it decodes and
+ * draws one tick a second, the time to answer a key, and its heap over many frames in which all
+ * figures change.
  *
  *     npm run bench -- dashboard [--seconds 20] [--frames 20000] [--views overview,gossip]
  */
@@ -12,6 +13,8 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { WatchTick } from '../src/core/views/event-views.js';
 import { packLiveness } from '../src/core/views/packed-liveness.js';
+import { WatchTick as TickMessage } from '../src/generated/kv/v1/admin.js';
+import { tickFromMessage, tickToMessage } from '../src/rpc/wire/gossip-message.js';
 import type { runDashboard } from '../src/tui/main.js';
 import type { ViewName } from '../src/tui/state/state.js';
 import { fakeTick } from '../test/support/tui/fake-cluster.js';
@@ -39,7 +42,18 @@ function tickAt(second: number): WatchTick {
     if (report !== undefined) Object.defineProperty(report, 'sightings', { value: sightings });
   const observers = nodes.filter(({ liveness }) => liveness === 'up').map(({ name }) => name);
   const groups = [{ observers, liveness: packLiveness(nodes.map(({ liveness }) => liveness)) }];
-  return { ...tick, gossip: { ...tick.gossip, groups } };
+  return { ...tick, gossip: { ...tick.gossip, observers: [], groups } };
+}
+
+function encoded(tick: WatchTick): Uint8Array {
+  // The fake cluster has fractions of bytes and milliseconds, where the protocol has integers.
+  const round = (part: object): void => {
+    for (const [name, value] of Object.entries(part) as [string, unknown][])
+      if (typeof value === 'number' && value > 50) Reflect.set(part, name, Math.round(value));
+      else if (typeof value === 'object' && value !== null) round(value);
+  };
+  round(tick);
+  return Buffer.from(TickMessage.encode(tickToMessage(tick)).finish());
 }
 
 /** Sends the ticks that it is given, when it is given them. */
@@ -53,6 +67,10 @@ class FedSource extends LivingSource {
 
   send(tick: WatchTick): void {
     this.#ticks.emit('tick', tick);
+  }
+
+  receive(bytes: Uint8Array): void {
+    this.send(tickFromMessage(TickMessage.decode(bytes)));
   }
 }
 
@@ -101,7 +119,7 @@ async function withDashboard<T>(
   // Fill the charts first.
   for (let second = 1; second <= 60; second++) {
     await sleep(20);
-    source.send(tickAt(second));
+    source.receive(encoded(tickAt(second)));
   }
   const result = await use(terminal, source);
   closing.abort();
@@ -114,19 +132,19 @@ const rounded = (value: number): number => Number(value.toFixed(1));
 
 async function measureView(terminal: Counter, source: FedSource): Promise<object> {
   const seconds = Number(values.seconds);
-  // Build the ticks in advance so that only the dashboard is measured.
-  const ticks = Array.from({ length: seconds }, (_, second) => tickAt(61 + second));
+  // Encode the ticks in advance, so that only the dashboard's work is measured.
+  const ticks = Array.from({ length: seconds }, (_, second) => encoded(tickAt(61 + second)));
   await sleep(300);
   const [before, startCpuMs] = [{ ...terminal.counts }, cpuMs()];
   for (const tick of ticks) {
-    source.send(tick);
+    source.receive(tick);
     await sleep(1000);
   }
   const [after, usedMs] = [{ ...terminal.counts }, cpuMs() - startCpuMs];
   const keyMs: number[] = [];
   const keyStartCpuMs = cpuMs();
   for (let key = 0; key < KEYS; key++) {
-    if (key % 4 === 0) source.send(ticks[key % seconds]!);
+    if (key % 4 === 0) source.receive(ticks[key % seconds]!);
     await sleep(150);
     const startMs = performance.now();
     // Each page replaces every row of the table.
@@ -135,6 +153,7 @@ async function measureView(terminal: Counter, source: FedSource): Promise<object
   }
   return {
     'core %': rounded(usedMs / seconds / 10),
+    'tick KB': Math.round(ticks[0]!.length / 1000),
     'frames/s': rounded((after.frames - before.frames) / seconds),
     'bytes/s': Math.round((after.bytes - before.bytes) / seconds),
     // Each one would flicker.

@@ -18,7 +18,7 @@ const BUILDERS = [
   'scripts/build-tui.mjs',
   'scripts/bundle-commands.mjs',
   'scripts/bundle-licences.mjs',
-  'scripts/ink-caches.mjs',
+  'scripts/ink-patches.mjs',
   'scripts/write-manifest.mjs',
 ];
 const INPUTS = [

@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { writeLicences } from './bundle-licences.mjs';
-import { boundedInkCaches } from './ink-caches.mjs';
+import { inkPatches } from './ink-patches.mjs';
 
 /**
  * Bundles the dashboard into main.mjs in the given folder (default: dist/tui/).
@@ -37,7 +37,7 @@ const { metafile } = await build({
   banner: {
     js: "import { createRequire as kvCreateRequire } from 'node:module'; const require = kvCreateRequire(import.meta.url);",
   },
-  plugins: [withoutDevtools, boundedInkCaches],
+  plugins: [withoutDevtools, inkPatches],
   minifySyntax: true,
   minifyWhitespace: true,
   legalComments: 'none',

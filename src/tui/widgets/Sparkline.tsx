@@ -1,8 +1,7 @@
 import { Box } from 'ink';
 import { memo, type ReactNode } from 'react';
-import { span } from '../text/span.js';
 import { Field } from './Boxes.js';
-import { ChartRow, Text, useGlyphs } from './Text.js';
+import { Text, Upright, useGlyphs } from './Text.js';
 
 /** A sampled value, or undefined if unknown. */
 export type Sample = number | undefined;
@@ -22,7 +21,9 @@ export const Sparkline = memo(({ samples, width, max }: SparklineProps) => {
   const text = shown.map((value) => level(value, top, levels)).join('');
   return (
     <Box width={width} flexShrink={0} justifyContent="flex-end" aria-hidden>
-      <ChartRow cells={[span(text.trimStart(), 'info')]} />
+      <Upright>
+        <Text role="info">{text.trimStart()}</Text>
+      </Upright>
     </Box>
   );
 });

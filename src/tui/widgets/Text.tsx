@@ -42,9 +42,14 @@ export const Word = memo(({ text, role }: Span): ReactNode => {
   return <Text role={role}>{text}</Text>;
 });
 
-/** One row of a chart. It keeps its colours in a selected row, where it would read upside down. */
-export function ChartRow({ cells }: { readonly cells: readonly Span[] }): ReactNode {
+/** Keeps a chart's colours in a selected row, where it would read upside down. */
+export function Upright({ children }: Pick<TextProps, 'children'>): ReactNode {
   const tint = useContext(Tint);
+  return <Tint value={tint === 'sel' ? undefined : tint}>{children}</Tint>;
+}
+
+/** One row of a chart. */
+export function ChartRow({ cells }: { readonly cells: readonly Span[] }): ReactNode {
   const runs: { text: string; role: Role | undefined }[] = [];
   for (const { text, role } of cells) {
     const last = runs.at(-1);
@@ -52,12 +57,12 @@ export function ChartRow({ cells }: { readonly cells: readonly Span[] }): ReactN
     else runs.push({ text, role });
   }
   return (
-    <Tint value={tint === 'sel' ? undefined : tint}>
+    <Upright>
       <Text>
         {runs.map((run, at) => (
           <Word key={at} {...run} />
         ))}
       </Text>
-    </Tint>
+    </Upright>
   );
 }
