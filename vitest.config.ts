@@ -13,7 +13,7 @@ const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 const SHORT: Options = {
   ...WAITING,
   // Ink reads the environment when it loads, and test files import components in any order.
-  setupFiles: ['src/tui/terminal/load-ink.ts'],
+  setupFiles: ['test/support/production-react.ts'],
   execArgv: [
     '--no-turbo-inlining',
     '--no-flush-bytecode',
@@ -44,6 +44,7 @@ const PROJECTS: readonly (readonly [name: string, options: Options, folders: str
 
 export default defineConfig({
   plugins: [constantImports],
+  oxc: { jsx: { development: false } },
   test: {
     pool: 'forks',
     maxWorkers: 2,
