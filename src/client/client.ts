@@ -4,6 +4,7 @@ import type { AdminCalls } from '../core/admin-calls.js';
 import { canonicalLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
+import { userNamespaces } from '../core/metadata/restart-lease.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { RepairResult } from '../core/repair/repair-views.js';
 import type { DescribeView, EndpointCluster } from '../core/views/describe-views.js';
@@ -327,7 +328,8 @@ export class KvClient {
   }
 
   async namespaces(): Promise<NamespacesView> {
-    return await this.askAny((node, ms) => node.namespaces(ms));
+    const view = await this.askAny((node, ms) => node.namespaces(ms));
+    return { ...view, namespaces: userNamespaces(view.namespaces) };
   }
 
   async events(options: { readonly limit: number }): Promise<readonly EventView[]> {

@@ -1,6 +1,5 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { dcViews, renderDcs } from '../../cli/dc/dc-list.js';
-import { userNamespaces } from '../../core/metadata/restart-lease.js';
 
 /** Lists the cluster's data centres. */
 export default class DcList extends ClientCommand {
@@ -19,13 +18,9 @@ An empty data centre has no nodes, but a namespace still names it. \`kv dc retir
     const { flags } = await this.parse(DcList);
     const [{ cluster, viewedFrom, nodes }, { epoch, namespaces }] = await this.withClient(
       flags,
-      (client) =>
-        Promise.all([
-          client.status({ complete: false }),
-          client.askAny((node, ms) => node.namespaces(ms)),
-        ]),
+      (client) => Promise.all([client.status({ complete: false }), client.namespaces()]),
     );
-    const dcs = dcViews(nodes, userNamespaces(namespaces));
+    const dcs = dcViews(nodes, namespaces);
     await this.print({
       cluster,
       viewedFrom,

@@ -7,6 +7,7 @@ import {
 } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
@@ -378,7 +379,7 @@ export class AdminService {
 }
 
 const describedNamespaces = memoize((metadata: ClusterMetadata) =>
-  metadata.namespaces.map((one) => ({
+  userNamespaces(metadata.namespaces).map((one) => ({
     name: one.name,
     copies: effectiveReplication(metadata, one),
     ...modeView(one),

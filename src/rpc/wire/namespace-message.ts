@@ -2,6 +2,7 @@ import { canonicalLevel } from '../../core/consistency-level.js';
 import { badUsage } from '../../core/errors.js';
 import { NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
 import { parseCompression } from '../../core/metadata/namespaces.js';
+import { isLockName } from '../../core/metadata/restart-lease.js';
 import { defaultLevelOf } from '../../core/mode-rules.js';
 import { hasLimits, type RateLimit } from '../../core/rate-limit.js';
 import type { Need } from '../../core/security/authorize.js';
@@ -27,12 +28,14 @@ const OFF = { count: 0, periodMs: 0 };
 
 const modeOf = wordOf(...NAMESPACE_MODES);
 
-/** Builds a `Namespaces` response. Without `allModes`, it lists only mode `lww`. */
+/** Builds a `Namespaces` response. Only `allModes`, which the CLI sets, lists other modes and locks. */
 export function namespacesToMessage(
   listing: NamespacesView,
   allModes: boolean,
 ): NamespacesResponse {
-  const listed = listing.namespaces.filter(({ mode }) => allModes || mode === 'lww');
+  const listed = listing.namespaces.filter(
+    ({ mode, name }) => allModes || (mode === 'lww' && !isLockName(name)),
+  );
   return { ...listing, namespaces: listed.map(namespaceToMessage) };
 }
 

@@ -1424,7 +1424,10 @@ export interface GridVerdict {
 }
 
 export interface NamespacesRequest {
-  /** Include namespaces of every mode. Otherwise only lww ones are listed, because older clients reject other modes. */
+  /**
+   * Include namespaces of every mode. Otherwise only lww ones are listed, because older clients reject other modes.
+   * This also lists the lock of a rolling restart, whose name starts with "kv-restart.".
+   */
   readonly allModes: boolean;
 }
 
