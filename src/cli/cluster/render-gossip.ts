@@ -1,5 +1,6 @@
 import {
   observersOf,
+  seenBy,
   type GossipNodeView,
   type GossipView,
 } from '../../core/views/gossip-views.js';
@@ -183,7 +184,7 @@ function block(
   const rows = view.observers.map(({ node, sees }) => {
     const marks = subjects.map((name) => {
       if (isBroken(node, name)) return options.paint('bad', '!'.padStart(cell));
-      const state = sees?.[name];
+      const state = seenBy({ node, sees }, name);
       const mark = livenessMark(state).padStart(cell);
       const role = state === undefined || state === 'up' ? undefined : stateRole(state);
       return role === undefined ? mark : options.paint(role, mark);

@@ -70,15 +70,18 @@ export interface ObserverView {
   readonly sees: Readonly<Record<string, LivenessState>> | undefined;
 }
 
+/** Returns how an observer sees a node. A node's name may be that of a member of every object. */
+export function seenBy({ sees }: ObserverView, name: string): LivenessState | undefined {
+  return sees !== undefined && Object.hasOwn(sees, name) ? sees[name] : undefined;
+}
+
 /** Groups the nodes that responded by their view, the most common view first. */
 export function observerGroups({ nodes, observers, groups }: GossipView): readonly ObserverGroup[] {
   if (groups !== undefined) return groups;
   const found = new Map<string, { observers: string[]; liveness: Uint8Array }>();
   for (const { node, sees } of observers) {
     if (sees === undefined) continue;
-    const liveness = packLiveness(
-      nodes.map(({ name }) => (Object.hasOwn(sees, name) ? sees[name]! : 'up')),
-    );
+    const liveness = packLiveness(nodes.map(({ name }) => seenBy({ node, sees }, name) ?? 'up'));
     const group = found.get(liveness.join()) ?? { observers: [], liveness };
     group.observers.push(node);
     found.set(liveness.join(), group);

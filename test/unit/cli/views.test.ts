@@ -193,6 +193,17 @@ describe('a gossip matrix of many nodes', () => {
     for (const { name } of nodes) expect(text).toContain(` ${name}`);
     expect(Math.max(...text.split('\n').map(textWidth))).toBeLessThanOrEqual(80);
   });
+
+  it('treats a node named constructor like any other that a peer does not know', () => {
+    const rows = (name: string): readonly string[] => {
+      const nodes = [{ ...exampleGossip.nodes[0]!, name }];
+      return renderGossipMatrix(
+        { ...exampleGossip, nodes },
+        { ...PLAIN_OPTIONS, header: false },
+      ).split('\n');
+    };
+    expect(rows('constructor')).toEqual(rows('constructed'));
+  });
 });
 
 describe('a view in a pipe', () => {

@@ -1,5 +1,5 @@
 import type { ReactNode } from 'react';
-import type { ObserverView } from '../../../core/views/gossip-views.js';
+import { seenBy, type ObserverView } from '../../../core/views/gossip-views.js';
 import { brokenLinksText, cannotDial } from '../../../core/views/link-failures.js';
 import { bodyArea } from '../../state/layout.js';
 import { nodeRows, observerRows } from '../../state/rows.js';
@@ -43,12 +43,15 @@ export function Matrix({ state, tick: { gossip } }: ViewProps): ReactNode {
   const isBroken = cannotDial(gossip.brokenLinks);
   // The overview has an alert for each group of broken links.
   const [largest] = gossip.brokenLinks;
-  const seenBy = (name: string): Column<ObserverView> => ({
+  const column = (name: string): Column<ObserverView> => ({
     ...{ id: name, title: name, align: 'right', min: cells, max: cells, drop: 1 },
     cell: ({ node, sees }) =>
       isBroken(node, name)
         ? span('!', 'bad')
-        : livenessMark(sees?.[name] ?? (sees && node === name ? 'up' : undefined), dot),
+        : livenessMark(
+            seenBy({ node, sees }, name) ?? (sees && node === name ? 'up' : undefined),
+            dot,
+          ),
   });
   const observer = plainColumn<ObserverView>(TITLE, [names, names], ({ node, sees }) =>
     span(node, sees === undefined ? 'dim' : undefined),
@@ -73,7 +76,7 @@ export function Matrix({ state, tick: { gossip } }: ViewProps): ReactNode {
         )}
         <Text>blank: no reply</Text>
       </Fitting>
-      <Table {...table} columns={[observer, ...shown.map(seenBy)]} sort={undefined} mark={mark} />
+      <Table {...table} columns={[observer, ...shown.map(column)]} sort={undefined} mark={mark} />
       {shown.length < subjects.length ? (
         <Line role="dim">{`columns ${left + 1}-${left + shown.length}/${subjects.length}   h l to scroll`}</Line>
       ) : (
