@@ -3,11 +3,11 @@ import type { ScanOptions, ScanPage } from '../client/scan.js';
 import type { HotQuery, HotView } from '../core/hot/hot-views.js';
 import type { Sibling } from '../core/operations.js';
 import type { TopologyView } from '../core/rebalance/topology-views.js';
-import type { RepairJobView } from '../core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
+import type { JobView, NodeJobs } from '../core/views/job-views.js';
 import type { OwnersView } from '../core/views/ring-views.js';
-import type { StorageView } from '../core/views/storage-views.js';
+import type { StorageJobKind, StorageView } from '../core/views/storage-views.js';
 
 /** A node to query, taken from the latest cluster view. */
 export interface SourceNode {
@@ -20,6 +20,11 @@ export interface SourceNode {
 export interface PlanChange {
   readonly action: 'pause' | 'resume' | 'cancel';
   readonly plan: number;
+}
+
+export interface NodeJobId {
+  readonly job: string;
+  readonly kind: 'repair' | 'backup' | StorageJobKind;
 }
 
 /** Sample traffic that the user can turn on and off. Each method returns a line to show. */
@@ -84,10 +89,9 @@ export interface TickSource {
   topology(node: SourceNode | undefined): Promise<TopologyView>;
   /** Pauses, resumes or cancels the plan through the given node. Does not retry on another node. */
   changePlan(change: PlanChange, node: SourceNode | undefined): Promise<TopologyView>;
-  /** Returns a node's running and finished repairs. */
-  repairs(node: SourceNode): Promise<readonly RepairJobView[]>;
-  /** Cancels a repair on a node and returns its resulting state. */
-  cancelRepair(job: string, node: SourceNode): Promise<RepairJobView | undefined>;
+  jobs(node: SourceNode): Promise<NodeJobs>;
+  /** Cancels a job on the node that drives it, and returns its resulting state. */
+  cancelJob(job: NodeJobId, node: SourceNode): Promise<JobView | undefined>;
   /** Returns the node's past events, to cover the time before the first tick. */
   events(limit: number, node: SourceNode | undefined): Promise<readonly EventView[]>;
 }

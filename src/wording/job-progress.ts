@@ -7,7 +7,7 @@ import { planProgress } from '../core/rebalance/plan-progress.js';
 import { jobOf } from '../core/rebalance/topology-plan.js';
 import type { PlanView, TopologyView } from '../core/rebalance/topology-views.js';
 import type { RepairJobView } from '../core/repair/repair-views.js';
-import { isActive, type JobView } from '../core/views/job-views.js';
+import { isActive, type JobView, type NodeJobs } from '../core/views/job-views.js';
 import type { NodeView } from '../core/views/node-views.js';
 import type { StorageJobView } from '../core/views/storage-views.js';
 import { hex32, utf8Encode } from '../stdx/bytes.js';
@@ -80,6 +80,15 @@ export function idlePlanJob(job: string, state: JobView['state'], about: string)
   return measured({ job, kind: 'plan', state, unit: 'range', about, ...none });
 }
 
+/** Returns the plan that the running one has interrupted, if any. */
+export function interruptedJobs({ interrupted: other }: PlanView): readonly JobView[] {
+  return other ? [idlePlanJob(jobOf(other), 'interrupted', changesText(other.changes))] : [];
+}
+
+export function nodeJobs({ repairs, others }: NodeJobs): readonly JobView[] {
+  return [...repairs.map(repairJob), ...others];
+}
+
 export function repairJob(view: RepairJobView): JobView {
   return measured(
     {
@@ -142,7 +151,7 @@ export function backupJob(view: BackupJobView): JobView {
       movedBytes: done,
       about: `to ${order.to ?? order.dir}`,
       node: view.driver,
-      problem: error?.message ?? waits,
+      problem: state === 'cancelled' ? '' : (error?.message ?? waits),
     },
     view.tookMs,
   );

@@ -11,9 +11,9 @@ import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import type { Sibling } from '../../core/operations.js';
 import type { TopologyView } from '../../core/rebalance/topology-views.js';
 import type { OnNotice } from '../../core/releases.js';
-import type { RepairResult, RepairCall, RepairJobView } from '../../core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../../core/views/hint-views.js';
+import type { JobView, NodeJobs } from '../../core/views/job-views.js';
 import type { OwnersView } from '../../core/views/ring-views.js';
 import type { StorageView } from '../../core/views/storage-views.js';
 import { parseAddress } from '../../host/host-port.js';
@@ -22,12 +22,15 @@ import { assert } from '../../stdx/assert.js';
 import type {
   CommandCall,
   KeyPage,
+  NodeJobId,
   PlanChange,
   SourceNode,
   TickOptions,
   TickSource,
 } from '../../tui/source.js';
+import { nodeJobs } from '../../wording/job-progress.js';
 import { fetchHot } from '../hot/fetch-hot.js';
+import { jobsOfNode } from '../job/job-list.js';
 import { fetchOwners } from '../ring/fetch-owners.js';
 import { requireOperator, runEmbedded } from './embedded-command.js';
 
@@ -172,14 +175,22 @@ export class DashboardSource implements TickSource {
     return await this.#query(node, (one, ms) => one.changeTopology(request, ms));
   }
 
-  async repairs(node: SourceNode): Promise<readonly RepairJobView[]> {
-    const { jobs } = await this.#repair(node, { action: 'jobs', job: undefined });
-    return jobs;
+  /** @throws KvError KV_UNREACHABLE if a different node now has that address */
+  async jobs(node: SourceNode): Promise<NodeJobs> {
+    const jobs = await jobsOfNode(this.#client(), endpointOf(node));
+    if (jobs.node === node.name) return jobs;
+    throw new KvError('KV_UNREACHABLE', `${jobs.node} now has the address ${node.address}`);
   }
 
-  async cancelRepair(job: string, node: SourceNode): Promise<RepairJobView | undefined> {
-    const { jobs } = await this.#repair(node, { action: 'cancel', job });
-    return jobs[0];
+  async cancelJob({ job, kind }: NodeJobId, node: SourceNode): Promise<JobView | undefined> {
+    // The id of a storage job names its node, so no other node may get the call.
+    await this.jobs(node);
+    await this.#query<unknown>(node, async (one, ms) => {
+      if (kind === 'repair') return await one.repair({ action: 'cancel', job }, ms);
+      if (kind === 'backup') return await one.backup?.({ action: 'cancel', id: job }, ms);
+      return await one.storageJob({ kind, action: 'stop', range: undefined }, ms);
+    });
+    return nodeJobs(await this.jobs(node)).find((one) => one.job === job);
   }
 
   close(): void {
@@ -224,13 +235,6 @@ export class DashboardSource implements TickSource {
       this.#first = (first + Math.max(1, i)) % round.length;
       if (usable.has(formatAddress(endpoint))) yield endpoint;
     }
-  }
-
-  /** @throws KvError KV_UNREACHABLE if a different node now has that address */
-  async #repair(node: SourceNode, call: RepairCall): Promise<RepairResult> {
-    const response = await this.#query(node, (one, ms) => one.repair(call, ms));
-    if (response.node === node.name) return response;
-    throw new KvError('KV_UNREACHABLE', `${response.node} now has the address ${node.address}`);
   }
 
   /** Queries the given node, or the best endpoint by default. @throws KvError */

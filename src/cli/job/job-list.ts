@@ -1,19 +1,18 @@
 import type { KvClient } from '../../client/client.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { expected, KvError } from '../../core/errors.js';
-import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { TopologyView } from '../../core/rebalance/topology-views.js';
-import { isActive, type JobView } from '../../core/views/job-views.js';
+import { isActive, type JobView, type NodeJobs } from '../../core/views/job-views.js';
 import { UNKNOWN, formatKnownSize } from '../../stdx/figures.js';
 import {
   backupJob,
-  idlePlanJob,
+  interruptedJobs,
+  nodeJobs,
   planJob,
   recordedJobs,
-  repairJob,
   storageJob,
 } from '../../wording/job-progress.js';
-import { changesText, percent } from '../../wording/plan-text.js';
+import { percent } from '../../wording/plan-text.js';
 import { queryEach, type QueriedNode } from '../each-node.js';
 import { missingWarnings, type MissingPart, type Warning } from '../output/envelope.js';
 import { document } from '../output/lines.js';
@@ -40,9 +39,12 @@ export async function listJobs(client: KvClient): Promise<JobListing> {
   );
   const refused: MissingPart[] = [];
   const selection = { among: ring.status.nodes, name: undefined };
-  const { responses, missing } = await queryEach(selection, (node) =>
-    jobsOfNode(client, node, refused),
-  );
+  const { responses, missing } = await queryEach(selection, async ({ name, endpoint }) => {
+    const { refusals, ...jobs } = await jobsOfNode(client, endpoint);
+    for (const { code, message } of refusals)
+      refused.push({ node: name, error: { code, message } });
+    return nodeJobs(jobs);
+  });
   const recorded = recordedJobs(recordsOf(ring)).filter(({ state }) => state !== 'done');
   const jobs = [...planJobs(topology), ...recorded, ...responses.flat().filter(isActive)];
   return { topology, jobs, missing, warnings: missingWarnings([...missing, ...refused]) };
@@ -50,34 +52,27 @@ export async function listJobs(client: KvClient): Promise<JobListing> {
 
 /** Returns the running plan, and the one that it has interrupted. */
 export function planJobs({ plan, preview }: Pick<TopologyView, 'plan' | 'preview'>): JobView[] {
-  if (plan === undefined) return [];
-  const { interrupted: other } = plan;
-  const waiting = other && idlePlanJob(jobOf(other), 'interrupted', changesText(other.changes));
-  return [planJob(plan, preview), ...(waiting === undefined ? [] : [waiting])];
+  return plan === undefined ? [] : [planJob(plan, preview), ...interruptedJobs(plan)];
 }
 
 /** A damaged store or an older release may refuse one kind, which must not hide the others. */
-async function jobsOfNode(
+export async function jobsOfNode(
   client: KvClient,
-  { name, endpoint }: QueriedNode,
-  refused: MissingPart[],
-): Promise<readonly JobView[]> {
-  const ask = async (call: (node: AdminCalls, ms: number) => Promise<readonly JobView[]>) => {
-    const result = await client.askNode(endpoint, call).catch(expected);
-    if (!(result instanceof KvError)) return result;
-    refused.push({ node: name, error: { code: result.code, message: result.message } });
-    return [];
-  };
-  const { jobs: repairs } = await client.repair(endpoint, { action: 'jobs', job: undefined });
-  const others = await Promise.all([
+  endpoint: QueriedNode['endpoint'],
+): Promise<NodeJobs & { readonly node: string; readonly refusals: readonly KvError[] }> {
+  const ask = (call: (node: AdminCalls, ms: number) => Promise<readonly JobView[]>) =>
+    client.askNode(endpoint, call).catch(expected);
+  const { node, jobs } = await client.repair(endpoint, { action: 'jobs', job: undefined });
+  const results = await Promise.all([
     // Polling the job itself would renew the lease of an abandoned verification.
-    ask(async (node, ms) => (await node.storage(ms)).jobs.map(storageJob)),
-    ask(async (node, ms) => {
-      const job = (await node.backup?.({ action: 'status' }, ms))?.job;
+    ask(async (one, ms) => (await one.storage(ms)).jobs.map(storageJob)),
+    ask(async (one, ms) => {
+      const job = (await one.backup?.({ action: 'status' }, ms))?.job;
       return job === undefined ? [] : [backupJob(job)];
     }),
   ]);
-  return [...repairs.map(repairJob), ...others.flat()];
+  const others = results.flatMap((one) => (one instanceof KvError ? [] : one));
+  return { node, repairs: jobs, others, refusals: results.filter((one) => one instanceof KvError) };
 }
 
 /** Adds the fields that `kv job list --json` had before jobs counted other units. */

@@ -115,7 +115,7 @@ export const RESTORE_DRIVER: JobDriver = {
     const { client, command, flags, id } = call;
     const found = await find(call);
     if (found.progress.state === 'done') return found;
-    const what = `Abandon the restore of ${found.progress.about}; stop its restore commands first`;
+    const what = `Abandon the restore of ${found.progress.about} (stop its commands first)`;
     await askYes(command, cleanText(what), flags);
     // The restore may have finished during the prompt.
     const { namespaces, epoch } = await client.namespaces();

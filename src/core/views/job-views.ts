@@ -1,3 +1,5 @@
+import type { RepairJobView } from '../repair/repair-views.js';
+
 export const JOB_KINDS = [
   ...['plan', 'repair', 'flush', 'compact', 'verify'],
   ...['backup', 'restart', 'restore'],
@@ -44,6 +46,13 @@ export interface JobView {
 /** The unfinished jobs that a command drives and the metadata records: restarts and restores. */
 export interface RecordedJobs {
   readonly rows: readonly JobView[];
+}
+
+/** The jobs that one node drives or has driven. Only that node knows them. */
+export interface NodeJobs {
+  readonly repairs: readonly RepairJobView[];
+  /** Its latest backup, flush, compaction and verification. */
+  readonly others: readonly JobView[];
 }
 
 /** Whether a job makes progress, or may, without an operator's action. */

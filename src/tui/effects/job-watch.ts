@@ -1,22 +1,24 @@
+import { isActive } from '../../core/views/job-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
+import { nodeJobs } from '../../wording/job-progress.js';
 import type { Action } from '../state/actions.js';
 import { messageOf, withDeadline } from './deadline.js';
-import type { RepairsResult } from '../state/job-facts.js';
+import type { JobsResult } from '../state/job-facts.js';
 import type { WatchParts } from './watch-parts.js';
 
 /** The nodes' parts in a plan rarely change, and their progress arrives with the ticks. */
 const TOPOLOGY_MS = 3000;
-const REPAIRS_MS = 2000;
-/** Nodes queried for repairs per poll. Larger clusters are covered round-robin. */
+const JOBS_MS = 2000;
+/** Nodes queried for their jobs per poll. Larger clusters are covered round-robin. */
 const NODES_AT_ONCE = 12;
 /** A large cluster gets larger batches, so that every node is asked within this many polls. */
 const POLLS_PER_PASS = 15;
 const RESPONSE_MS = 4000;
 
-type JobWatchParts = WatchParts<'topology' | 'repairs'>;
+type JobWatchParts = WatchParts<'topology' | 'jobs'>;
 
 /**
  * Polls for job details that ticks do not carry, while a view shows them. Polls are throttled, and
@@ -26,10 +28,10 @@ export class JobWatch {
   readonly #parts: JobWatchParts;
   /** Time and subject of the last request. Undefined forces a new request. */
   #lastTopologyRequest: { readonly atMs: number; readonly about: string } | undefined;
-  #repairsRequestedMs: number | undefined;
+  #jobsRequestedMs: number | undefined;
   #isFetchingTopology = false;
-  #isFetchingRepairs = false;
-  /** The last node queried for repairs. */
+  #isFetchingJobs = false;
+  /** The last node queried for their jobs. */
   #turn: string | undefined;
   /** The last error shown. */
   #lastError = '';
@@ -49,13 +51,13 @@ export class JobWatch {
     if ((view === 'jobs' || view === 'ring') && changeOf(status) !== '') {
       this.#refreshTopology(status, state.now.monoMs);
     }
-    if (view === 'jobs') this.#refreshRepairs(status, state.now.monoMs);
+    if (view === 'jobs') this.#refreshJobs(status, state.now.monoMs);
   }
 
   /** Marks the data as stale, so that the next `refresh()` fetches it. */
   forget(): void {
     this.#lastTopologyRequest = undefined;
-    this.#repairsRequestedMs = undefined;
+    this.#jobsRequestedMs = undefined;
   }
 
   stop(): void {
@@ -89,16 +91,15 @@ export class JobWatch {
     }
   }
 
-  #refreshRepairs({ nodes }: StatusView, nowMs: number): void {
-    const isFresh =
-      this.#repairsRequestedMs !== undefined && nowMs - this.#repairsRequestedMs < REPAIRS_MS;
-    if (this.#isFetchingRepairs || isFresh) return;
-    this.#repairsRequestedMs = nowMs;
-    this.#isFetchingRepairs = true;
-    void this.#fetchRepairs(this.#next(nodes));
+  #refreshJobs({ nodes }: StatusView, nowMs: number): void {
+    const isFresh = this.#jobsRequestedMs !== undefined && nowMs - this.#jobsRequestedMs < JOBS_MS;
+    if (this.#isFetchingJobs || isFresh) return;
+    this.#jobsRequestedMs = nowMs;
+    this.#isFetchingJobs = true;
+    void this.#fetchJobs(this.#next(nodes));
   }
 
-  /** Returns the nodes that are known to run a repair, and the next batch of all, round-robin. */
+  /** Returns the nodes that are known to run a job, and the next batch of all, round-robin. */
   #next(nodes: readonly NodeView[]): readonly NodeView[] {
     const queried = nodes.filter(({ report }) => report !== undefined);
     const from = queried.findIndex(({ name }) => name === this.#turn) + 1;
@@ -107,26 +108,27 @@ export class JobWatch {
       Math.max(NODES_AT_ONCE, Math.ceil(queried.length / POLLS_PER_PASS)),
     );
     this.#turn = next.at(-1)?.name;
-    const { repairs } = this.#parts.state().facts.jobs;
-    const running = queried.filter(({ name }) =>
-      repairs.get(name)?.jobs.some(({ state }) => state === 'running'),
-    );
+    const { byNode } = this.#parts.state().facts.jobs;
+    const running = queried.filter(({ name }) => {
+      const jobs = byNode.get(name)?.jobs;
+      return jobs !== undefined && nodeJobs(jobs).some(isActive);
+    });
     return [...new Set([...next, ...running.slice(0, NODES_AT_ONCE)])];
   }
 
-  async #fetchRepairs(nodes: readonly NodeView[]): Promise<void> {
+  async #fetchJobs(nodes: readonly NodeView[]): Promise<void> {
     const { source } = this.#parts;
-    const results: RepairsResult[] = [];
+    const results: JobsResult[] = [];
     await eachAtOnce(nodes, VIEW_LIMITS.nodesAtOnce, async (node) => {
       try {
-        const jobs = await withDeadline(source.repairs(node), RESPONSE_MS, 'no reply');
+        const jobs = await withDeadline(source.jobs(node), RESPONSE_MS, 'no reply');
         results.push({ node: node.name, jobs, problem: '' });
       } catch (error) {
         results.push({ node: node.name, jobs: undefined, problem: messageOf(error) });
       }
     });
-    this.#isFetchingRepairs = false;
-    this.#dispatch({ type: 'repairs', results });
+    this.#isFetchingJobs = false;
+    this.#dispatch({ type: 'jobs', results });
   }
 
   /** Shows an error unless it repeats the previous one. */

@@ -1,6 +1,6 @@
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlanView } from '../../core/rebalance/topology-views.js';
-import type { RepairJobView } from '../../core/repair/repair-views.js';
+import { isActive, type JobView } from '../../core/views/job-views.js';
 import type { Command } from '../state/actions.js';
 import { requestConfirmation, refuse } from './confirmation.js';
 import type { JobRow } from '../state/job-rows.js';
@@ -10,9 +10,13 @@ const NOT_STARTED = 'not started: commit or discard it from the command line';
 /** Prompts to pause or resume a job, or explains why that is not possible. */
 export function confirmPause({ of }: JobRow): Command {
   if (of.kind === 'staged') return refuse(NOT_STARTED);
-  if (of.kind === 'recorded') return refuse(`press Ctrl-C in the command that runs ${of.job.job}`);
-  if (of.kind === 'repair')
-    return refuse(hasEnded(of.job) ?? 'repairs cannot be paused: C cancels');
+  if (of.kind !== 'plan') {
+    const { job, kind } = of.job;
+    if (kind === 'plan') return refuse(`${job} resumes after the running plan`);
+    if (kind === 'restart' || kind === 'restore')
+      return refuse(`press Ctrl-C in the command that runs ${job}`);
+    return refuse(hasEnded(of.job) ?? `${job} cannot be paused: C cancels`);
+  }
   const { id, paused } = of.plan;
   return requestConfirmation({
     of: 'plan',
@@ -26,16 +30,15 @@ export function confirmPause({ of }: JobRow): Command {
 
 /** Prompts to cancel a job, or explains why that is not possible. */
 export function confirmCancel({ of }: JobRow): Command {
-  switch (of.kind) {
-    case 'staged':
-      return refuse(NOT_STARTED);
-    case 'recorded':
-      return refuse(`stop its command, then cancel job ${of.job.job} from a shell`);
-    case 'plan':
-      return cancelPlan(of.plan);
-    case 'repair':
-      return cancelRepair(of.job);
-  }
+  if (of.kind === 'staged') return refuse(NOT_STARTED);
+  if (of.kind === 'plan') return cancelPlan(of.plan);
+  const { job, kind, node } = of.job;
+  if (kind === 'plan') return refuse(`cancel job ${job} from a shell`);
+  if (kind === 'restart' || kind === 'restore')
+    return refuse(`stop its command, then cancel job ${job} from a shell`);
+  const ended = hasEnded(of.job);
+  if (ended !== undefined) return refuse(ended);
+  return requestConfirmation({ of: 'job', job, kind, node, summary: 'completed work is kept' });
 }
 
 function cancelPlan(plan: PlanView): Command {
@@ -53,19 +56,6 @@ function cancelPlan(plan: PlanView): Command {
   });
 }
 
-function cancelRepair(job: RepairJobView): Command {
-  const ended = hasEnded(job);
-  if (ended !== undefined) return refuse(ended);
-  const { id, node } = job;
-  return requestConfirmation({
-    of: 'repair',
-    action: 'cancel',
-    job: id,
-    node,
-    summary: 'completed work is kept',
-  });
-}
-
-function hasEnded({ id, state }: RepairJobView): string | undefined {
-  return state === 'running' ? undefined : `${id} has ended (${state})`;
+function hasEnded(view: JobView): string | undefined {
+  return isActive(view) ? undefined : `${view.job} has ended (${view.state})`;
 }

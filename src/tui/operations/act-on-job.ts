@@ -1,6 +1,7 @@
 import { jobOf } from '../../core/rebalance/topology-plan.js';
+import { isActive } from '../../core/views/job-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
-import type { ActEnd, JobAct, PlanAct, RepairAct } from './act.js';
+import type { ActEnd, JobAct, NodeJobAct, PlanAct } from './act.js';
 import { messageOf, withDeadline } from '../effects/deadline.js';
 import type { SourceNode, TickSource } from '../source.js';
 
@@ -8,7 +9,7 @@ import type { SourceNode, TickSource } from '../source.js';
 const ACT_MS = 10_000;
 const LATE = 'no reply within 10 s: it may have succeeded';
 
-type Source = Pick<TickSource, 'changePlan' | 'cancelRepair'>;
+type Source = Pick<TickSource, 'changePlan' | 'cancelJob'>;
 
 /** The nodes that a command can be sent to. */
 export interface CommandTargets {
@@ -32,7 +33,7 @@ export async function actOnJob(
   try {
     return act.of === 'plan'
       ? await changePlan(act, source, targets)
-      : await cancelRepair(act, source, targets);
+      : await cancelJob(act, source, targets);
   } catch (error) {
     return { text: messageOf(error), bad: true };
   }
@@ -47,17 +48,18 @@ async function changePlan(
   return { text: `${jobOf({ id: plan })} ${DONE[action]}`, bad: false };
 }
 
-async function cancelRepair(
-  { job, node }: RepairAct,
+async function cancelJob(
+  { job, kind, node }: NodeJobAct,
   source: Source,
   { nodes }: CommandTargets,
 ): Promise<ActEnd> {
   const driver = nodes.find(({ name }) => name === node);
   if (driver === undefined)
     return { text: `${node}, which runs ${job}, is no longer a member`, bad: true };
-  const after = await withDeadline(source.cancelRepair(job, driver), ACT_MS, LATE);
+  const after = await withDeadline(source.cancelJob({ job, kind }, driver), ACT_MS, LATE);
   if (after === undefined) return { text: `${node} no longer has a record of ${job}`, bad: true };
   if (after.state === 'cancelled')
     return { text: `${job} cancelled: completed work is kept`, bad: false };
+  if (isActive(after)) return { text: `${job} is stopping`, bad: false };
   return { text: `${job} has already ended (${after.state})`, bad: true };
 }

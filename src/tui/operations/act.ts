@@ -1,5 +1,6 @@
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { HintsAction } from '../../core/views/hint-views.js';
+import type { NodeJobId } from '../source.js';
 import { clean } from '../text/span.js';
 
 /** The one-line outcome of an operation. */
@@ -20,7 +21,7 @@ export interface HintAct {
 }
 
 /** An operation on a running job. */
-export type JobAct = PlanAct | RepairAct;
+export type JobAct = PlanAct | NodeJobAct;
 
 export interface PlanAct {
   readonly of: 'plan';
@@ -30,11 +31,9 @@ export interface PlanAct {
   readonly summary: string;
 }
 
-export interface RepairAct {
-  readonly of: 'repair';
-  readonly action: 'cancel';
-  readonly job: string;
-  /** Name of the node that runs the repair. */
+export interface NodeJobAct extends NodeJobId {
+  readonly of: 'job';
+  /** Name of the node that drives the job that is cancelled. */
   readonly node: string;
   readonly summary: string;
 }
@@ -54,8 +53,8 @@ export function commandLine(act: PendingAction): string {
       return `kv hints ${act.action} ${clean(act.target)}`;
     case 'plan':
       return `kv job ${act.action} ${jobOf({ id: act.plan })}`;
-    case 'repair':
-      return `kv repair ${act.action} ${clean(act.job)}`;
+    case 'job':
+      return `kv job cancel ${clean(act.job)}`;
   }
 }
 

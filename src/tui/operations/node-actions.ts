@@ -91,7 +91,7 @@ const NODE_ACTIONS: readonly NodeAction[] = [
     id: 'compact',
     args: (node) => ['--node', node, '--detach'],
     effect: 'It drops obsolete records from its disk, and keeps serving.',
-    next: 'It continues in the background. The Node view (4) shows the garbage left.',
+    next: `${IN_JOBS} The Node view (4) shows the garbage left.`,
     appliesTo: ({ report }) => report !== undefined,
   },
   {

@@ -1,7 +1,7 @@
 import type { TopologyView } from '../../core/rebalance/topology-views.js';
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import type { Act, PendingAction } from '../operations/act.js';
-import type { RepairsResult } from './job-facts.js';
+import type { JobsResult } from './job-facts.js';
 import type { NodeAction } from '../operations/node-actions.js';
 import type {
   Browse,
@@ -30,7 +30,7 @@ export type Action =
   | { readonly type: 'storage'; readonly storage: StorageFacts }
   | { readonly type: 'events'; readonly events: readonly EventView[] }
   | { readonly type: 'topology'; readonly topology: TopologyView }
-  | { readonly type: 'repairs'; readonly results: readonly RepairsResult[] }
+  | { readonly type: 'jobs'; readonly results: readonly JobsResult[] }
   | { readonly type: 'link'; readonly link: Link }
   | { readonly type: 'time' }
   | { readonly type: 'resize'; readonly size: Size }

@@ -1,10 +1,10 @@
 import type { TopologyView } from '../../core/rebalance/topology-views.js';
-import type { RepairJobView } from '../../core/repair/repair-views.js';
+import type { NodeJobs } from '../../core/views/job-views.js';
 
-/** The repairs that one node last reported. */
-export interface NodeRepairs {
-  readonly jobs: readonly RepairJobView[];
-  /** The error from the last request, or empty. */
+/** A node's jobs, or the error from requesting them. */
+export interface JobsResult {
+  readonly node: string;
+  readonly jobs: NodeJobs | undefined;
   readonly problem: string;
 }
 
@@ -12,27 +12,19 @@ export interface NodeRepairs {
 export interface JobFacts {
   /** The topology change and each node's part in it. Undefined until fetched. */
   readonly topology: TopologyView | undefined;
-  /** Keyed by node name. */
-  readonly repairs: ReadonlyMap<string, NodeRepairs>;
+  /** The jobs that each node last reported, by its name. */
+  readonly byNode: ReadonlyMap<string, JobsResult>;
 }
 
-export const NO_JOBS: JobFacts = { topology: undefined, repairs: new Map() };
+export const NO_JOBS: JobFacts = { topology: undefined, byNode: new Map() };
 
-/** A node's repair jobs, or the error from requesting them. */
-export interface RepairsResult {
-  readonly node: string;
-  readonly jobs: readonly RepairJobView[] | undefined;
-  readonly problem: string;
-}
-
-/** Merges replies into the known repairs. A node that did not reply retains its previous jobs. */
-export function withRepairs(
-  known: ReadonlyMap<string, NodeRepairs>,
-  results: readonly RepairsResult[],
-): ReadonlyMap<string, NodeRepairs> {
+/** Merges replies into the known jobs. A node that did not reply retains its previous jobs. */
+export function withResults(
+  known: JobFacts['byNode'],
+  results: readonly JobsResult[],
+): JobFacts['byNode'] {
   const next = new Map(known);
-  for (const { node, jobs, problem } of results) {
-    next.set(node, { jobs: jobs ?? known.get(node)?.jobs ?? [], problem });
-  }
+  for (const { node, jobs = known.get(node)?.jobs, problem } of results)
+    next.set(node, { node, jobs, problem });
   return next;
 }

@@ -2,27 +2,26 @@ import { planProgress } from '../../core/rebalance/plan-progress.js';
 import { changesText, hasCause } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, PlanView } from '../../core/rebalance/topology-views.js';
-import { repairJob } from '../../wording/job-progress.js';
-import type { JobView } from '../../core/views/job-views.js';
+import { interruptedJobs, repairJob } from '../../wording/job-progress.js';
+import { isActive, type JobView, type NodeJobs } from '../../core/views/job-views.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { matches } from './rows.js';
 import { shownFacts, type Facts, type State } from './state.js';
 import { rateOf } from './tracks.js';
 
-/** A row for a plan, the staged changes, a repair, a rolling restart or a restore. */
+/** A row for a plan, the staged changes, or any other job. */
 export interface JobRow {
   readonly id: string;
   readonly of:
     | { readonly kind: 'plan'; readonly plan: PlanView }
     | { readonly kind: 'staged'; readonly changes: readonly PlannedChangeView[] }
-    | { readonly kind: 'repair'; readonly job: RepairJobView }
-    | { readonly kind: 'recorded'; readonly job: JobView };
+    | { readonly kind: 'job'; readonly job: JobView; readonly repair?: RepairJobView | undefined };
   readonly state: JobView['state'] | 'staged';
   readonly step: string;
   /** Fraction complete, 0..1. Undefined until the total is known. */
   readonly share: number | undefined;
-  readonly bytes: number;
+  readonly bytes: number | undefined;
   /** Undefined if no data is moving or the rate is unknown. */
   readonly rate: number | undefined;
   /** Name of the node that drives the job, or empty. */
@@ -33,36 +32,51 @@ export interface JobRow {
   readonly isBlocked: boolean;
 }
 
-/**
- * Returns the rows that match the filter: the running plan, staged changes, running repairs, then
- * finished repairs, newest first.
- */
+/** Returns the rows that match the filter. */
 export function jobRows(state: State): readonly JobRow[] {
   const { filter } = state.places.jobs;
   return allJobs(shownFacts(state)).filter((row) =>
-    matches(filter, [row.id, row.of.kind, row.state, row.step, row.node, row.about]),
+    matches(filter, [row.id, kindOf(row), row.state, row.step, row.node, row.about]),
   );
 }
 
-/** Returns all jobs, ignoring the filter. */
+function kindOf({ of }: JobRow): string {
+  return of.kind === 'job' ? of.job.kind : of.kind;
+}
+
+/** Returns the cluster's own jobs, the running jobs of nodes, and then those that have ended. */
 export function allJobs(facts: Facts): readonly JobRow[] {
   const status = facts.tick?.status;
   if (status === undefined) return [];
   const { plan, staged } = status;
+  const row = (job: JobView, repair?: RepairJobView): JobRow => jobRow(job, repair, facts);
+  const reported = reportedJobs(facts);
+  const repairs = reported.flatMap((one) => one.repairs);
+  const others = reported.flatMap((one) => one.others);
+  // Every node may be compacting at once, which must not push out a backup.
+  others.sort((a, b) => Number(b.kind === 'backup') - Number(a.kind === 'backup'));
+  repairs.sort((a, b) => b.startedAtMs - a.startedAtMs);
+  const ofNodes = [
+    ...repairs.map((one) => row(repairJob(one), one)),
+    ...others.map((one) => row(one)),
+  ];
   return [
-    ...(plan === undefined ? [] : [planRow(plan, status, facts)]),
+    ...(plan
+      ? [planRow(plan, status, facts), ...interruptedJobs(plan).map((one) => row(one))]
+      : []),
     ...(staged.length === 0 ? [] : [stagedRow(staged)]),
-    ...(status.jobs?.rows ?? []).map(recordedRow),
-    ...repairJobs(facts).map((job) => repairRow(job, facts)),
+    ...(status.jobs?.rows ?? []).map((one) => row(one)),
+    ...ofNodes.sort((a, b) => Number(isRunning(b)) - Number(isRunning(a))),
   ];
 }
 
-/** Returns the repairs reported by current members: running first, then newest first. */
-export function repairJobs({ tick, jobs: { repairs } }: Facts): readonly RepairJobView[] {
-  const nodes = tick?.status.nodes ?? [];
-  const found = nodes.flatMap(({ name }) => repairs.get(name)?.jobs ?? []);
-  const rank = ({ state }: RepairJobView): number => (state === 'running' ? 0 : 1);
-  return found.sort((a, b) => rank(a) - rank(b) || b.startedAtMs - a.startedAtMs);
+export function isRunning({ state }: JobRow): boolean {
+  return state !== 'staged' && isActive({ state });
+}
+
+/** Returns what the current members have reported. */
+export function reportedJobs({ tick, jobs: { byNode } }: Facts): readonly NodeJobs[] {
+  return (tick?.status.nodes ?? []).flatMap(({ name }) => byNode.get(name)?.jobs ?? []);
 }
 
 function planRow(plan: PlanView, { nodes }: StatusView, { tracks }: Facts): JobRow {
@@ -95,7 +109,7 @@ function stagedRow(changes: readonly PlannedChangeView[]): JobRow {
     state: 'staged',
     step: '',
     share: undefined,
-    bytes: 0,
+    bytes: undefined,
     rate: undefined,
     node: '',
     about: changesText(changes),
@@ -103,16 +117,9 @@ function stagedRow(changes: readonly PlannedChangeView[]): JobRow {
   };
 }
 
-function recordedRow(job: JobView): JobRow {
-  return rowOf(job, { of: { kind: 'recorded', job }, rate: undefined });
-}
-
-function repairRow(job: RepairJobView, { tracks }: Facts): JobRow {
-  const rate = job.state === 'running' ? rateOf(tracks.get(job.id)) : undefined;
-  return rowOf(repairJob(job), { of: { kind: 'repair', job }, rate });
-}
-
-function rowOf(view: JobView, own: Pick<JobRow, 'of' | 'rate'>): JobRow {
-  const { job: id, state, step, share, movedBytes: bytes = 0, node, about, problem } = view;
-  return { id, state, step, share, bytes, node, about, isBlocked: problem !== '', ...own };
+function jobRow(job: JobView, repair: RepairJobView | undefined, { tracks }: Facts): JobRow {
+  const { job: id, state, step, share, movedBytes: bytes, node, about, problem } = job;
+  const rate = isActive(job) ? rateOf(tracks.get(id)) : undefined;
+  const of = { kind: 'job', job, repair } as const;
+  return { id, of, state, step, share, bytes, rate, node, about, isBlocked: problem !== '' };
 }

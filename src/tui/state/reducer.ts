@@ -1,10 +1,11 @@
+import { nodeJobs } from '../../wording/job-progress.js';
 import { LIMITS } from '../../core/limits.js';
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import type { Action, Motion, Timed } from './actions.js';
 import { withSample } from './gossip-history.js';
 import { remember } from './history.js';
-import { withRepairs, type JobFacts } from './job-facts.js';
-import { repairJobs } from './job-rows.js';
+import { withResults, type JobFacts } from './job-facts.js';
+import { reportedJobs } from './job-rows.js';
 import { eventId } from './rows.js';
 import {
   NEW_SCAN,
@@ -14,7 +15,7 @@ import {
   type Severity,
   type State,
 } from './state.js';
-import { trackPlan, trackRepairs } from './tracks.js';
+import { trackPlan, trackJobs } from './tracks.js';
 import { matrixSubjects } from '../views/gossip/Matrix.js';
 import { subjectOf } from '../views/node/Node.js';
 import { currentList, tabsOf } from '../views/registry.js';
@@ -36,10 +37,10 @@ export function reduce(before: State, { action, now }: Timed): State {
       return { ...state, facts: { ...state.facts, storage: action.storage } };
     case 'topology':
       return { ...state, facts: withJobs(state.facts, { topology: action.topology }) };
-    case 'repairs': {
-      const repairs = withRepairs(state.facts.jobs.repairs, action.results);
-      const facts = withJobs(state.facts, { repairs });
-      const tracks = trackRepairs(facts.tracks, repairJobs(facts), now.monoMs);
+    case 'jobs': {
+      const byNode = withResults(state.facts.jobs.byNode, action.results);
+      const facts = withJobs(state.facts, { byNode });
+      const tracks = trackJobs(facts.tracks, reportedJobs(facts).flatMap(nodeJobs), now.monoMs);
       return { ...state, facts: { ...facts, tracks } };
     }
     case 'link':
@@ -96,7 +97,7 @@ type Still =
   | 'hot'
   | 'storage'
   | 'topology'
-  | 'repairs'
+  | 'jobs'
   | 'link'
   | 'time'
   | 'resize'

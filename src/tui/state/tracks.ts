@@ -1,7 +1,7 @@
 import { planProgress } from '../../core/rebalance/plan-progress.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
-import type { RepairJobView } from '../../core/repair/repair-views.js';
+import { isActive, type JobView } from '../../core/views/job-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import type { Sample } from '../widgets/Sparkline.js';
 
@@ -39,10 +39,10 @@ interface Seen extends Point {
 
 /** Adds a progress sample for the running plan and for each node in it. */
 export function trackPlan(tracks: Tracks, { plan, nodes }: StatusView, atMs: number): Tracks {
-  const repairs = [...tracks].filter(([name]) => !name.startsWith('p-'));
-  if (plan === undefined) return repairs.length === tracks.size ? tracks : new Map(repairs);
+  const others = [...tracks].filter(([name]) => !name.startsWith('p-'));
+  if (plan === undefined) return others.length === tracks.size ? tracks : new Map(others);
   const job = jobOf(plan);
-  const next = new Map(repairs);
+  const next = new Map(others);
   for (const { name, report } of nodes) {
     const id = trackOfNode(job, name);
     const track = tracks.get(id);
@@ -65,20 +65,19 @@ export function trackPlan(tracks: Tracks, { plan, nodes }: StatusView, atMs: num
   const reports = [...next.values()].map(({ lastReport }) => lastReport);
   const { movedBytes, share = 0 } = planProgress(plan, reports);
   // Reset the samples when a node first reports, because it may have moved a lot of data already.
-  const step = `${plan.step} of ${next.size - repairs.length} nodes`;
+  const step = `${plan.step} of ${next.size - others.length} nodes`;
   next.set(job, extend(tracks.get(job), { step, atMs, bytes: movedBytes, share }));
   return next;
 }
 
-/** Adds a progress sample for each running repair. Finished repairs retain their samples. */
-export function trackRepairs(tracks: Tracks, jobs: readonly RepairJobView[], atMs: number): Tracks {
+/** Adds a progress sample for each running job of a node. Finished jobs retain their samples. */
+export function trackJobs(tracks: Tracks, jobs: readonly JobView[], atMs: number): Tracks {
   const next = new Map([...tracks].filter(([name]) => name.startsWith('p-')));
-  for (const { id, state, restarts, sentBytes, done, ranges } of jobs) {
-    const track = tracks.get(id);
-    const share = ranges === 0 ? 0 : done / ranges;
-    const seen = { step: String(restarts), atMs, bytes: sentBytes, share };
-    if (state === 'running') next.set(id, extend(track, seen));
-    else if (track !== undefined) next.set(id, track);
+  for (const { job, state, movedBytes: bytes, share = 0 } of jobs) {
+    const track = tracks.get(job);
+    if (isActive({ state }) && bytes !== undefined)
+      next.set(job, extend(track, { step: state, atMs, bytes, share }));
+    else if (track !== undefined) next.set(job, track);
   }
   return next;
 }

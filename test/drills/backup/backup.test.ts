@@ -3,8 +3,11 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { BackupJobView } from '../../../src/core/backup/backup-views.js';
+import { versionOfRestore } from '../../../src/core/backup/restore-state.js';
+import { formatVersion } from '../../../src/core/version/version.js';
 import { segmentPath } from '../../../src/host/backup/layout.js';
 import { readBackups, readSegments } from '../../../src/host/backup/read-backups.js';
+import { assert } from '../../../src/stdx/assert.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { Stage, type CommandEnd } from '../../support/processes/stage.js';
 
@@ -15,6 +18,7 @@ const fresh = new Stage();
 /** The digest of each value that the cluster holds. */
 const written = new Map<string, string>();
 let cluster: RealCluster;
+let target: RealCluster;
 
 beforeAll(async () => {
   cluster = await RealCluster.start(stage, 3);
@@ -71,6 +75,15 @@ it('continues a slow copy after its driver is killed, and keeps it when it is ca
   expect(await readBackups(slow)).toMatchObject([{ id, state: 'unfinished' }]);
 });
 
+it('serves a running backup as a job', async () => {
+  const job = (...args: string[]): Promise<CommandEnd> =>
+    stage.command(['job', ...args, '-e', cluster.endpoints()]);
+  await online('create', links, '--to', join(stage.dir, 'job'), '--rate', '64KiB', '--detach');
+  const [, id = ''] = /^(\S+) +backup +running/m.exec((await job('list')).stdout) ?? [];
+  expect((await job('cancel', id)).stdout).toMatch(`${id} cancelled`);
+  await expect.poll(() => readBackups(links), { timeout: 30_000 }).toEqual([]);
+});
+
 it('copies each segment once', async () => {
   const copiesValue = async (): Promise<readonly boolean[]> => {
     const { stdout } = await online('create', links, '--to', copies, '--json');
@@ -120,7 +133,7 @@ it('lists, deletes and verifies backups when the cluster and its disks are gone'
 });
 
 it('restores the newer backup in full after the older one is deleted', async () => {
-  const target = await RealCluster.start(fresh, 1);
+  target = await RealCluster.start(fresh, 1);
   const restore = ['restore', copies, '-e', target.endpoints(), '--timeout', '60s'];
   expect((await fresh.json(restore)).document.error).toBeUndefined();
   const client = target.client();
@@ -128,6 +141,23 @@ it('restores the newer backup in full after the older one is deleted', async () 
   for await (const entry of client.scan()) restored.set(entry.keyText(), digestOf(entry.value));
   await client.close();
   expect(restored).toEqual(written);
+});
+
+it('serves an unfinished restore as a job', async () => {
+  const kv = (...args: string[]): Promise<CommandEnd> =>
+    fresh.command([...args, '-e', target.endpoints()]);
+  const client = target.client();
+  const { namespaces, epoch } = await client.namespaces();
+  const { id: namespaceId, restore: done } = namespaces[0]!;
+  assert(done !== undefined, 'the finished restore is recorded');
+  const version = formatVersion({ ...versionOfRestore(done), writerLo: 1 });
+  // This is all that the cluster knows of a restore that was killed.
+  const begin = { ...done, version, step: 'begin', namespaceIds: [namespaceId], worker: 1, epoch };
+  await client.askAny(async ({ restore }, ms) => await restore?.change(begin, ms));
+  const [, id = ''] = /^(\S+) +restore +unfinished/m.exec((await kv('job', 'list')).stdout) ?? [];
+  expect((await kv('job', 'cancel', id, '--yes')).stdout).toMatch(`${id} cancelled`);
+  expect((await client.namespaces()).namespaces[0]?.restore).toBeUndefined();
+  await client.close();
 });
 
 it('finds a corrupt record in a backup', async () => {

@@ -250,7 +250,7 @@ describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, (
           new Set([name]),
         );
         expect(await source.hints('replay', '', node)).toEqual({ node: name, hints: 0 });
-        expect((await source.repairs(node)).every((job) => job.node === name)).toBe(true);
+        expect((await source.jobs(node)).repairs.every((job) => job.node === name)).toBe(true);
       }
     } finally {
       source.close();

@@ -47,6 +47,8 @@ it('the dashboard runs every action and reads keys, also after its only endpoint
   await session.see(/ n2 +up/);
   await act('ac', /kv compact --node n2/, /^ done/m);
   await act('ar', /kv repair --node n2[^]*\d+ ranges/, /Repair r-\w+ started/);
+  session.type('6');
+  await session.see(/compact-n2 +done/);
   session.type('0');
   await session.see(/greeting +5 B .* 5\dm[^]*(present[^]*){3}hello/);
   session.type('q');

@@ -1,8 +1,8 @@
 import type { HotView } from '../../../src/core/hot/hot-views.js';
 import type { TopologyView } from '../../../src/core/rebalance/topology-views.js';
-import type { RepairJobView } from '../../../src/core/repair/repair-views.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../../../src/core/views/hint-views.js';
+import type { NodeJobs } from '../../../src/core/views/job-views.js';
 import type { OwnersView } from '../../../src/core/views/ring-views.js';
 import type { SourceNode, TickOptions, TickSource } from '../../../src/tui/source.js';
 import { HOT_VIEW } from '../views/traffic-views.js';
@@ -108,11 +108,11 @@ export class LivingSource extends FakeCalls implements TickSource {
     return await this.topology();
   }
 
-  async repairs(): Promise<readonly RepairJobView[]> {
-    return [];
+  async jobs(): Promise<NodeJobs> {
+    return { repairs: [], others: [] };
   }
 
-  async cancelRepair(): Promise<undefined> {
+  async cancelJob(): Promise<undefined> {
     return undefined;
   }
 

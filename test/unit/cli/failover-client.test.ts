@@ -129,16 +129,32 @@ describe('the dashboard source', () => {
     await expect(
       settle(source.changePlan({ action: 'cancel', plan: 99 }, node)),
     ).rejects.toMatchObject({ code: 'KV_EPOCH_CHANGED' });
-    expect(await settle(source.repairs(node))).toEqual([]);
-    expect(await settle(source.cancelRepair('r-0001', node))).toBeUndefined();
+    expect(await settle(source.jobs(node))).toMatchObject({ repairs: [], others: [] });
+    expect(await settle(source.cancelJob({ job: 'r-0001', kind: 'repair' }, node))).toBeUndefined();
     source.close();
   });
 
-  it('rejects repairs from a different node at the same address', async () => {
+  it('lists and cancels a compaction', async () => {
+    const { cluster, connect, settle } = await threeNodes(19);
+    const source = new DashboardSource([endpoint('n1')], connect);
+    const [node, id] = [
+      { name: 'n3', address: 'n3:7400' },
+      { job: 'compact-n3', kind: 'compact' } as const,
+    ];
+    cluster.diskDelayMs = (_, step) => (step === 'sync' ? 500 : 0);
+    cluster.at('n3').node.admin.upkeep.job({ kind: 'compact', action: 'start', range: undefined });
+
+    await settle(source.cancelJob(id, node));
+    await cluster.scheduler.advance(MINUTE_MS);
+    expect((await settle(source.jobs(node))).others).toMatchObject([{ ...id, state: 'cancelled' }]);
+    source.close();
+  });
+
+  it('rejects jobs from a different node at the same address', async () => {
     const { connect, settle } = await threeNodes(18);
     const source = new DashboardSource([endpoint('n1')], connect);
 
-    await expect(settle(source.repairs({ name: 'n2', address: 'n3:7400' }))).rejects.toMatchObject({
+    await expect(settle(source.jobs({ name: 'n2', address: 'n3:7400' }))).rejects.toMatchObject({
       code: 'KV_UNREACHABLE',
       message: 'n3 now has the address n3:7400',
     });

@@ -21,12 +21,12 @@ describe('job polling', () => {
     await see('r-7c1e');
     await see('+ n6    joining');
     expect([...source.jobRequests].sort()).toEqual([
-      'n1 repairs',
+      'n1 jobs',
       'n1 topology',
-      'n2 repairs',
-      'n3 repairs',
-      'n5 repairs',
-      'n6 repairs',
+      'n2 jobs',
+      'n3 jobs',
+      'n5 jobs',
+      'n6 jobs',
     ]);
     // It neither reopens the stream nor waits for a tick.
     expect(source.watchedNodes).toHaveLength(1);

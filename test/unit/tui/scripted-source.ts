@@ -3,8 +3,16 @@ import type { TopologyView } from '../../../src/core/rebalance/topology-views.js
 import type { RepairJobView } from '../../../src/core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../../../src/core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../../../src/core/views/hint-views.js';
+import type { JobView, NodeJobs } from '../../../src/core/views/job-views.js';
 import type { OwnersView } from '../../../src/core/views/ring-views.js';
-import type { PlanChange, SourceNode, TickOptions, TickSource } from '../../../src/tui/source.js';
+import type {
+  NodeJobId,
+  PlanChange,
+  SourceNode,
+  TickOptions,
+  TickSource,
+} from '../../../src/tui/source.js';
+import { repairJob } from '../../../src/wording/job-progress.js';
 import { FakeCalls } from '../../support/tui/fake-calls.js';
 import { fakeRepair, fakeTopology } from '../../support/tui/fake-plan.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
@@ -97,7 +105,7 @@ export class ScriptedSource extends FakeCalls implements TickSource {
   }
 
   /**
-   * The plan and repair requests received, such as `n1 topology`, `n2 repairs` or `n1 pause 12`.
+   * The plan and repair requests received, such as `n1 topology`, `n2 jobs` or `n1 pause 12`.
    */
   readonly jobRequests: string[] = [];
   topologyResponse = async (): Promise<TopologyView> => fakeTopology({});
@@ -119,14 +127,15 @@ export class ScriptedSource extends FakeCalls implements TickSource {
     return await this.topologyResponse();
   }
 
-  async repairs(node: SourceNode): Promise<readonly RepairJobView[]> {
-    this.jobRequests.push(`${node.name} repairs`);
-    return await this.repairsResponse(node);
+  async jobs(node: SourceNode): Promise<NodeJobs> {
+    this.jobRequests.push(`${node.name} jobs`);
+    return { repairs: await this.repairsResponse(node), others: [] };
   }
 
-  async cancelRepair(job: string, node: SourceNode): Promise<RepairJobView | undefined> {
+  async cancelJob({ job }: NodeJobId, node: SourceNode): Promise<JobView | undefined> {
     this.jobRequests.push(`${node.name} cancel ${job}`);
-    return await this.cancelResponse();
+    const repair = await this.cancelResponse();
+    return repair && repairJob(repair);
   }
 
   async events(): Promise<readonly EventView[]> {

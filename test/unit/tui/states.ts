@@ -119,10 +119,10 @@ export function atJobs(
   for (const [i, sentBytes] of [32, 38].entries()) {
     const running = fakeRepair({ sentBytes: sentBytes * 1024 ** 2, done: 398 + 4 * i });
     const results = [
-      { node: 'n2', jobs: [running], problem: '' },
-      { node: 'n1', jobs: [ended], problem: '' },
+      { node: 'n2', jobs: { repairs: [running], others: [] }, problem: '' },
+      { node: 'n1', jobs: { repairs: [ended], others: [] }, problem: '' },
     ];
-    bench.do({ type: 'repairs', results }).wait(i === 0 ? 2 : 0);
+    bench.do({ type: 'jobs', results }).wait(i === 0 ? 2 : 0);
   }
   const second = 32;
   bench.tick(fakeTick({ ...cluster, second, events: [] }));

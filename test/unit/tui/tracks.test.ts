@@ -6,9 +6,10 @@ import {
   rateOf,
   ratesOf,
   trackPlan,
-  trackRepairs,
+  trackJobs,
   type Tracks,
 } from '../../../src/tui/state/tracks.js';
+import { repairJob } from '../../../src/wording/job-progress.js';
 import { fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
 import { fakeRepair, type FakePlan } from '../../support/tui/fake-plan.js';
 
@@ -112,16 +113,24 @@ describe('plan progress tracking', () => {
 describe('repair progress tracking', () => {
   it('gives the rate independently of the plan and drops it with the job', () => {
     let tracks = planFor(3);
-    tracks = trackRepairs(tracks, [fakeRepair({ sentBytes: 10 })], 3000);
-    tracks = trackRepairs(tracks, [fakeRepair({ sentBytes: 2010 })], 5000);
+    tracks = trackJobs(tracks, [repairJob(fakeRepair({ sentBytes: 10 }))], 3000);
+    tracks = trackJobs(tracks, [repairJob(fakeRepair({ sentBytes: 2010 }))], 5000);
     expect(rateOf(tracks.get('r-7c1e'))).toBe(1000);
     tracks = trackPlan(tracks, status(5), 5000);
     expect(rateOf(tracks.get('r-7c1e'))).toBe(1000);
     expect(rateOf(tracks.get('p-12'))).toBe(12 * MIB);
-    const restarted = trackRepairs(tracks, [fakeRepair({ sentBytes: 3000, restarts: 1 })], 7000);
+    const restarted = trackJobs(
+      tracks,
+      [repairJob(fakeRepair({ sentBytes: 3000, restarts: 1 }))],
+      7000,
+    );
     expect(rateOf(restarted.get('r-7c1e'))).toBeUndefined();
-    const ended = trackRepairs(tracks, [fakeRepair({ state: 'done', sentBytes: 9000 })], 7000);
+    const ended = trackJobs(
+      tracks,
+      [repairJob(fakeRepair({ state: 'done', sentBytes: 9000 }))],
+      7000,
+    );
     expect(rateOf(ended.get('r-7c1e'))).toBe(1000);
-    expect(trackRepairs(ended, [], 9000).has('r-7c1e')).toBe(false);
+    expect(trackJobs(ended, [], 9000).has('r-7c1e')).toBe(false);
   });
 });

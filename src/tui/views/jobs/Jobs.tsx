@@ -3,7 +3,7 @@ import type { EventView } from '../../../core/views/event-views.js';
 import { formatSize } from '../../../stdx/size.js';
 import { countOf, namesText, withoutLabel } from '../../../stdx/wording.js';
 import { jobLine } from '../../../wording/job-progress.js';
-import { allJobs, jobRows, type JobRow } from '../../state/job-rows.js';
+import { allJobs, isRunning, jobRows, type JobRow } from '../../state/job-rows.js';
 import { bodyArea } from '../../state/layout.js';
 import { eventFacts } from '../../state/rows.js';
 import { shownFacts } from '../../state/state.js';
@@ -59,9 +59,8 @@ function Detail(props: DetailProps): ReactNode {
       return <PlanDetail {...props} plan={of.plan} />;
     case 'staged':
       return <StagedDetail {...props} />;
-    case 'repair':
-      return <RepairDetail {...props} job={of.job} />;
-    case 'recorded':
+    case 'job':
+      if (of.repair) return <RepairDetail {...props} job={of.repair} />;
       return (
         <JobDetail {...props} command={`kv job show ${of.job.job}`}>
           <Text> {jobLine({ ...of.job, about: '', problem: '' })}</Text>
@@ -75,22 +74,18 @@ function Detail(props: DetailProps): ReactNode {
 function Summary({ state, tick: { status } }: ViewProps): ReactNode {
   const facts = shownFacts(state);
   const { plan, staged, nodes } = status;
-  const recorded = status.jobs?.rows ?? [];
   const rows = allJobs(facts);
-  const running = rows.filter(({ state: word }) => word === 'running' || word === 'resumed');
-  const repairs = running.filter(({ of }) => of.kind === 'repair').length;
-  const rate = running.reduce((sum, row) => sum + (row.rate ?? 0), 0);
+  const running = rows.filter(isRunning);
+  const others = running.filter(({ of }) => of.kind === 'job').length;
+  const rates = running.flatMap(({ rate }) => rate ?? []);
   const silent = nodes
-    .filter(({ name, report }) => !report || Boolean(facts.jobs.repairs.get(name)?.problem))
+    .filter(({ name, report }) => !report || Boolean(facts.jobs.byNode.get(name)?.problem))
     .map(({ name }) => name);
   // The status has no finished plans, and their history is hidden when there are rows.
   const last = running.length === 0 && rows.length > 0 && pastEvents(facts.events).at(-1);
   return (
     <Fitting>
-      {running.length + recorded.length === 0 && <Text role="ok">no jobs running</Text>}
-      {recorded.map(({ job, kind, state: word }) => (
-        <Text key={job} role="info">{`a ${kind} is ${word}`}</Text>
-      ))}
+      {running.length === 0 && <Text role="ok">no jobs running</Text>}
       {plan && (
         <Text role={plan.paused ? 'warn' : 'info'}>
           {plan.paused ? 'the plan is paused' : 'a plan is running'}
@@ -101,11 +96,11 @@ function Summary({ state, tick: { status } }: ViewProps): ReactNode {
           {staged.length === 1 ? 'a change is' : `${staged.length} changes are`} staged
         </Text>
       )}
-      {repairs > 0 && <Text role="info">{countOf(repairs, 'repair')} running</Text>}
+      {others > 0 && <Text role="info">{countOf(others, plan ? 'other job' : 'job')} running</Text>}
       {silent.length > 0 && (
-        <Text role="dim">no repair status from {namesText(silent, { max: 4 })}</Text>
+        <Text role="dim">no job status from {namesText(silent, { max: 4 })}</Text>
       )}
-      {running.length > 0 && <Text>{formatSize(rate)}/s moved</Text>}
+      {rates.length > 0 && <Text>{formatSize(rates.reduce((a, b) => a + b))}/s moved</Text>}
       {last && <Text role="dim">{withoutLabel(last.message)}</Text>}
     </Fitting>
   );
@@ -118,7 +113,7 @@ function NoJobs({ state }: StateProps): ReactNode {
   const past = pastEvents(shownFacts(state).events);
   return (
     <>
-      <Empty>no topology changes or manual repairs</Empty>
+      <Empty>no plans, repairs, backups or other jobs</Empty>
       <Advice state={state} command="kv repair --dry-run" />
       {past.length > 0 && (
         <EventList title="history" events={past} rows={height - 6} width={width} />

@@ -39,7 +39,7 @@ export function jobColumns(context: JobColumnContext): readonly Column<JobRow>[]
 
 function identityColumns({ rows }: JobColumnContext): readonly Column<JobRow>[] {
   return [
-    nameColumn(rows, { id: 'job', min: 6, max: 12, text: ({ id }) => id }),
+    nameColumn(rows, { id: 'job', min: 6, max: 24, text: ({ id }) => id }),
     {
       // Keeps the layout stable when a running job is paused.
       ...nameColumn(rows, { id: 'state', min: 7, max: 11, text: ({ state }) => state }),
@@ -72,17 +72,7 @@ function progressColumns({ width }: JobColumnContext): readonly Column<JobRow>[]
       ),
       sort: ({ share }) => share,
     },
-    {
-      ...figureColumn<JobRow>({
-        id: 'moved',
-        width: 8,
-        drop: 3,
-        value: ({ bytes, of }) =>
-          of.kind === 'staged' || of.kind === 'recorded' ? undefined : bytes,
-        show: formatSize,
-      }),
-      sort: ({ bytes }) => bytes,
-    },
+    figureColumn({ id: 'moved', width: 8, drop: 3, value: ({ bytes }) => bytes, show: formatSize }),
     figureColumn({
       id: 'rate',
       width: 10,

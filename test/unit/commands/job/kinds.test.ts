@@ -12,6 +12,7 @@ import { packLease } from '../../../../src/core/metadata/restart-lease.js';
 import type { JobView } from '../../../../src/core/views/job-views.js';
 import type { StorageJobView } from '../../../../src/core/views/storage-views.js';
 import { NO_JOB } from '../../../../src/store/upkeep/storage-job.js';
+import { BootedCluster } from '../../../support/cluster/booted-cluster.js';
 import { DESCRIBE } from '../../../support/views/every-field.js';
 import { runningPlan } from '../../../support/views/example-plans.js';
 import { repairJob } from '../../../support/views/example-repair.js';
@@ -92,12 +93,18 @@ describe('kv job', () => {
   });
 
   it('cancels a compaction, and waits until it has stopped', async () => {
-    let job = compaction;
+    const cluster = await BootedCluster.of(1);
+    const { upkeep } = cluster.at('n1').node.admin;
+    cluster.diskDelayMs = (_, step) => (step === 'sync' ? 500 : 0);
+    upkeep.job({ kind: 'compact', action: 'start', range: undefined });
     const nodes: Partial<ClientConnection> = {
       ...nodesWith(),
-      storage: async () => ({ ...exampleStorage[0]!, jobs: [job] }),
-      storageJob: async ({ action }) =>
-        (job = action === 'stop' ? { ...job, state: 'stopped' } : job),
+      storage: () => cluster.run(upkeep.view()),
+      storageJob: async (request) => {
+        const job = upkeep.job(request);
+        await cluster.scheduler.advance(10_000);
+        return job;
+      },
     };
     const { stdout, exit } = await runCommand(JobCancel, ['compact-n1'], { nodes });
     expect([stdout, exit]).toEqual([expect.stringMatching(/^compact-n1 cancelled/), undefined]);

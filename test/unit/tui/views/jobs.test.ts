@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { JobView } from '../../../../src/core/views/job-views.js';
 import { makeTheme } from '../../../../src/tui/terminal/theme.js';
 import {
   fakeEvent,
@@ -35,6 +36,28 @@ describe('the jobs view', () => {
     expect(lineOf(bench, /restart-5e1c +running/)).toMatch(/at n3 +50%/);
     bench.press('g', 'z');
     expect(text(bench)).toContain('press Ctrl-C in the command that runs restart-5e1c');
+  });
+
+  it('lists the backups and storage jobs of nodes, running ones first, and cancels them', () => {
+    const bench = seasoned([80, 24], 'jobs', { nodes: 3, second: 0 });
+    const job = { state: 'running', unit: 'byte', step: '', problem: '', about: 'all' } as const;
+    const half = { ...job, share: 0.5, done: 1024, total: 2048 };
+    const report = (node: string, ...others: Omit<JobView, 'node'>[]): void => {
+      const jobs = { repairs: [], others: others.map((one) => ({ ...one, node })) };
+      bench.do({ type: 'jobs', results: [{ node, jobs, problem: '' }] });
+    };
+    const backup = { ...half, job: '20260302-020000-9f3a', kind: 'backup' } as const;
+    report('n1', { ...half, job: 'flush-n1', kind: 'flush', state: 'done' });
+    report('n2', { ...half, job: 'compact-n2', kind: 'compact' });
+    report('n3', { ...backup, movedBytes: 0 });
+    bench.wait(1);
+    report('n3', { ...backup, movedBytes: 1024 });
+    expect(lines(bench)[3]).toBe(' 2 jobs running   1.0 KiB/s moved');
+    expect(text(bench)).toMatch(/> +20260302-020000-9f3a running.*\n +compact-n2 .*\n +flush-n1 /);
+    expect(bench.press('C', 'y', 'j', 'C', 'y', 'j', 'C', 'y')).toMatchObject([
+      { act: { job: backup.job, kind: 'backup', node: 'n3' } },
+      { act: { job: 'compact-n2', kind: 'compact', node: 'n2' } },
+    ]);
   });
 
   it('opens by number, command or tab', () => {
@@ -106,15 +129,18 @@ describe('the jobs view', () => {
     expect(lines(bench).filter((line) => line.includes('owners respond'))).toHaveLength(3);
     expect(text(bench)).toMatch(/NODE +STATE/);
 
-    const jobs = [fakeRepair({ problem: long })];
-    bench.do({ type: 'repairs', results: [{ node: 'n2', jobs, problem: '' }] }).press('j');
+    const jobs = { repairs: [fakeRepair({ problem: long })], others: [] };
+    bench.do({ type: 'jobs', results: [{ node: 'n2', jobs, problem: '' }] }).press('j');
     expect(text(bench)).toContain('so start n4\n');
   });
 
   it('shows why a repair is stalled or throttled', () => {
     const bench = atJobs([80, 24]);
     const job = fakeRepair({ problem: 'n4 refused', slowedBy: 'n3 is busy', restarts: 1 });
-    bench.do({ type: 'repairs', results: [{ node: 'n2', jobs: [job], problem: '' }] });
+    bench.do({
+      type: 'jobs',
+      results: [{ node: 'n2', jobs: { repairs: [job], others: [] }, problem: '' }],
+    });
     bench.press('j');
     expect(lineOf(bench, /r-7c1e +resumed/)).toMatch(/^>! /);
     expect(text(bench)).toContain('\n ! n4 refused\n');
@@ -125,11 +151,11 @@ describe('the jobs view', () => {
   it('keeps the last report of an unresponsive node and names the node', () => {
     const bench = atJobs([80, 24], SIX_NODES);
     bench.do({
-      type: 'repairs',
+      type: 'jobs',
       results: [{ node: 'n2', jobs: undefined, problem: 'no reply' }],
     });
     expect(text(bench)).toContain('r-7c1e');
-    expect(lineOf(bench, /no repair status/)).toContain('no repair status from n2 n4');
+    expect(lineOf(bench, /no job status/)).toContain('no job status from n2 n4');
   });
 
   it("shows each affected node's current share, planned share and progress", () => {
@@ -155,7 +181,7 @@ describe('the jobs view', () => {
 
   it('suggests a command and lists earlier plans when idle', () => {
     const bench = seasoned([80, 24], 'jobs', { nodes: 3, second: 0 });
-    expect(text(bench)).toContain(' no jobs running\n\n no topology changes or manual repairs');
+    expect(text(bench)).toContain(' no jobs running\n\n no plans, repairs, backups');
     expect(lineOf(bench, /try:/)).toBe(' try: kv repair --dry-run');
     expect(text(bench)).not.toContain('history');
     const step = { kind: 'metadata', message: 'epoch 9: plan 7: the ring has changed' } as const;
@@ -175,7 +201,10 @@ describe('the jobs view', () => {
   it("shows the last plan's outcome above finished repairs", () => {
     const bench = seasoned([80, 24], 'jobs', { nodes: 3, second: 0 });
     const job = fakeRepair({ state: 'done', step: '' });
-    bench.do({ type: 'repairs', results: [{ node: 'n2', jobs: [job], problem: '' }] });
+    bench.do({
+      type: 'jobs',
+      results: [{ node: 'n2', jobs: { repairs: [job], others: [] }, problem: '' }],
+    });
     expect(lines(bench)[3]).toBe(' no jobs running');
     const message = 'epoch 9: plan 7: the ring has changed';
     bench.do({ type: 'events', events: [fakeEvent(1, 9, { kind: 'metadata', message })] });
@@ -230,7 +259,10 @@ describe('the jobs view', () => {
     bench.press('p');
     const body = (): string => lines(bench).slice(1).join('\n');
     const before = body();
-    bench.do({ type: 'repairs', results: [{ node: 'n2', jobs: [], problem: '' }] });
+    bench.do({
+      type: 'jobs',
+      results: [{ node: 'n2', jobs: { repairs: [], others: [] }, problem: '' }],
+    });
     bench.tick(withPlan(undefined)).wait(1);
     expect(body()).toBe(before);
     bench.press('p');
@@ -273,11 +305,11 @@ describe('a job action', () => {
   it('cancels a repair on its driving node but cannot pause it', () => {
     const bench = atJobs([80, 24]);
     expect(bench.press('j', 'z', 'y')).toEqual([]);
-    expect(last(bench)).toBe(' repairs cannot be paused: C cancels');
+    expect(last(bench)).toBe(' r-7c1e cannot be paused: C cancels');
     bench.press('C');
-    expect(last(bench)).toBe(' kv repair cancel r-7c1e  y confirm  esc back');
+    expect(last(bench)).toBe(' kv job cancel r-7c1e  y confirm  esc back');
     expect(bench.press('y')).toMatchObject([
-      { act: { of: 'repair', action: 'cancel', job: 'r-7c1e', node: 'n2' } },
+      { act: { of: 'job', kind: 'repair', job: 'r-7c1e', node: 'n2' } },
     ]);
   });
 
