@@ -1,4 +1,4 @@
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { KvClient } from '../src/client/client.js';
 import { eachAtOnce } from '../src/stdx/at-once.js';
@@ -14,7 +14,11 @@ export class DataSet {
     this.keys = keys;
     this.#prefix = prefix;
     this.#valueBytes = valueBytes;
-    this.#noise = new Uint8Array(randomBytes(NOISE_BYTES + valueBytes));
+    this.#noise = new Uint8Array(
+      createHash('shake128', { outputLength: NOISE_BYTES + valueBytes })
+        .update(prefix)
+        .digest(),
+    );
   }
 
   key(n: number): Uint8Array {

@@ -21,3 +21,7 @@ export async function changeWhenAccepted(client: KvClient, change: TopologyChang
     }
   }
 }
+
+export async function hasNoPlan(client: KvClient): Promise<boolean> {
+  return (await client.askAny((node, ms) => node.topology(ms))).plan === undefined;
+}

@@ -22,6 +22,7 @@ const NODE_ARGS = process.env.BENCH_NODE_ARGS?.match(/\S+/g) ?? [];
 /** Node processes on loopback, with fresh data in a temporary directory. */
 export interface RealCluster {
   readonly endpoints: readonly Endpoint[];
+  /** Of the nodes that run. */
   readonly pids: readonly number[];
   /** Connects to the nodes, or to a router. */
   client(router?: Endpoint): KvClient;
@@ -88,7 +89,9 @@ export async function startRealCluster(
   return {
     endpoints,
     get pids() {
-      return [...nodes.values()].flatMap(({ child }) => child.pid ?? []);
+      return [...nodes.values()].flatMap(({ child }) =>
+        (child.exitCode ?? child.signalCode) === null ? (child.pid ?? []) : [],
+      );
     },
     redisPorts: [...nodes.values()].flatMap(({ redisPort }) => redisPort ?? []),
     client,

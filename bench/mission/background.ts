@@ -1,12 +1,13 @@
 import { randomInt } from 'node:crypto';
 import { mkdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AdminCalls } from '../../src/core/admin-calls.js';
 import type { BackupCall } from '../../src/core/backup/backup-views.js';
 import type { HintsAction } from '../../src/core/views/hint-views.js';
 import { assert } from '../../src/stdx/assert.js';
 import { DataSet } from '../data-set.js';
+import { changeWhenAccepted, hasNoPlan, request } from '../plans.js';
 import { SCRATCH } from './processes.js';
 import type { Result } from './results.js';
 import { askAll, leadIn, roundsOf, until, warmUp, type Stage } from './rounds.js';
@@ -16,6 +17,8 @@ const LEAD_IN_MS = 1_000;
 /** The most data that a node misses at once. It is below the limit for one node's hints. */
 const MISSED_BYTES_MAX = 768 * 1024 * 1024;
 const OVERWRITES_PER_STEP = 200;
+/** At least what a record and its key add to a value. */
+const RECORD_BYTES = 48;
 
 /** Work that runs beside kv's rounds. It stops for the floor's, or kv would decide which count. */
 interface Background {
@@ -122,10 +125,66 @@ export function scan(stage: Stage): Promise<Result> {
   });
 }
 
+/** Lets a fourth node join. */
+export function join(stage: Stage): Promise<Result> {
+  return duringPlans(stage, 'join');
+}
+
+/** Decommissions a fourth node, once the others have deleted the records that it took over. */
+export function decommission(stage: Stage): Promise<Result> {
+  return duringPlans(stage, 'decommission');
+}
+
+/** Pauses a plan between rounds. When it has finished, the opposite plan prepares the next one. */
+async function duringPlans(stage: Stage, kind: 'join' | 'decommission'): Promise<Result> {
+  const { admin, cluster } = stage;
+  const planOf = async () => (await admin.askAny((node, ms) => node.topology(ms))).plan;
+  const members = async () =>
+    (await admin.status()).nodes.filter(({ state }) => state !== 'removed');
+  const steer = async (action: 'pause' | 'resume'): Promise<boolean> => {
+    const plan = await planOf();
+    if (plan?.paused === (action === 'resume')) await request(admin, { action, plan: plan.id });
+    return plan !== undefined;
+  };
+  const finish = async (): Promise<void> => {
+    await steer('resume');
+    await until('the plan', () => hasNoPlan(admin));
+  };
+  const begin = async (next: typeof kind): Promise<void> => {
+    const fourth = (await members()).find(({ name }) => name.startsWith('x'))?.name;
+    if ((fourth === undefined) !== (next === 'join')) {
+      await begin(next === 'join' ? 'decommission' : 'join');
+      await finish();
+      return await begin(next);
+    }
+    await until('the cleanup', async () => (await totalBytes()) < 1.02 * loadedBytes);
+    if (fourth === undefined) await cluster.add(`x${randomInt(1e6)}`);
+    else await changeWhenAccepted(admin, { action: 'leave', node: fourth });
+    await changeWhenAccepted(admin, { action: 'commit' });
+  };
+  const totalBytes = async (): Promise<number> =>
+    (await members()).reduce((sum, { report }) => sum + (report?.loadBytes ?? 0), 0);
+  const loadedBytes = 3 * stage.data.keys * (stage.options.valueBytes + RECORD_BYTES);
+  await finish();
+  let [bytes, lastTotal] = [0, 0];
+  return await during(stage, {
+    async start() {
+      if (!(await steer('resume'))) await begin(kind);
+      lastTotal = await totalBytes();
+    },
+    async poll() {
+      const total = await totalBytes();
+      [bytes, lastTotal] = [bytes + Math.max(0, total - lastTotal), total];
+      return bytes;
+    },
+    stop: async () => void (await steer('pause')),
+  });
+}
+
 /** Takes one full backup after another, each with copies in a new directory. */
 export function backup(stage: Stage): Promise<Result> {
   const { admin, cluster, options } = stage;
-  const root = join(SCRATCH, 'backups');
+  const root = resolve(SCRATCH, 'backups');
   const ask = (request: BackupCall) => async (node: AdminCalls, ms: number) =>
     await node.backup?.(request, ms);
   const call = async (request: BackupCall) => {
@@ -136,7 +195,7 @@ export function backup(stage: Stage): Promise<Result> {
   let [backups, doneBytes] = [0, 0];
   const start = async (): Promise<void> => {
     mkdirSync(root, { recursive: true });
-    const [dir, to] = [join(root, `links${++backups}`), join(root, `copies${backups}`)];
+    const [dir, to] = [resolve(root, `links${++backups}`), resolve(root, `copies${backups}`)];
     const bytesPerSecond = options.backupBytesPerSecond;
     await call({ action: 'create', order: { dir, to, namespaces: [], bytesPerSecond } });
   };

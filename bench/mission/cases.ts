@@ -7,7 +7,7 @@ import { asError } from '../../src/stdx/as-error.js';
 import { DataSet, LongKeys } from '../data-set.js';
 import { startRealCluster } from '../real-cluster.js';
 import { printReport } from '../report.js';
-import { backup, collection, repair, scan } from './background.js';
+import { backup, collection, decommission, join as joining, repair, scan } from './background.js';
 import { COLD_FLAGS, disk } from './disk.js';
 import { parseOptions, type Options } from './options.js';
 import { startClient, startFloor, type Layout, type Side } from './processes.js';
@@ -70,6 +70,7 @@ const search: Case = async ({ kv, floor, options }) => {
 /** The cases that share a cluster. Those that leave garbage, a cold node or differences run last. */
 const GROUPS: readonly Readonly<Record<string, Case>>[] = [
   { steady, idle, search, scan, backup, collection, restart, repair },
+  { join: joining, decommission },
   { disk },
   { tls: steady },
 ];
