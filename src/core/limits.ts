@@ -98,7 +98,7 @@ export const LIMITS = {
   /** Allowed range of that rate limit. */
   planMinBytesPerSecond: 64 * 1024,
   planMaxBytesPerSecond: 16 * 1024 ** 3,
-  /** Default rate at which the owners of a range together refill a node that lost its data. */
+  /** Beside busy clients, this replaces that default when a node that lost its data is refilled. */
   refillBytesPerSecond: 64 * 1024 * 1024,
   /** Range groups that a node moves concurrently, each from its own sources. */
   planGroupsAtOnce: 16,

@@ -9,6 +9,8 @@ export const STORE_LIMITS = {
   writerQueueBytes: 32 * 1024 * 1024,
   /** The queue limit for sweeps, streams and other background mutations. */
   writerBackgroundQueueBytes: 8 * 1024 * 1024,
+  /** The part of that limit for runs of records, which are admitted or refused whole. */
+  writerRunBytes: 7 * 1024 * 1024,
   /** The share of each batch for background mutations while live ones are waiting. */
   writerBackgroundBatchBytes: 256 * 1024,
   /**

@@ -36,7 +36,7 @@ export interface StorageEntry {
 export interface PageRange extends KeyRange {
   /** Limits the keys and the uncompressed values together. */
   readonly maxBytes: number;
-  /** Leaves compressed values as they are, except those of tombstones. */
+  /** Leaves compressed values as they are, except tombstones and unknown formats. */
   readonly asStored?: boolean | undefined;
 }
 
@@ -252,6 +252,8 @@ export interface StorageOptions {
   readonly maxFileBytes: number;
   /** How many of the store's reads may wait for the disk at once. */
   readonly diskReads?: number | undefined;
+  /** The lookups that one read of a range of the index must save to be worth its cost. */
+  readonly keysPerSeek?: number | undefined;
   /** Free space that background work must not use up. */
   readonly reserveBytes?: number | undefined;
   /** The ids of the namespaces whose values a record log compresses, once they are known. */

@@ -11,6 +11,7 @@ import type { NodeIntent } from '../node/wiring/open-directory.js';
 import { assert } from '../stdx/assert.js';
 import type { LogLimits } from '../store/api/format.js';
 import { LogDisk } from '../store/api/open.js';
+import { STORE_OPTIONS } from '../store/api/format.js';
 import { formCluster } from './formed-cluster.js';
 import { followedLog } from './log-view.js';
 import { MachineClock } from './machine-clock.js';
@@ -220,6 +221,8 @@ export class SimCluster {
       location: this.locationOf(name),
       addresses: machine.addresses,
       vnodes: VNODES,
+      // With few keys, runs would otherwise be too short to take the path of a real copy.
+      storage: { ...STORE_OPTIONS, keysPerSeek: 2 },
       repairCycleMs: Math.min(REPAIR_CYCLE_MS, this.settings.graceMs),
       acceptLoss: this.acceptingLoss.has(name),
       acceptRollback: this.acceptingRollback.has(name),

@@ -16,14 +16,16 @@ const KEYS_PER_SEEK = 32;
  */
 export class FreshKeys {
   readonly #keys: readonly Uint8Array[];
+  readonly #keysPerSeek: number;
   readonly #isStored: Uint8Array;
   /** The keys in [#next, #searched) have been searched for, and have not reached the writer. */
   #next = 0;
   #searched = 0;
 
-  constructor(keys: readonly Uint8Array[]) {
+  constructor(keys: readonly Uint8Array[], keysPerSeek = KEYS_PER_SEEK) {
+    this.#keysPerSeek = keysPerSeek;
     const isSorted = keys.every((key, at) => at === 0 || compareBytes(keys[at - 1]!, key) < 0);
-    this.#keys = isSorted && keys.length >= KEYS_PER_SEEK ? keys : [];
+    this.#keys = isSorted && keys.length >= this.#keysPerSeek ? keys : [];
     this.#isStored = new Uint8Array(this.#keys.length);
   }
 
@@ -33,13 +35,13 @@ export class FreshKeys {
     try {
       // The second seek is free, because a run may skip a range that the store already holds.
       for (let seeks = 0; this.#searched < keys.length; seeks++) {
-        if (this.#searched < (seeks - 1) * KEYS_PER_SEEK) return;
+        if (this.#searched < (seeks - 1) * this.#keysPerSeek) return;
         const range = { gte: keys[this.#searched]!, lt: keyAfter(keys.at(-1)!) };
         const stored: Uint8Array[] = [];
-        for await (const { key } of storage.iterateHeads({ limit: KEYS_PER_SEEK, ...range }))
+        for await (const { key } of storage.iterateHeads({ limit: this.#keysPerSeek, ...range }))
           stored.push(key);
         for (const key of stored) this.markStored(key);
-        const last = stored[KEYS_PER_SEEK - 1];
+        const last = stored[this.#keysPerSeek - 1];
         this.#searched = last === undefined ? keys.length : this.#indexOf(keyAfter(last));
       }
     } catch (error) {

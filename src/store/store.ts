@@ -1,6 +1,7 @@
 import type { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { slotOf } from '../core/ring/token.js';
+import { STORE_LIMITS } from '../core/store-limits.js';
 import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../core/version/record-codec.js';
 import type { RecordHead } from '../core/version/record.js';
@@ -112,6 +113,7 @@ export class Store {
   readonly #options: StorageOptions;
   readonly #size: RecordBytes;
   readonly #runs = new OpenRuns();
+  #runBytes = 0;
   #openedSequence = 0;
   #closing = false;
   #indexDamage: KvError | undefined;
@@ -266,8 +268,15 @@ export class Store {
     { isMoving, deadlineMs }: Pick<Mutation, 'isMoving' | 'deadlineMs'>,
   ): Promise<readonly ApplyOutcome[]> {
     const [use, priority] = [useOf({ isMoving }), 'background'] as const;
+    const runBytes = records.reduce((sum, one) => sum + queuedBytesOf(one), 0);
+    // Runs that each got a part of the queue would all fail, and come again.
+    if (this.#runBytes > 0 && this.#runBytes + runBytes > STORE_LIMITS.writerRunBytes)
+      return records.map(() => ({ kind: 'overloaded' }));
     const plain = records.some(({ record }) => isSetRecord(record)) ? [] : records;
-    const fresh = new FreshKeys(plain.map(({ dataKey }) => dataKey));
+    const fresh = new FreshKeys(
+      plain.map(({ dataKey }) => dataKey),
+      this.#options.keysPerSeek,
+    );
     const merge = (at: number, done: (outcome: ApplyOutcome) => void): void => {
       const { dataKey, record, compressed } = records[at]!;
       if (isSetRecord(record)) {
@@ -275,7 +284,7 @@ export class Store {
         this.apply({ ...set, ...decodeDataKey(dataKey) }, done);
         return;
       }
-      const sizeBytes = dataKey.length + record.encodedBytes + QUEUE_OVERHEAD;
+      const sizeBytes = queuedBytesOf(records[at]!);
       const error =
         this.#refusal() ?? this.#parts.refuses?.(record.tombstone ? 'delete' : use, sizeBytes);
       const isAbsent = (): boolean => fresh.isAbsent(at);
@@ -298,11 +307,13 @@ export class Store {
     };
     for (const { dataKey } of this.#writer.syncingChanges) fresh.markStored(dataKey);
     this.#runs.add(fresh);
+    this.#runBytes += runBytes;
     try {
       await fresh.search({ iterateHeads: (range) => this.scanHeads(range) });
       return await outcomesOf(records.length, merge);
     } finally {
       this.#runs.delete(fresh);
+      this.#runBytes -= runBytes;
     }
   }
 
@@ -599,6 +610,10 @@ export class Store {
     this.#parts.env.log.error('the store failed and no longer acknowledges writes', { error });
     this.#parts.readiness.fail(error);
   }
+}
+
+function queuedBytesOf({ dataKey, record }: CheckedRecord): number {
+  return dataKey.length + record.encodedBytes + QUEUE_OVERHEAD;
 }
 
 function useOf({ isMoving }: Pick<Mutation, 'isMoving'>): SpaceUse {

@@ -1,6 +1,7 @@
 import { readU16be, readU32be, writeU16be, writeU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { uncompress } from '../../stdx/snappy.js';
+import { LIMITS } from '../limits.js';
 import type { SentCopy } from '../repair/repair-messages.js';
 import { DATA_KEY_HEADER, DATA_PREFIX } from './data-key.js';
 
@@ -41,12 +42,13 @@ export function encodeRun(
   return into;
 }
 
-/** Returns views of a run's records, without verifying them, or undefined if it is malformed. */
+/** Returns views of a run's records, without verifying them, or undefined if it is malformed or too large. */
 export function decodeRun(run: Uint8Array): SentCopy[] | undefined {
   if (run[0] !== RUN_FORMAT) return undefined;
   // The `subarray` of a Buffer is several times slower than a plain view.
   const { buffer, byteOffset, length } = run;
   const copies: SentCopy[] = [];
+  let plainBytes = length;
   for (let at = 1; at < length;) {
     if (run[at + FIELDS] !== DATA_PREFIX) return undefined;
     const keyBytes = readU16be(run, at);
@@ -54,7 +56,9 @@ export function decodeRun(run: Uint8Array): SentCopy[] | undefined {
     const savedBytes = readU32be(run, at + 6);
     const keyAt = byteOffset + at + FIELDS;
     at += FIELDS + keyBytes + recordBytes;
-    if (at > length || keyBytes <= DATA_KEY_HEADER) return undefined;
+    plainBytes += savedBytes;
+    if (at > length || keyBytes <= DATA_KEY_HEADER || plainBytes > LIMITS.peerReceiveBytes)
+      return undefined;
     const dataKey = new Uint8Array(buffer, keyAt, keyBytes);
     const record = new Uint8Array(buffer, keyAt + keyBytes, recordBytes);
     copies.push(savedBytes === 0 ? { dataKey, record } : { dataKey, record, savedBytes });

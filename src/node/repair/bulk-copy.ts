@@ -21,8 +21,11 @@ interface Page extends Pick<
 interface Cursor {
   readonly runs: readonly LeafRun[];
   readonly after: Uint8Array;
-  /** A probe is a small page, used where the gainers may have the records already. */
-  readonly isProbe: boolean;
+  /**
+   * The pages that have ended in the slot of `after`. At 0, the next one is a probe: a small page,
+   * because the gainers may have the records already.
+   */
+  readonly pagesInSlot: number;
 }
 
 /** The size of a probe, and the keys at the end of each page that the gainers are asked for. */
@@ -99,10 +102,14 @@ export class BulkCopy {
   }
 
   async #copy({ runs, at }: LackedPiece): Promise<void> {
-    let cursor: Cursor | undefined = { runs: neighboursJoined(runs), after: NO_KEY, isProbe: true };
+    let cursor: Cursor | undefined = {
+      runs: neighboursJoined(runs),
+      after: NO_KEY,
+      pagesInSlot: 0,
+    };
     let page = await this.#pageAt(cursor);
     while (page !== undefined && cursor !== undefined) {
-      cursor = await this.#cursorAfter(page, cursor.runs, at);
+      cursor = await this.#cursorAfter(page, cursor, at);
       // Write each page at once, so that a crash loses little, and fetch the next one meanwhile.
       const next: Promise<Page | undefined> = this.#paceThenFetch(page, at, cursor);
       [page] = await Promise.all([next, this.#write(page, at)]);
@@ -135,8 +142,8 @@ export class BulkCopy {
     const allowed = Math.ceil(
       (sources?.pageBytes(from) ?? this.#parts.pageBytes()) / this.#weight(),
     );
-    const { runs, after, isProbe } = cursor;
-    const pageBytes = isProbe ? Math.min(allowed, PROBE.bytes) : allowed;
+    const { runs, after, pagesInSlot } = cursor;
+    const pageBytes = pagesInSlot === 0 ? Math.min(allowed, PROBE.bytes) : allowed;
     const page = await callPartner(
       partners[from]!,
       { kind: 'scan', runs, after, pageBytes },
@@ -148,17 +155,21 @@ export class BulkCopy {
 
   async #cursorAfter(
     { copies, until }: Page,
-    runs: readonly LeafRun[],
+    { runs, after, pagesInSlot }: Cursor,
     at: readonly number[],
   ): Promise<Cursor | undefined> {
     if (until === undefined) return undefined;
-    if (!(await this.#areHeld(copies.slice(-PROBE.keys), at)))
-      return { runs, after: until, isProbe: false };
     const nextSlot = slotOf(tokenOfData(until)) + 1;
+    // A gainer has a leading part of a slot, so it is asked ever more rarely in a large one.
+    const pages =
+      pagesInSlot === 0 || slotOf(tokenOfData(after)) + 1 < nextSlot ? 1 : pagesInSlot + 1;
+    const isAsked = Number.isInteger(Math.log2(pages));
+    if (!isAsked || !(await this.#areHeld(copies.slice(-PROBE.keys), at)))
+      return { runs, after: until, pagesInSlot: pages };
     const left = runs
       .filter(({ to }) => to > nextSlot)
       .map(({ from, to }) => ({ from: Math.max(from, nextSlot), to }));
-    return left.length === 0 ? undefined : { runs: left, after: NO_KEY, isProbe: true };
+    return left.length === 0 ? undefined : { runs: left, after: NO_KEY, pagesInSlot: 0 };
   }
 
   /** Whether the partners all have some version of each record. */
@@ -186,7 +197,6 @@ export class BulkCopy {
   async #write({ copies }: Page, at: readonly number[]): Promise<void> {
     if (copies.length === 0) return;
     const { partners, add } = this.#parts;
-    const slots = new Set(copies.map(({ dataKey }) => slotOf(tokenOfData(dataKey))));
     const forwarded = forwardCopies(
       partners,
       partners.map((_, partnerIndex) => (at.includes(partnerIndex) ? copies : [])),
@@ -197,12 +207,21 @@ export class BulkCopy {
       add({ sent: copies.length, sentBytes: sentBytes(copies) });
     };
     await Promise.all(at.map(write));
-    add({ differing: slots.size });
+    add({ differing: slotsIn(copies) });
   }
 }
 
+/** Counts the slots of records that are in key order. */
+function slotsIn(copies: Page['copies']): number {
+  const slotAt = (at: number): number => slotOf(tokenOfData(copies[at]!.dataKey));
+  return copies.reduce(
+    (count, _, at) => count + Number(at === 0 || slotAt(at) > slotAt(at - 1)),
+    0,
+  );
+}
+
 function bytesOf({ copies }: Pick<Page, 'copies'>): number {
-  return copies.reduce((sum, { record }) => sum + record.length, 0);
+  return copies.reduce((sum, { record, savedBytes = 0 }) => sum + record.length + savedBytes, 0);
 }
 
 /**

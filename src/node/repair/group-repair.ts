@@ -5,6 +5,7 @@ import { FORWARDING_SINCE } from '../../core/messages.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
+import { PACE } from '../../core/pace-limits.js';
 import { forgottenBy, isDeclaredDead } from '../../core/rebalance/forgotten.js';
 import { streamRateOf } from '../../core/rebalance/plan-entries.js';
 import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
@@ -172,7 +173,7 @@ export class GroupRepairs {
     );
     const watermarkMs = isWhole && !isMoving ? this.#nextWatermarkMs(group, view.metadata) : 0;
     const rate = options.bytesPerSecond;
-    const bulkRate = (): number => (isMoving ? rate : this.#refillRate(group.owners.length));
+    const bulkRate = (): number => (isMoving ? rate : this.#refillRate(group.owners));
     const isFar = partners.some(({ scans }) => scans === 'far');
     const tryIndex = tries.done.push(NOTHING_DONE) - 1;
     const paces = group.gainers
@@ -283,12 +284,14 @@ export class GroupRepairs {
   }
 
   /**
-   * Refills a node after data loss at the stream limit, if an operator set one. The rate is divided
-   * among the owners, because each may drive some ranges.
+   * Refills a node after data loss at the stream limit. The default limit yields to clients as far
+   * as in a plan. The rate is divided among the owners, because each may drive some ranges.
    */
-  #refillRate(owners: number): number {
+  #refillRate(owners: readonly NodeId[]): number {
     const state = this.#parts.metadata.current()?.metadata;
-    return (state?.streamBytesPerSecond ?? LIMITS.refillBytesPerSecond) / owners;
+    const share = (this.pace.slowest(owners)?.bytesPerSecond ?? 0) / PACE.repair.max;
+    const usual = Math.max(LIMITS.refillBytesPerSecond, LIMITS.planBytesPerSecond * share);
+    return (state?.streamBytesPerSecond ?? usual) / owners.length;
   }
 
   /** Returns the reachable owners that have not refused. Later refusals are added to `refusals`. */

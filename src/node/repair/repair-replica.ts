@@ -27,6 +27,7 @@ import { assert } from '../../stdx/assert.js';
 import {
   checkCopy,
   checkServed,
+  garbled,
   swapCopy,
   type ApplyOutcome,
   type CheckedRecord,
@@ -193,6 +194,8 @@ export class RepairReplica {
     const found = view?.metadata.namespaces.find(({ id }) => id === namespace);
     if (view === undefined || found === undefined || epoch < view.metadata.placementEpoch)
       throw new KvError('KV_EPOCH_CHANGED', 'the owners have changed; plan the repair again');
+    const copies = body.kind === 'apply' ? body.copies : [];
+    if (copies.some(({ dataKey }) => namespaceOfData(dataKey) !== namespace)) throw garbled();
     let isMoving = false;
     for (const token of tokensOf(body)) {
       const owners = view.ownersOf(found, token);

@@ -33,7 +33,7 @@ export const REPAIR_METHOD = {
   responseSerialize: (message: WithRun<RepairResponse>): Buffer =>
     message.body?.$case === 'paged'
       ? encodePaged(message.hello, message.body.value)
-      : appendRun(RepairResponse.encode(message).finish(), message.runOf),
+      : appendRun(RepairResponse.encode(message).finish(), message.runOf, responseSlab()),
 };
 
 function encodePaged(hello: Hello | undefined, page: ScanPaged): Buffer {
@@ -54,10 +54,16 @@ function encodePaged(hello: Hello | undefined, page: ScanPaged): Buffer {
   return writer.finish();
 }
 
-function appendRun(fields: Uint8Array, copies: readonly SentCopy[] | undefined): Buffer {
+function appendRun(
+  fields: Uint8Array,
+  copies: readonly SentCopy[] | undefined,
+  slab?: Buffer,
+): Buffer {
   if (copies === undefined) return Buffer.from(fields.buffer, fields.byteOffset, fields.length);
   const length = runBytes(copies);
-  const message = Buffer.allocUnsafe(fields.length + RUN_FIELD_BYTES + length);
+  const bytes = fields.length + RUN_FIELD_BYTES + length;
+  const message =
+    slab && bytes <= slab.length ? slab.subarray(0, bytes) : Buffer.allocUnsafe(bytes);
   const varint = [0, 7, 14].map((shift) => 0x80 | ((length >>> shift) & 0x7f));
   message.set(fields);
   message.set([...RUN_TAG, ...varint, length >>> 21], fields.length);

@@ -1,4 +1,4 @@
-import { isTombstoneRecord } from '../../core/version/record-codec.js';
+import { decodeRecordHead } from '../../core/version/record-codec.js';
 import type {
   HeadEntry,
   LogFolder,
@@ -64,7 +64,7 @@ export class ValueReader {
         continue;
       }
       const stored = large[next++];
-      if (stored !== undefined && asStored && !isTombstoneRecord(place.head!)) {
+      if (stored !== undefined && asStored && holdsValue(place)) {
         entries.push({ key, value: stored, savedBytes: place.savedBytes });
         continue;
       }
@@ -92,6 +92,12 @@ export class ValueReader {
     if (stored.segment === segment) return UNREADABLE;
     return plainValue(key, await readAt(this.#parts.files, stored), stored);
   }
+}
+
+/** A caller must see tombstones and unknown formats uncompressed, to leave them out. */
+function holdsValue({ head, length }: Place): boolean {
+  const record = head && decodeRecordHead(head, length);
+  return typeof record === 'object' && !record.tombstone;
 }
 
 function readAt(

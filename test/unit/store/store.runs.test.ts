@@ -1,11 +1,15 @@
 import { beforeEach, expect, it } from 'vitest';
+import { HINT_KEYS } from '../../../src/core/hints/hint.js';
+import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
+import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { compareBytes } from '../../../src/stdx/bytes.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { checkCopy, keyAfter } from '../../../src/store/background-store.js';
 import type { ApplyOutcome } from '../../../src/store/mutation.js';
 import type { RecordChange } from '../../../src/store/record-change.js';
 import {
+  copyOf,
   dataKeyOf,
   memoryRecords,
   mutation,
@@ -156,4 +160,20 @@ it('compressed values move to another store as they are stored, and are verified
   expect(await under.textOf(NAMES[0])).toBe(LARGE);
   copies[0]!.record[10]! ^= 1;
   expect(() => checkCopy(copies[0]!)).toThrow(expect.objectContaining({ code: 'KV_CORRUPT' }));
+});
+
+it('a run that does not fit the queue is refused whole', async () => {
+  const value = 'v'.repeat(STORE_LIMITS.writerRunBytes / 300);
+  under.gate.shut('sync');
+  const runs = [applyRun(NAMES.slice(0, 200), value), applyRun(NAMES.slice(200), value)];
+  await turn();
+  await under.gate.open();
+  const kinds = (await Promise.all(runs)).map((run) => [...new Set(run.map(({ kind }) => kind))]);
+  expect(kinds).toEqual([['written'], ['overloaded']]);
+});
+
+it('a record under another kind of key is refused, although its checksum fits', () => {
+  const dataKey = dataKeyOf().with(0, HINT_KEYS.gte[0]!);
+  const record = encodeRecord(dataKey, copyOf({ ms: 5 }));
+  expect(() => checkCopy({ dataKey, record })).toThrow('checksum');
 });

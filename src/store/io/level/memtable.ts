@@ -204,17 +204,28 @@ export class Memtable {
   }
 
   #link(): void {
+    let last = HEAD;
     for (const node of this.#unlinked) {
-      this.#seek(this.#keyOf(node));
+      const key = this.#keyOf(node);
+      // The keys of a copy arrive in order, and each belongs right behind the one before it.
+      if (last === HEAD || !this.#isRightBefore(last, key)) this.#seek(key);
+      last = node;
       const height = this.#word(node, SHAPE) & 15;
       for (; this.#height < height; this.#height++) this.#before[this.#height] = HEAD;
       for (let level = 0; level < height; level++) {
         const before = this.#before[level]!;
         this.#setWord(node, LINKS + level, this.#word(before, LINKS + level));
         this.#setWord(before, LINKS + level, node);
+        this.#before[level] = node;
       }
     }
     this.#unlinked = [];
+  }
+
+  #isRightBefore(node: number, key: Uint8Array): boolean {
+    if (this.#compare(node, key) >= 0) return false;
+    const next = this.#word(node, LINKS);
+    return next === HEAD || this.#compare(next, key) > 0;
   }
 
   /** Each level has a quarter of the nodes of the one below, chosen by a xorshift sequence. */

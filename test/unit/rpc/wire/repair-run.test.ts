@@ -50,9 +50,10 @@ it('the page of a scan is encoded as the generated decoder expects it', () => {
   expect(RepairResponse.decode(bytes)).toEqual(message);
 });
 
-it('a run is refused if it is cut within a record, or has another format or kind of key', () => {
+it('a run is refused if it is cut within a record, too large, or has another format or kind of key', () => {
   const run = encodeRun([packed]);
   for (let end = 2; end < run.length; end++) expect(decodeRun(run.slice(0, end))).toBeUndefined();
+  expect(decodeRun(encodeRun([{ ...packed, savedBytes: 2 ** 30 }]))).toBeUndefined();
   expect(decodeRun(run.with(11, 0x6d))).toBeUndefined();
   expect(() => joinRun(apply, run.with(0, 2))).toThrow(BadFrame);
 });
