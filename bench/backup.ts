@@ -1,31 +1,35 @@
-import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { parseArgs, promisify } from 'node:util';
+import { parseArgs } from 'node:util';
 import type { RestoreResult } from '../src/cli/restore/render-restore.js';
 import { formatSize } from '../src/stdx/size.js';
 import { DataSet } from './data-set.js';
-import { numberOf, sizeOf } from './flags.js';
-import { startRealCluster, type RealCluster } from './real-cluster.js';
+import { numberOf, positiveOf, sizeOf } from './flags.js';
+import type { RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
+import { compareRestores, kv, withCluster } from './restore-cost.js';
 import { SteadyLoad } from './steady-load.js';
 
-/** Measures backups of three nodes under load, and a restore into three new ones. */
+/**
+ * Measures backups of three nodes under load, and a restore into three new ones. With `--before DIR`,
+ * it only compares a restore's CPU time with that of the build in DIR; `--s3` restores from a bucket,
+ * and `--dir` keeps the backup for later comparisons.
+ */
 const { values: flags } = parseArgs({
   options: {
     keys: { type: 'string', default: '100000' },
     value: { type: 'string', default: '1KiB' },
     rate: { type: 'string', default: '500' },
+    before: { type: 'string' },
+    dir: { type: 'string' },
+    pairs: { type: 'string', default: '1' },
+    s3: { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
   },
 });
 
-const LAUNCHER = fileURLToPath(new URL('../bin/run.js', import.meta.url));
-const PRINT_PEAK =
-  'data:text/javascript,process.on("exit",()=>console.error(process.resourceUsage().maxRSS))';
 const QUIET_MS = 5_000;
 
 const valueBytes = sizeOf('--value', flags.value);
@@ -33,26 +37,10 @@ const data = new DataSet('user', numberOf('--keys', flags.keys), valueBytes);
 const dir = mkdtempSync(join(tmpdir(), 'kv-bench-backup-'));
 const [links, copies] = [join(dir, 'links'), join(dir, 'copies')];
 
-async function kv(
-  { endpoints }: RealCluster,
-  args: readonly string[],
-): Promise<{ readonly result: unknown; readonly peakBytes: number }> {
-  const addresses = endpoints.map(({ host, port }) => `${host}:${port}`).join();
-  const command = ['--import', PRINT_PEAK, LAUNCHER, ...args, '-e', addresses, '--json', '-q'];
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, command);
-  const { result } = JSON.parse(stdout) as { result: unknown };
-  return { result, peakBytes: 1024 * Number(stderr.trim().split('\n').at(-1)) };
-}
-
 async function secondsOf(work: () => Promise<unknown>): Promise<number> {
   const startMs = performance.now();
   await work();
   return (performance.now() - startMs) / 1000;
-}
-
-async function withCluster<T>(use: (cluster: RealCluster) => Promise<T>): Promise<T> {
-  const cluster = await startRealCluster(3);
-  return await use(cluster).finally(() => cluster.stop());
 }
 
 /** Returns the seconds that the client library took to put the keys. */
@@ -114,8 +102,18 @@ async function measureRestore(cluster: RealCluster, putSeconds: number): Promise
 }
 
 try {
-  const putSeconds = await withCluster(measureBackups);
-  await withCluster((cluster) => measureRestore(cluster, putSeconds));
+  if (flags.before === undefined) {
+    const putSeconds = await withCluster(measureBackups);
+    await withCluster((cluster) => measureRestore(cluster, putSeconds));
+  } else {
+    const { before, s3: isS3 } = flags;
+    const pairs = positiveOf('--pairs', flags.pairs);
+    printReport(
+      `CPU time to restore one of ${data.keys} keys of ${formatSize(valueBytes)} into three nodes`,
+      await compareRestores({ before, dir: resolve(flags.dir ?? dir, 'links'), data, isS3, pairs }),
+      flags,
+    );
+  }
 } finally {
   rmSync(dir, { recursive: true, force: true });
 }
