@@ -41,16 +41,21 @@ import type { Counter } from '../../env/metrics.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { hash64 } from '../../stdx/hash64.js';
+import { transientBytes } from '../../stdx/transient-bytes.js';
 import { countOf } from '../../stdx/wording.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
 import { notJoined } from '../joined-view.js';
 import { refuseUnreadable, type OtherMembers } from '../metadata/older-members.js';
 import type { ContextParts } from '../services.js';
 import { decideRestore, restoredNamespace } from './restore-changes.js';
+import { writeRestored, type RestoredRecord, type RestoredRunsParts } from './restored-runs.js';
 
 interface RestoreParts
-  extends ContextParts<'metrics' | 'metadata' | 'liveness' | 'readiness' | 'events'>, OtherMembers {
-  readonly coordinator: Pick<Coordinator, 'restore'>;
+  extends
+    ContextParts<'metrics' | 'metadata' | 'liveness' | 'readiness' | 'events'>,
+    OtherMembers,
+    RestoredRunsParts {
+  readonly coordinator: Pick<Coordinator, 'context' | 'admitRestored' | 'restore'>;
   readonly hlc: HlcService;
 }
 
@@ -122,7 +127,7 @@ export class RestoreService implements RestoreCalls {
   }
 
   async load(batch: LoadBatch, remainingMs: number): Promise<void> {
-    const { coordinator } = this.#parts;
+    const { coordinator, clock } = this.#parts;
     const { clusterId, namespaceId, version, records } = batch;
     if (clusterId !== this.#metadata().clusterId)
       throw new KvError('KV_CLUSTER_MISMATCH', 'the endpoints belong to different clusters');
@@ -131,17 +136,13 @@ export class RestoreService implements RestoreCalls {
     await this.#catchUp(namespaceId, remainingMs);
     const namespace = restoredNamespace(this.#metadata(), namespaceId);
     if (unfinishedRestore(namespace)?.version !== formatVersion(version)) this.#checkAge(version);
-    const write = (loaded: LoadedRecord): Promise<KvError | undefined> =>
-      new Promise((done) => {
-        const record = recordOf(namespace, loaded, version);
-        coordinator.restore(
-          { namespace, key: loaded.key, value: loaded.value, record },
-          remainingMs,
-          done,
-        );
-      });
-    const failure = (await Promise.all(records.map(write))).find((error) => error !== undefined);
-    if (failure !== undefined) throw failure;
+    await coordinator.admitRestored({ namespace, values: records }, remainingMs, () =>
+      writeRestored(
+        this.#parts,
+        { namespace, records: recordsOf(namespace, batch) },
+        clock.monotonicMs() + remainingMs,
+      ),
+    );
     this.#loaded.inc(records.length);
   }
 
@@ -213,12 +214,21 @@ function checkRecords(records: readonly LoadedRecord[]): void {
       throw badUsage("a record's expiry or sibling index is out of range");
 }
 
+function recordsOf({ id, mode }: Namespace, { records, version }: LoadBatch): RestoredRecord[] {
+  return records.map((loaded) => {
+    const { key, value, expiresAtMs } = loaded;
+    const dataKey = encodeDataKey({ namespace: id, token: tokenOf(key), key }, transientBytes);
+    const record =
+      mode === 'siblings'
+        ? siblingOf(dataKey, loaded, version)
+        : makeRecord(dataKey, { version, tombstone: false, expiresAtMs, value }, transientBytes);
+    return { key, dataKey, record };
+  });
+}
+
 /** Each sibling becomes a set with its own writer, so the sets merge in any order and only once. */
-function recordOf({ id, mode }: Namespace, loaded: LoadedRecord, version: Version): StoredRecord {
-  const { key, value, expiresAtMs, sibling } = loaded;
-  const dataKey = encodeDataKey({ namespace: id, token: tokenOf(key), key });
-  if (mode !== 'siblings')
-    return makeRecord(dataKey, { version, tombstone: false, expiresAtMs, value });
+function siblingOf(dataKey: Uint8Array, loaded: LoadedRecord, version: Version): StoredRecord {
+  const { value, expiresAtMs, sibling } = loaded;
   const dot = {
     ...version,
     writerLo: (version.writerLo >>> SIBLING_BITS) * 2 ** SIBLING_BITS + sibling,

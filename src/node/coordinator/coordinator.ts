@@ -74,12 +74,10 @@ export interface CoordinatorParts extends ContextParts<
 
 type Done = (result: ClientResult | KvError) => void;
 
-/** A value from a backup, and its record. */
+/** A value from a backup. */
 interface RestoredValue {
-  readonly namespace: Namespace;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  readonly record: StoredRecord;
 }
 
 interface RunningOperation {
@@ -216,44 +214,47 @@ export class Coordinator {
     this.#dispatch(running, namespace, release);
   }
 
+  /** Checks values from a backup like puts, and charges their bytes while `write` runs. @throws KvError */
+  async admitRestored(
+    {
+      namespace,
+      values,
+    }: { readonly namespace: Namespace; readonly values: readonly RestoredValue[] },
+    remainingMs: number,
+    write: () => Promise<void>,
+  ): Promise<void> {
+    const { budget } = this.#parts;
+    let sizeBytes = 0;
+    for (const value of values) {
+      // Validate with the default level, because a serial namespace refuses `each-quorum`.
+      const put = restoredPut(namespace, value, '');
+      const refusal = this.#validator.refusalOf(put, remainingMs);
+      if (refusal !== undefined) throw refusal;
+      sizeBytes += sizeOfRequest(put);
+    }
+    if (!budget.admit(sizeBytes)) throw budget.overloaded('this node');
+    await write().finally(() => budget.release(sizeBytes));
+  }
+
   /**
-   * Writes a record from a backup to a quorum in each data centre, so that every later quorum read
-   * or serial read finds it. Calls `done` exactly once.
+   * Writes an admitted record from a backup to a quorum in each data centre, so that every later
+   * quorum read or serial read finds it. Resolves to the error if that fails.
    */
   restore(
-    { namespace, key, value, record }: RestoredValue,
-    remainingMs: number,
-    done: (error: KvError | undefined) => void,
-  ): void {
-    const { clock, budget } = this.#parts;
-    const put = {
-      kind: 'put',
-      namespace: namespace.name,
-      key,
-      value,
-      ttlMs: undefined,
-      version: undefined,
-      trace: false,
-    } as const;
-    const request = { level: 'each-quorum', ...put };
-    // Validate with the default level, because a serial namespace refuses `each-quorum`.
-    const refusal = this.#validator.refusalOf({ level: '', ...put }, remainingMs);
-    const sizeBytes = sizeOfRequest(request);
-    if (refusal !== undefined || !budget.admit(sizeBytes)) {
-      done(refusal ?? budget.overloaded('this node'));
-      return;
-    }
-    new WriteOperation(this.#context, this.#handoff, {
-      request,
-      deadlineMs: clock.monotonicMs() + remainingMs,
-      trace: undefined,
-      assigned: record,
-      restoresInto: namespace.id,
-      done: (result) => {
-        budget.release(sizeBytes);
-        done(result instanceof KvError ? result : undefined);
-      },
-    }).start();
+    namespace: Namespace,
+    { key, record }: { readonly key: Uint8Array; readonly record: StoredRecord },
+    deadlineMs: number,
+  ): Promise<KvError | undefined> {
+    return new Promise((done) => {
+      new WriteOperation(this.#context, this.#handoff, {
+        request: restoredPut(namespace, { key, value: record.value }, 'each-quorum'),
+        deadlineMs,
+        trace: undefined,
+        assigned: record,
+        restoresInto: namespace.id,
+        done: (result) => done(result instanceof KvError ? result : undefined),
+      }).start();
+    });
   }
 
   /** Rates and latencies of client reads and writes over the last 5 seconds. */
@@ -479,4 +480,21 @@ export class Coordinator {
 /** A traced operation runs alone, so that its trace shows its own steps. */
 function sharesFlights({ heat, trace }: RunningOperation): boolean {
   return heat?.isHot === true && trace === undefined;
+}
+
+function restoredPut(
+  { name: namespace }: Namespace,
+  { key, value }: RestoredValue,
+  level: string,
+): WriteClientRequest {
+  return {
+    kind: 'put',
+    namespace,
+    key,
+    value,
+    level,
+    ttlMs: undefined,
+    version: undefined,
+    trace: false,
+  };
 }

@@ -134,6 +134,9 @@ export class RepairReplica {
         };
       case 'apply':
         await this.#apply(body, remainingMs, isMoving);
+        // A restore counts the reply as a write's, so a transfer that began meanwhile must not miss it.
+        if (request.epoch < (this.#parts.metadata.current()?.metadata.placementEpoch ?? 0))
+          throw new KvError('KV_EPOCH_CHANGED', 'the owners have changed; plan the repair again');
         return {
           kind: 'applied',
           queuedBytes: this.#parts.store.queueBytes(),

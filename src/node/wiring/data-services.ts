@@ -74,7 +74,13 @@ export function wireData(node: NodeContext, opened: OpenedNode, parts: DataParts
   });
   const heal = healerOf(node, coordinator);
   const serial = wireSerial(node, opened, { coordinator, hints, heal, recovery, peerMemory });
-  const restore = new RestoreService({ ...node, hlc, coordinator });
+  const restore = new RestoreService({
+    ...node,
+    hlc,
+    coordinator,
+    hints,
+    partnerOf: (nodeId, namespace) => late.services.repair.repairs.partnerOf(nodeId, namespace),
+  });
   const writeForwarder = new WriteForwarder(node);
   return { budget, replica, writeForwarder, coordinator, hot, restore, hints, serial, heal };
 }

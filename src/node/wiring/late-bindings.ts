@@ -8,6 +8,7 @@ import type { PeerAdmission } from '../identity/peer-admission.js';
 import type { Membership } from '../membership/membership.js';
 import type { LogService } from '../metadata/metadata-service.js';
 import type { UnknownPeers } from '../metadata/unknown-peers.js';
+import type { GroupRepairs } from '../repair/group-repair.js';
 import type { RepairCycle } from '../repair/repair-cycle.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 import type { SerialReplica } from '../serial/serial-replica.js';
@@ -39,8 +40,12 @@ interface LateServices {
   };
   /** All background work yields to the load that it measures on the replica. */
   readonly loadMonitor: ClientLoadMonitor;
-  /** The replica side of repair passes on requests for a repair, which uses that replica. */
-  readonly repair: { readonly cycle: RepairCycle };
+  readonly repair: {
+    /** The replica side of repair passes on requests for a repair, which uses that replica. */
+    readonly cycle: RepairCycle;
+    /** A restore sends runs to its partners, and repair is built on the data services. */
+    readonly repairs: GroupRepairs;
+  };
   /** The node's report includes the plan's progress, and plans read the reports. */
   readonly topology: { readonly report: ReportParts['plan'] };
   /** The handler of forwarded calls gives it the steps of a backup, which it forwards itself. */

@@ -105,7 +105,7 @@ export class RepairingNode {
       hasLost: () => false,
       hasHints: () => false,
     });
-    this.#respond = replica.handle.bind(replica);
+    this.respond = replica.handle.bind(replica);
     const repairs = new GroupRepairs({ ...shared, replica });
     this.cycle = new RepairCycle({
       ...{ ...shared, repairs },
@@ -122,7 +122,8 @@ export class RepairingNode {
     this.marked = new DirtySlotRepair({ ...shared, repairs, marks: () => this.marks });
   }
 
-  readonly #respond: RepairReplica['handle'];
+  /** The replica side, which stands in for every node. */
+  readonly respond: RepairReplica['handle'];
 
   /** Creates the node in an open cluster of the given size, without starting it. */
   static async open(nodes: number): Promise<RepairingNode> {
@@ -194,7 +195,7 @@ export class RepairingNode {
       repair: async (request, remainingMs) => {
         this.requests.push(request);
         this.before(request);
-        return await this.#respond(request, remainingMs);
+        return await this.respond(request, remainingMs);
       },
       close: () => undefined,
     };
