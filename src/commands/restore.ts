@@ -17,6 +17,7 @@ import type { KvClient } from '../client/client.js';
 import { systemEnv } from '../client/grpc/system-env.js';
 import { workersText } from '../core/backup/restore-state.js';
 import { badUsage } from '../core/errors.js';
+import { BULK_GROWING_PERCENT, tuneHeap } from '../server/process/heap.js';
 
 /** Batches are spread over this many of the endpoints. */
 const COORDINATORS = 6;
@@ -115,6 +116,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
       ...accessOf(flags),
     };
     const endpoints = this.endpoints();
+    tuneHeap(BULK_GROWING_PERCENT);
     const { withBackup } = await import('../restore/io/open-backup.js');
     await withBackup(request, async (source) => {
       const { connect } = await import('../cli/connect.js');

@@ -2,6 +2,8 @@ import { KvError } from '../core/errors.js';
 import type { ClusterMetadata, NodeId } from '../core/metadata/cluster-metadata.js';
 import { SEGMENT_HEADER, SegmentReader, type Frame, type SegmentId } from '../store/api/format.js';
 
+const WINDOW_BYTES = 4 * 1024 * 1024;
+
 /** A sealed log segment in a backup. */
 export interface SegmentName extends SegmentId {
   readonly bytes: number;
@@ -52,10 +54,7 @@ export async function* framesOf(
   const reader = new SegmentReader(
     { read: (_name, at, length) => log.read(segment, at, length) },
     segment,
-    {
-      bytes,
-      skipsBadBlocks: false,
-    },
+    { bytes, skipsBadBlocks: false, windowBytes: WINDOW_BYTES },
   );
   for (let position = SEGMENT_HEADER; position < bytes;) {
     const frame = await reader.frameAt(position);

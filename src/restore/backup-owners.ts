@@ -2,12 +2,17 @@ import type { Namespace, NodeId } from '../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../core/metadata/cluster-view.js';
 import { ownerQuorums } from '../core/rebalance/owner-quorums.js';
 import { ownedRanges } from '../core/rebalance/owner-ranges.js';
+import type { Owners } from '../core/rebalance/owners.js';
 import { distanceBetween, RING_SIZE } from '../core/ring/token.js';
+import { memoize } from '../stdx/memoize.js';
 import type { BackupLogs } from './backup-log.js';
 
 /** The owners of a token, as indexes of their logs. */
 interface TokenOwners {
-  /** The owners that take writes and have a log. */
+  /**
+   * The owners that take writes and have a log, ordered by data centre and rack. Of equal records
+   * the first wins, so a restore reads large values again from only one rack's logs.
+   */
   readonly writers: readonly number[];
   /** The owners that serve reads and form quorums; undefined for one without a log. */
   readonly voters: readonly (number | undefined)[];
@@ -20,19 +25,34 @@ export class BackupOwners {
   readonly #view: ClusterView;
   readonly #sources: ReadonlyMap<NodeId, number>;
   readonly #dcs: ReadonlyMap<NodeId, string>;
+  /** By the index of the log. */
+  readonly #ranks: readonly number[];
 
   constructor({ metadata, logs }: BackupLogs) {
     this.#view = clusterViewOf(metadata);
     this.#sources = new Map(logs.map(({ nodeId }, source) => [nodeId, source]));
     this.#dcs = new Map(metadata.members.map(({ nodeId, dc }) => [nodeId, dc]));
+    const racks = new Map(
+      metadata.members.map(({ nodeId, dc, rack }) => [nodeId, `${dc} ${rack}`]),
+    );
+    const places = logs.map(({ nodeId }) => racks.get(nodeId));
+    this.#ranks = places.map((place, source) => places.indexOf(place) * places.length + source);
   }
 
   of(namespace: Namespace, token: number): TokenOwners {
-    const { write, read } = this.#view.ownersOf(namespace, token);
-    const { home } = namespace;
+    return this.#mapperOf(namespace)(this.#view.ownersOf(namespace, token));
+  }
+
+  readonly #mapperOf = memoize((namespace: Namespace) =>
+    memoize((owners: Owners) => this.#map(namespace, owners)),
+  );
+
+  #map({ home }: Namespace, { write, read }: Owners): TokenOwners {
     const voters = home === undefined ? read : read.filter((id) => this.#dcs.get(id) === home);
     return {
-      writers: write.map((id) => this.#sources.get(id)).filter((source) => source !== undefined),
+      writers: write
+        .flatMap((id) => this.#sources.get(id) ?? [])
+        .sort((a, b) => this.#ranks[a]! - this.#ranks[b]!),
       voters: voters.map((id) => this.#sources.get(id)),
       needed: Math.ceil(voters.length / 2),
     };

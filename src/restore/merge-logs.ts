@@ -18,7 +18,7 @@ import { decodeRecord, isSetRecord } from '../core/version/record-codec.js';
 import type { StoredRecord } from '../core/version/record.js';
 import { assert } from '../stdx/assert.js';
 import { byteText } from '../stdx/byte-text.js';
-import { equalBytes, fromHex, toHex } from '../stdx/bytes.js';
+import { compareBytes, equalBytes, fromHex, toHex } from '../stdx/bytes.js';
 import type { Item } from '../stdx/sort/item-format.js';
 import { plainValue, type Origin } from '../store/api/format.js';
 import { damagedPart, type BackupLogs } from './backup-log.js';
@@ -49,6 +49,7 @@ type Tally = Record<keyof KeyCounts, number> & { readonly unreadableKeys: string
 
 const UNREADABLE_KEYS_KEPT = 100;
 const WRITE_ORDER_BYTES = 12;
+const WINDOW = { bytes: 32 * 1024 * 1024, keys: 8192 };
 
 /**
  * Merges the logs of a backup into the value of each key, in bounded memory. Each worker sorts a
@@ -328,14 +329,26 @@ async function* keysOf(
   for await (const page of pagesOf([run])) for (const item of page) yield keyOf(backup, item);
 }
 
+/** Reads in the order of the logs, and sorts each window, so that neighbours share their replicas. */
 async function* writesOf(options: MergeOptions, task: number): AsyncGenerator<SnapshotKey, void> {
+  const window: SnapshotKey[] = [];
+  let sizeBytes = 0;
   for await (const page of (await gather(options, writesFile, task)).sorted())
     for (const { key, value } of page) {
       const fields = new FieldReader(key.subarray(WRITE_ORDER_BYTES));
       const one = keyOf(options.backup, { key: fields.raw(), value });
       const values = await one.values();
-      yield Object.assign(one, { values: async () => values });
+      window.push(Object.assign(one, { values: async () => values }));
+      sizeBytes += one.sizeBytes;
+      if (sizeBytes < WINDOW.bytes && window.length < WINDOW.keys) continue;
+      yield* window.splice(0).sort(inScanOrder);
+      sizeBytes = 0;
     }
+  yield* window.sort(inScanOrder);
+}
+
+function inScanOrder(a: SnapshotKey, b: SnapshotKey): number {
+  return a.namespaceId - b.namespaceId || a.token - b.token || compareBytes(a.key, b.key);
 }
 
 function keyOf(backup: BackupLogs, { key: dataKey, value }: Item): SnapshotKey {

@@ -23,9 +23,9 @@ export function grpcRestoreCalls(caller: Pick<Connection, 'target' | 'unary'>): 
         });
     },
     load: async (batch, timeoutMs) => {
-      const { RestoreService } = await import('../generated/kv/v1/restore.js');
+      const { LOAD_METHOD } = await import('./wire/load-message.js');
       const request = { ...batch, version: versionToBytes(batch.version) };
-      await caller.unary(RestoreService.loadRecords, request, timeoutMs).catch(explain);
+      await caller.unary(LOAD_METHOD, request, timeoutMs).catch(explain);
     },
   };
 }

@@ -4,6 +4,7 @@ import { on } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 import { systemEnv } from '../../client/grpc/system-env.js';
 import { withBackup, type BackupRequest } from '../../restore/io/open-backup.js';
+import { BULK_GROWING_PERCENT, tuneHeap } from '../../server/process/heap.js';
 import { connect } from '../connect.js';
 import { failureOf } from './job-failure.js';
 import { RestoreWriter } from './restore-writer.js';
@@ -17,6 +18,7 @@ export interface JobSetup {
   readonly nowMs: number;
 }
 
+tuneHeap(BULK_GROWING_PERCENT);
 const messages = on(process, 'message');
 process.on('disconnect', () => process.exit());
 // The first process may have ended while the modules loaded.

@@ -19,7 +19,8 @@ export interface BatchLimits {
   readonly atOnce: number;
 }
 
-const BATCH_LIMITS: BatchLimits = { records: 256, bytes: 512 * 1024, atOnce: 6 };
+/** A batch of usual values fits one frame of the record log. */
+const BATCH_LIMITS: BatchLimits = { records: 384, bytes: 960 * 1024, atOnce: 4 };
 /** Long enough for the cluster to mark a dead node as down, and for many workers to outlast a restart. */
 const RETRY_MS = { alone: 30_000, workers: 600_000 };
 /** A batch takes longer than an ordinary request, and waits for clients' writes. */

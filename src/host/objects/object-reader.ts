@@ -1,5 +1,6 @@
 import { assert } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
+import { unzeroedBytes } from '../unzeroed-bytes.js';
 import type { Content, ObjectStore, ReadOptions } from './object-store.js';
 
 /** Reads an object from front to back, with one request. */
@@ -40,7 +41,7 @@ export function forwardReads({ chunks }: Content): ObjectReader['read'] {
     assert(position >= last.at, 'an object is read forwards');
     const held = last.bytes.subarray(position - last.at, position - last.at + length);
     if (held.length === length) return held;
-    const bytes = new Uint8Array(length);
+    const bytes = unzeroedBytes(length);
     bytes.set(held);
     let filled = held.length;
     for (;;) {

@@ -4,6 +4,13 @@ import type { Content } from './object-store.js';
 /** Large enough to spread the cost of a message or a write, and small enough for a short turn. */
 const BATCH_BYTES = 512 * 1024;
 
+interface ChunkOptions {
+  readonly size?: number;
+  readonly firstSize?: number;
+  /** Lets another thread read the chunks without a copy. */
+  readonly isShared?: boolean;
+}
+
 /**
  * Yields the content in chunks of `size`, each valid until the next is asked for. The last may be
  * shorter, and comes only once the source has ended with the right length. Empty content has one.
@@ -11,9 +18,11 @@ const BATCH_BYTES = 512 * 1024;
 export async function* rechunk(
   { bytes, chunks }: Content,
   where: string,
-  { size = BATCH_BYTES, firstSize = size }: { size?: number; firstSize?: number } = {},
+  { size = BATCH_BYTES, firstSize = size, isShared = false }: ChunkOptions = {},
 ): AsyncGenerator<Buffer, undefined> {
-  const buffer = Buffer.alloc(Math.min(bytes, size));
+  const buffer = Buffer.from(
+    new (isShared ? SharedArrayBuffer : ArrayBuffer)(Math.min(bytes, size)),
+  );
   let [wanted, filled, total] = [firstSize, 0, 0];
   for await (const chunk of chunks) {
     total += chunk.length;

@@ -58,7 +58,7 @@ async function run(
   if (content === undefined) return;
   await exchange(content.bytes);
   const wanted = { bytes: Math.min(content.bytes, job.maxBytes), chunks: content.chunks };
-  for await (const chunk of rechunk(wanted, s3.url)) await exchange(chunk);
+  for await (const chunk of rechunk(wanted, s3.url, { isShared: true })) await exchange(chunk);
 }
 
 async function* received(exchange: Exchange): AsyncIterable<Uint8Array> {

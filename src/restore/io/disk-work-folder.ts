@@ -18,7 +18,7 @@ import { PRIVATE_FILE, PRIVATE_FOLDER } from '../../host/backup/layout.js';
 import { fileFailure, unlessMissing } from '../../host/file-errors.js';
 import { assert } from '../../stdx/assert.js';
 import type { KeptFile, NewFile, ScratchFile, WorkFolder } from '../work-folder.js';
-import { readExactly } from './restore-files.js';
+import { readExactly } from './read-exactly.js';
 
 /** The options that all processes of a restore must agree on, as lines such as `backup ID`. */
 type Options = readonly string[];

@@ -1,6 +1,4 @@
-import { read } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { promisify } from 'node:util';
 import { KvError } from '../../core/errors.js';
 import type { BackupFolder } from '../../host/backup/backup-target.js';
 import { segmentPath } from '../../host/backup/layout.js';
@@ -11,8 +9,8 @@ import { OpenFiles } from '../../host/open-files.js';
 import { errorCode } from '../../stdx/as-error.js';
 import { damagedPart, type BackupLog, type SegmentName } from '../backup-log.js';
 import { BackupOutage } from './backup-outage.js';
+import { readExactly } from './read-exactly.js';
 
-const readAt = promisify(read);
 const OPEN_SEGMENTS = 256;
 
 /** The segment files of a backup, which a restore only reads. */
@@ -121,18 +119,4 @@ function unreadable(node: string, path: string): (cause: unknown) => never {
     // Leaving a node out would lose data needlessly if only a limit or a permission is in the way.
     throw DAMAGE_CODES.includes(errorCode(cause)) ? damagedPart(node, failure.message) : failure;
   };
-}
-
-export async function readExactly(
-  descriptor: number,
-  position: number,
-  length: number,
-): Promise<Uint8Array> {
-  const bytes = new Uint8Array(length);
-  for (let at = 0; at < length;) {
-    const { bytesRead } = await readAt(descriptor, bytes, at, length - at, position + at);
-    if (bytesRead === 0) throw new Error('the file is truncated');
-    at += bytesRead;
-  }
-  return bytes;
 }

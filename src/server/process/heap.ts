@@ -6,13 +6,15 @@ import v8 from 'node:v8';
  * choose at most 300. Each process draws its own, so that replicas under one load collect apart.
  */
 const GROWING_PERCENT = randomInt(250, 350);
+/** Gives even the S3 thread's small heap room for the 32 MiB of dead buffers that start a scavenge. */
+export const BULK_GROWING_PERCENT = 600;
 
 /**
  * Makes full garbage collections rare (ADR 0015). A node's live heap is small, so under
  * load V8 would otherwise run several per second, each stalling all requests for tens of milliseconds.
  */
-export function tuneHeap(): void {
-  v8.setFlagsFromString(`--heap-growing-percent=${GROWING_PERCENT}`);
+export function tuneHeap(growingPercent = GROWING_PERCENT): void {
+  v8.setFlagsFromString(`--heap-growing-percent=${growingPercent}`);
   // From one backlog V8 concludes that requests live long. It then allocates all later ones in the
   // old generation, where they also keep their buffers alive.
   v8.setFlagsFromString('--no-allocation-site-pretenuring');

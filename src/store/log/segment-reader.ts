@@ -27,6 +27,8 @@ export interface ReadOptions {
    * that would look like a torn write.
    */
   readonly skipsBadBlocks: boolean;
+  /** Bytes per read. A reader of all values needs several frames, or it reads most bytes twice. */
+  readonly windowBytes?: number;
 }
 
 /** Reads the frames of one segment in order, with few large reads. */
@@ -193,8 +195,9 @@ class BufferedFile {
   async bytes(position: number, length: number): Promise<Uint8Array> {
     const held = this.peek(position, length);
     if (held !== undefined) return held;
-    const left = Math.max(0, this.#options.bytes - position);
-    this.#window = await this.#read(position, Math.min(left, Math.max(length, WINDOW_BYTES)));
+    const { bytes, windowBytes = WINDOW_BYTES } = this.#options;
+    const left = Math.max(0, bytes - position);
+    this.#window = await this.#read(position, Math.min(left, Math.max(length, windowBytes)));
     this.#windowAt = position;
     return this.#window.subarray(0, length);
   }

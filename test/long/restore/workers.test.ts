@@ -13,7 +13,7 @@ import { TaskRunner } from '../../../src/restore/task-runner.js';
 import { assert } from '../../../src/stdx/assert.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
-import { addNamespace, BackupDir, loggedCluster } from '../../support/restore/backup-dir.js';
+import { addNamespace, BackupDir, loggedCluster, READ } from '../../support/restore/backup-dir.js';
 import { startRestore, type RestoreRequest } from '../../support/restore/run-restore.js';
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`);
@@ -131,6 +131,36 @@ class Workers {
   }
 }
 
+/** Returns the order in which a streamed backup is written, and the nodes whose logs that reads. */
+async function streamKeys(
+  otherRack: readonly string[],
+): Promise<{ tokens: readonly number[]; nodes: readonly string[] }> {
+  const whole = await (made ??= backUp());
+  const members = whole.metadata.members.map((one) =>
+    otherRack.includes(one.name) ? { ...one, rack: 'other' } : one,
+  );
+  const nodes = new Set<string>();
+  const logs = whole.logs.map((log): BackupLog => ({
+    ...log,
+    read: (...range) => {
+      nodes.add(log.name);
+      return log.read(...range);
+    },
+  }));
+  const backup = { ...whole, logs, metadata: { ...whole.metadata, members }, isStreamed: true };
+  const folder = new MemoryWorkFolder(new Map());
+  const runner = new TaskRunner(folder, { worker: 1, workers: 1, job: 0, jobs: 1 }, READ.wait);
+  const namespaces = backup.metadata.namespaces.filter(({ name }) => name === 'lww');
+  const merged = await mergeLogs({ backup, namespaces, pieces: 1, folder, runner, ...READ });
+  nodes.clear();
+  const tokens: number[] = [];
+  await merged.eachPiece('write', async (piece) => {
+    for await (const { token } of merged.streamed?.read(piece) ?? []) tokens.push(token);
+    return 0;
+  });
+  return { tokens, nodes: [...nodes] };
+}
+
 function sumOf(reports: readonly RestoreReport[], count: 'keys' | 'verified'): number {
   return reports.flatMap((one) => one.namespaces).reduce((sum, row) => sum + row[count], 0);
 }
@@ -240,6 +270,16 @@ describe('the workers of a restore', () => {
     const reports = await target.run(Promise.all([first, workers.start(2, 2)]));
     expect(sumOf(reports, 'verified')).toBe(119);
     await workers.expectRestored('k7');
+  });
+
+  it("read large values again from only one rack's logs, and send them in scan order", async () => {
+    const { tokens, nodes } = await streamKeys([]);
+    expect(tokens).toHaveLength(KEYS.length);
+    expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
+    // Of three replicas, one stays in the first rack.
+    const moved = nodes.filter((name) => name !== 'n1').slice(0, 2);
+    expect(moved).toHaveLength(2);
+    expect((await streamKeys(moved)).nodes.filter((name) => moved.includes(name))).toEqual([]);
   });
 
   it.each([false, true])(
