@@ -93,6 +93,8 @@ export type RepairRequestBody =
       readonly drops: readonly DroppedCopy[];
       /** The ids of the nodes in its data centre that the receiver forwards the copies to. */
       readonly forwardTo?: readonly string[] | undefined;
+      /** The copies are new writes from a backup: they show no loss, and may not use the disk reserve. */
+      readonly restores?: boolean | undefined;
     }
   /**
    * Reports that all owners were in sync `agoMs` ago and are complete up to `watermarkMs`. The replica

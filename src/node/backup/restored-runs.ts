@@ -20,6 +20,8 @@ import type { ContextParts, HintSink } from '../services.js';
 export interface RestoredRunsParts extends ContextParts<'ownId' | 'clock' | 'random' | 'peers'> {
   readonly coordinator: Pick<Coordinator, 'context' | 'restore'>;
   readonly hints: HintSink;
+  /** Until when each late replica gets no runs, on the monotonic clock. */
+  readonly lateUntilMs: Map<NodeId, number>;
   /** Returns undefined for a node that is not up. */
   readonly partnerOf: (nodeId: NodeId, namespace: number) => RepairPartner | undefined;
 }
@@ -32,6 +34,8 @@ export interface RestoredRecord {
 
 /** How long the other replicas may take after a quorum. Waiting slows the restore, but saves hints. */
 const LATE_MS = 2_000;
+/** A replica that was later gets single writes for this long, which do not wait for it. */
+const AVOIDED_MS = 60_000;
 
 /** Plans that list the same replicas in another order can share a run, unless their keys are moving. */
 const replicaSetOf = memoize((plan: ReplicaPlan): unknown =>
@@ -75,7 +79,7 @@ export async function writeRestored(
 
 /** Returns undefined if the records need single writes. Those share messages, so one record is no run. */
 function routeOfRun(
-  { coordinator, ownId, peers }: RestoredRunsParts,
+  { coordinator, ownId, clock, peers, lateUntilMs }: RestoredRunsParts,
   { id, name: namespace }: Namespace,
   run: readonly RestoredRecord[],
 ): Route | undefined {
@@ -94,7 +98,11 @@ function routeOfRun(
       !route.alive[at] ||
       (peers.linkTo(nodeId)?.remote()?.wireMax ?? 0) >= RUNS_SINCE,
   );
-  return takesRuns && route.namespace.id === id && route.planCache.view.metadata.opened
+  const isLate = route.plan.replicas.some(
+    ({ nodeId }, at) =>
+      route.alive[at] === true && clock.monotonicMs() < (lateUntilMs.get(nodeId) ?? 0),
+  );
+  return takesRuns && !isLate && route.namespace.id === id && route.planCache.view.metadata.opened
     ? route
     : undefined;
 }
@@ -111,7 +119,7 @@ async function sendRun(
   const copies = run.map(({ dataKey, record }): SentCopy => ({ dataKey, record: record.encoded }));
   const live = replicas.flatMap(({ nodeId }, replica) => {
     const partner = partnerOf(nodeId, namespace);
-    return partner === undefined ? [] : [{ partner, replica }];
+    return partner === undefined ? [] : [{ partner: restoring(partner), replica }];
   });
   const quorum = new WriteQuorum(route.requirement, replicas.length);
   for (const { replica } of live) quorum.begin(replica, 'pending');
@@ -122,15 +130,19 @@ async function sendRun(
   );
   const decided = new Deferred<void>();
   const sends = live.map(async ({ partner, replica }, at) => {
-    const isStored =
+    const hasRun =
       (await forwarded.get(at)) === true || (await apply(parts, { partner, copies }, untilMs));
-    quorum.settle(replica, isStored ? 'confirmed' : 'failed');
+    quorum.settle(replica, hasRun ? 'confirmed' : 'failed');
     if (quorum.verdict() !== 'waiting') decided.resolve();
   });
   const all = Promise.all(sends);
   await within(clock, timeoutMs, Promise.race([decided.promise, all]));
-  if (quorum.verdict() !== 'acknowledged') return false;
-  await within(clock, Math.min(LATE_MS, timeoutMs / 2), all);
+  const isStored = quorum.verdict() === 'acknowledged';
+  if (isStored) await within(clock, Math.min(LATE_MS, timeoutMs / 2), all);
+  for (const [at, { nodeId }] of replicas.entries())
+    if (quorum.states[at] === 'pending' && clock.monotonicMs() >= untilMs)
+      parts.lateUntilMs.set(nodeId, clock.monotonicMs() + AVOIDED_MS);
+  if (!isStored) return false;
   if (newerPlacement(coordinator.context, route) !== undefined) return false;
   const targets = replicas.flatMap(({ nodeId }, at) =>
     quorum.states[at] === 'confirmed' ? [] : nodeId,
@@ -139,6 +151,12 @@ async function sendRun(
     for (const { key, dataKey, record } of run)
       hints.keep({ targets, namespace, token: tokenOfData(dataKey), key, record: record.encoded });
   return true;
+}
+
+function restoring(partner: RepairPartner): RepairPartner {
+  const call: RepairPartner['call'] = (body) =>
+    partner.call(body.kind === 'apply' ? { ...body, restores: true } : body);
+  return { ...partner, call };
 }
 
 /** Returns whether a replica has stored a run. One whose queue is full gets it again. */

@@ -234,10 +234,7 @@ export class RepairReplica {
   }
 
   async #apply(
-    {
-      copies,
-      drops,
-    }: { readonly copies: readonly SentCopy[]; readonly drops: readonly DroppedCopy[] },
+    { copies, drops, restores = false }: Extract<RepairRequestBody, { readonly kind: 'apply' }>,
     remainingMs: number,
     isMoving: boolean,
   ): Promise<void> {
@@ -245,7 +242,8 @@ export class RepairReplica {
     await Promise.all([
       this.#applyCopies(copies.map(checkCopy), {
         deadlineMs,
-        isMoving: isMoving && copies.every((copy) => this.#isOldOwner(copy)),
+        restores,
+        isMoving: isMoving && !restores && copies.every((copy) => this.#isOldOwner(copy)),
       }),
       ...drops.map((drop) => this.#drop(drop, deadlineMs)),
     ]);
@@ -262,21 +260,21 @@ export class RepairReplica {
   /** Never overwrites an unreadable record: too few owners may take part to rule out that it is newer. */
   async #applyCopies(
     records: readonly CheckedRecord[],
-    options: Pick<Mutation, 'isMoving' | 'deadlineMs'>,
+    { restores, ...options }: Pick<Mutation, 'isMoving' | 'deadlineMs'> & { restores: boolean },
   ): Promise<void> {
     const { store, hlc, heal } = this.#parts;
     // The driver found the record on a complete replica, so this replica lost it and is not
     // complete.
     const isLost = ({ dataKey, record }: CheckedRecord): boolean =>
       record.version.ms <= store.watermarks.ofKey(dataKey) && !isSetRecord(record);
-    await this.#resetWatermarks(records.filter(isLost));
+    if (!restores) await this.#resetWatermarks(records.filter(isLost));
     const outcomes = await store.applyRun(records, options);
     // Old sets are sent to complete replicas too, so only a refusal shows that something was lost.
     const refused = records.filter(
       ({ record }, at) => outcomes[at]!.kind === 'superseded' && isSetRecord(record),
     );
     let again: readonly ApplyOutcome[] = [];
-    if (refused.length > 0) {
+    if (refused.length > 0 && !restores) {
       await this.#resetWatermarks(refused);
       again = await store.applyRun(refused, options);
     }

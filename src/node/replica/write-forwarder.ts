@@ -89,8 +89,12 @@ export class WriteForwarder {
     { epoch, namespace, body }: RepairRequest & { readonly body: { readonly kind: 'apply' } },
     remainingMs: number,
   ): Promise<readonly NodeId[]> {
-    const { copies, forwardTo = [] } = body;
-    const request = { epoch, namespace, body: { kind: 'apply', copies, drops: [] } } as const;
+    const { copies, restores, forwardTo = [] } = body;
+    const request = {
+      epoch,
+      namespace,
+      body: { kind: 'apply', copies, drops: [], restores },
+    } as const;
     const sizeBytes = REQUEST_OVERHEAD_BYTES + repairRequestBytes(request);
     const applied: NodeId[] = [];
     const send = async (nodeId: NodeId): Promise<void> => {

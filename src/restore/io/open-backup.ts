@@ -49,8 +49,6 @@ const WORK_FORMAT = 1;
 const PIECE_BYTES = 16 * 1024 * 1024;
 /** Every piece reads a section from the file of every other piece, so their number is limited. */
 const PIECES_MAX = { tasksOfWorker: 64, inAll: 32_768 };
-/** Beyond this many, pieces first grow by this factor, so that those sections stay a small cost. */
-const FEW_PIECES = 16;
 
 /**
  * Chooses and checks a backup, and keeps its files open while `use` runs. The temporary files stay
@@ -98,10 +96,6 @@ async function openBackup(
   const workerBytes = chosen.logs.reduce((sum, { bytes }) => sum + bytes, 0) / workers;
   const piecesEach = Math.min(
     Math.ceil(workerBytes / pieceBytes) || 1,
-    // Workers keep the finer division, on which those of all releases agree.
-    workers === 1
-      ? Math.max(FEW_PIECES, Math.ceil(workerBytes / pieceBytes / FEW_PIECES))
-      : Infinity,
     PIECES_MAX.tasksOfWorker,
     Math.floor(PIECES_MAX.inAll / workers),
   );

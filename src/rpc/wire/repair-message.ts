@@ -77,7 +77,12 @@ export function repairRequestBody(body: RepairRequestBody): NonNullable<RequestM
       }));
       return {
         $case: 'apply',
-        value: { copies: body.copies, drops, forwardTo: body.forwardTo ?? [] },
+        value: {
+          copies: body.copies,
+          drops,
+          forwardTo: body.forwardTo ?? [],
+          restores: body.restores,
+        },
       };
     }
     case 'complete': {
@@ -141,12 +146,13 @@ export function repairBodyOf(body: RequestMessage['body']): RepairRequestBody {
         dataKey: dataKeyOf(dataKey),
         digest: { version: required(versionFromBytes(version)), checksum },
       }));
-      const { forwardTo } = body.value;
+      const { forwardTo, restores } = body.value;
       return {
         kind: 'apply',
         copies,
         drops,
         forwardTo: forwardTo.length > 0 ? forwardTo : undefined,
+        restores,
       };
     }
     case 'complete': {

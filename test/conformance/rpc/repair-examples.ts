@@ -133,7 +133,13 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairRequestBody, RepairReply
     { kind: 'applied', queuedBytes: 2 ** 40, clients: { state: 'late', pressure: 1 } },
   ],
   [
-    { kind: 'apply', copies: [{ dataKey, record }], drops: [], forwardTo: ['a', 'b'] },
+    {
+      kind: 'apply',
+      copies: [{ dataKey, record }],
+      drops: [],
+      forwardTo: ['a', 'b'],
+      restores: true,
+    },
     { kind: 'applied', queuedBytes: 0, clients: { state: 'late', pressure: 1 }, forwarded: ['b'] },
   ],
   [

@@ -3,8 +3,8 @@ import { KvError } from '../../../src/core/errors.js';
 import { RUNS_SINCE } from '../../../src/core/messages.js';
 import { NAMESPACE_MODES } from '../../../src/core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
-import { tokenOf } from '../../../src/core/ring/token.js';
-import { encodeDataKey } from '../../../src/core/version/data-key.js';
+import { SLOT_COUNT, tokenOf } from '../../../src/core/ring/token.js';
+import { DATA_KEYS, encodeDataKey } from '../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { faultyLinks, type LinkFault } from '../../support/cluster/link-faults.js';
@@ -38,7 +38,7 @@ async function watched(
   const sent = { runs: 0, singles: 0 };
   const counting: LinkFault = (link) => ({
     repair: (request, ms) => {
-      if (request.body.kind === 'apply') sent.runs += 1;
+      if (request.body.kind === 'apply' && request.body.restores === true) sent.runs += 1;
       return link.repair(request, ms);
     },
     data: (request, ms, done) => {
@@ -83,9 +83,13 @@ describe('a batch of a restore', () => {
 
   it('goes on without a replica that does not reply, and keeps hints for it', async () => {
     const silent = new Promise<never>(() => undefined);
-    const { cluster } = await watched(answering((host) => (host === 'n3' ? silent : undefined)));
+    const { cluster, sent } = await watched(
+      answering((host) => (host === 'n3' ? silent : undefined)),
+    );
     await load(cluster);
     await cluster.stored(['n3'], KEYS);
+    await load(cluster);
+    expect(sent).toEqual({ runs: 2, singles: 2 * KEYS.length });
   });
 
   it('is sent again to replicas whose queues were full', async () => {
@@ -144,17 +148,38 @@ describe('a batch of a restore', () => {
   );
 });
 
-it('a replica does not confirm a run if the owners changed while it was stored', async () => {
-  const node = await RepairingNode.open(3);
-  const { epoch, members } = node.metadata;
+describe('a replica', () => {
   const key = utf8Encode('k');
   const dataKey = encodeDataKey({ namespace: 1, token: tokenOf(key), key });
   const version = { ms: 1, logical: 0, writerHi: 1, writerLo: 0 };
   const record = encodeRecord(dataKey, { version, tombstone: false, value: key });
-  const body = { kind: 'apply', copies: [{ dataKey, record }], drops: [] } as const;
-  const reply = node.respond({ epoch, namespace: 1, body }, 1_000);
-  node.change({ kind: 'remove', nodeId: members[2]!.nodeId });
-  await expect(node.under.scheduler.settle(reply, 1_000)).rejects.toMatchObject({
-    code: 'KV_EPOCH_CHANGED',
+  const body = { kind: 'apply', copies: [{ dataKey, record }], drops: [], restores: true } as const;
+
+  it('does not confirm a run if the owners changed while it was stored', async () => {
+    const node = await RepairingNode.open(3);
+    const { epoch, members } = node.metadata;
+    const reply = node.respond({ epoch, namespace: 1, body }, 1_000);
+    node.change({ kind: 'remove', nodeId: members[2]!.nodeId });
+    await expect(node.under.scheduler.settle(reply, 1_000)).rejects.toMatchObject({
+      code: 'KV_EPOCH_CHANGED',
+    });
   });
+
+  it.each([
+    [true, 5],
+    [false, 0],
+  ])(
+    'resets its watermark only for an old record of a repair (restores: %s)',
+    async (restores, ms) => {
+      const node = await RepairingNode.open(3);
+      const { scheduler, store } = node.under;
+      await scheduler.settle(store.watermarks.raise(1, [{ from: 0, to: SLOT_COUNT }], 5), 1_000);
+      const request = { epoch: node.metadata.epoch, namespace: 1, body: { ...body, restores } };
+      await scheduler.settle(node.respond(request, 1_000), 1_000);
+      expect(store.watermarks.ofKey(dataKey)).toBe(ms);
+      expect(
+        (await scheduler.settle(store.readPage({ maxBytes: 1_000, ...DATA_KEYS }), 1_000)).entries,
+      ).toHaveLength(restores ? 0 : 1);
+    },
+  );
 });

@@ -847,6 +847,8 @@ export interface RepairApply {
    * version 5.
    */
   readonly forwardTo: readonly string[];
+  /** The copies are new writes from a backup. Requires wire version 6. */
+  readonly restores?: boolean | undefined;
 }
 
 /** Announces that all owners match and have all writes up to the watermark. */
@@ -7062,7 +7064,7 @@ export const DroppedCopy: MessageFns<DroppedCopy> = {
 };
 
 function createBaseRepairApply(): RepairApply {
-  return { copies: [], drops: [], forwardTo: [] };
+  return { copies: [], drops: [], forwardTo: [], restores: undefined };
 }
 
 export const RepairApply: MessageFns<RepairApply> = {
@@ -7075,6 +7077,9 @@ export const RepairApply: MessageFns<RepairApply> = {
     }
     for (const v of message.forwardTo) {
       writer.uint32(26).string(v!);
+    }
+    if (message.restores !== undefined) {
+      writer.uint32(32).bool(message.restores);
     }
     return writer;
   },
@@ -7114,6 +7119,14 @@ export const RepairApply: MessageFns<RepairApply> = {
             }
 
             message.forwardTo.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.restores = reader.bool();
             continue;
           }
         }
