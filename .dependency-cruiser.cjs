@@ -111,7 +111,7 @@ const layerRules = Object.entries(allowed).map(([layer, others]) => ({
 const nodeOrder = [
   ...['services', 'joined-view', 'readiness', 'metadata', 'membership', 'identity'],
   ...['admission', 'routing', 'pages', 'serial', 'coordinator', 'replica'],
-  ...['hints', 'repair', 'scan', 'cleanup', 'reports', 'rebalance'],
+  ...['hints', 'repair', 'scan', 'feed', 'cleanup', 'reports', 'rebalance'],
   ...['backup', 'hot', 'security'],
   ...['views', 'changes', 'alerts', 'admin', 'login'],
   ...['wiring', 'node', 'node-admin-calls'],

@@ -232,7 +232,7 @@ export default defineConfig(
   },
   {
     // The caller supplies the JSON type, as in a cast. It cannot be inferred from the arguments.
-    files: ['src/client/get-result.ts', 'src/client/scan-entry.ts'],
+    files: ['src/client/get-result.ts', 'src/client/scan-entry.ts', 'src/client/feed.ts'],
     rules: { '@typescript-eslint/no-unnecessary-type-parameters': 'off' },
   },
   {

@@ -3,7 +3,8 @@ import { reportUnknown } from './errors/unknown-command.js';
 
 /** The first word of every command, by task. */
 const GROUPS = {
-  'READ AND WRITE': 'get put delete exists scan add txn siblings import export namespace shell',
+  'READ AND WRITE':
+    'get put delete exists scan add txn siblings import export changes mirror namespace shell',
   'WATCH AND DIAGNOSE': 'status dashboard events gossip ring hot explain debug',
   'RUN AND RESIZE': 'node cluster dc router job stream',
   'PROTECT AND MAINTAIN': 'backup restore repair hints storage compact',

@@ -19,6 +19,7 @@ import { formatAddress } from '../stdx/address.js';
 import { toHex } from '../stdx/bytes.js';
 import type { ClusterPin } from './cluster/cluster-pin.js';
 import type { NodeCalls, NodeEndpoint, NodeRequest } from './cluster/node-calls.js';
+import { Feed, type ChangesOptions } from './feed.js';
 import { getResult, type GetResult } from './get-result.js';
 import {
   bytesOf,
@@ -253,6 +254,14 @@ export class KvClient {
    */
   scan(options: ScanOptions = {}): Scan {
     return new Scan(this.#dispatcher.pageSource(), options);
+  }
+
+  /**
+   * Returns the changes of a namespace whose change feed is on. Nothing is sent until the result is
+   * iterated. Quick changes of one key may merge, and a resumed feed may repeat some.
+   */
+  changes(options: ChangesOptions = {}): Feed {
+    return new Feed(this.#dispatcher.pageSource(), options);
   }
 
   /** Returns this client's counters since its creation. */

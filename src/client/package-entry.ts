@@ -7,6 +7,7 @@ export type { ClientOptions, ReadOptions, ReadResult } from './client.js';
 export type { AddResult, WriteOptions, WriteResult } from './client.js';
 export type { BytesLike } from './input/arguments.js';
 export type { SecurityOptions, TlsOptions } from './credentials.js';
+export type { Change, ChangesOptions, ChangesPage, Feed } from './feed.js';
 export type { FoundValue, GetResult, NoValue } from './get-result.js';
 export { connect } from './grpc/connect.js';
 export type { ConnectOptions, Endpoints } from './grpc/connect.js';

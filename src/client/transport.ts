@@ -1,5 +1,6 @@
 import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
+import type { ChangesRequest, ChangesResult } from '../core/feed/feed-messages.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { LoginCalls } from '../core/security/login-calls.js';
@@ -55,6 +56,8 @@ export interface ClientConnection extends AdminCalls {
   readonly logins?: LoginCalls;
   /** Fetches one page of a scan. Absent if the transport cannot scan. */
   scan?(request: ScanRequest, timeoutMs: number): Promise<ScanResult>;
+  /** Fetches one page of a change feed. Absent if the transport has none. */
+  changes?(request: ChangesRequest, timeoutMs: number): Promise<ChangesResult>;
   close(): void;
 }
 

@@ -15,7 +15,7 @@ export const ERROR_REASONS = [
   ...['login-revoked', 'spare-revoked'],
   // The node's release is too old for the request.
   ...['missing-method', 'unknown-action', 'lacks-modes', 'lacks-limits', 'lacks-compression'],
-  ...['lacks-objects', 'lacks-hosts', 'lacks-in-place'],
+  ...['lacks-objects', 'lacks-hosts', 'lacks-in-place', 'lacks-feed'],
   // A file was refused.
   ...['first-row-too-large', 'damaged-segment'],
 ] as const;

@@ -85,6 +85,16 @@ export const ERRORS = {
     'A namespace with that name already exists.',
     'Use the existing namespace, or choose another name.',
   ),
+  KV_CHANGES_OFF: row(
+    [2, 'FAILED_PRECONDITION', false],
+    "The namespace's change feed is off.",
+    'Turn it on with the option --changes of the namespace; it records changes from then on.',
+  ),
+  KV_CHANGES_GAP: row(
+    [65, 'DATA_LOSS', false],
+    'The change feed cannot continue from the cursor: it is too old, or its history is lost.',
+    'Discard the cursor and the copy, and start again with --snapshot.',
+  ),
   KV_WRONG_MODE: row(
     [2, 'FAILED_PRECONDITION', false],
     "The namespace's mode does not support this operation.",

@@ -19,6 +19,7 @@ export const FEATURES = {
   racks: { format: 8, title: 'rack changes' },
   compression: { format: 8, title: 'compression' },
   inPlace: { format: 8, title: 'replacement in place' },
+  feed: { format: 9, title: 'change feeds' },
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -24,6 +24,7 @@ const SENTENCES: readonly (readonly [ErrorCode, RegExp, ErrorReason])[] = [
   ['KV_NOT_A_KV_NODE', /does not serve this kv API/, 'missing-method'],
   ['KV_USAGE', /does not accept forwarded/, 'missing-method'],
   ['KV_USAGE', /^unknown topology action/, 'unknown-action'],
+  ['KV_USAGE', /action "[a-z-]+-with-changes"/, 'lacks-feed'],
   ['KV_USAGE', /action "[a-z-]+-with-compression"/, 'lacks-compression'],
   ['KV_USAGE', /action "[a-z-]+-with-limits"/, 'lacks-limits'],
   ['KV_USAGE', /"create-(?:serial|siblings)"/, 'lacks-modes'],

@@ -925,6 +925,45 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
         {
+          name: "ChangesRequest",
+          field: [
+            {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+            {"name":"prefix","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"prefix"},
+            {"name":"worker","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"worker"},
+            {"name":"workers","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"workers"},
+            {"name":"cursor","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"cursor"},
+            {"name":"start","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"start"},
+            {"name":"follow","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"follow"},
+            {"name":"max_pages","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"maxPages"},
+            {"name":"continues","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"continues"},
+          ],
+        },
+        {
+          name: "ChangesResponse",
+          field: [
+            {"name":"changes","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Change","jsonName":"changes"},
+            {"name":"cursor","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"cursor"},
+            {"name":"caught_up","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"caughtUp"},
+            {"name":"cluster_id","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"clusterId"},
+          ],
+        },
+        {
+          name: "Change",
+          field: [
+            {"name":"key","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"key"},
+            {"name":"deleted","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"deleted"},
+            {"name":"value","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"value"},
+            {"name":"version","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"version"},
+            {"name":"expires_at_ms","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"expiresAtMs","proto3Optional":true},
+            {"name":"siblings","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Siblings","jsonName":"siblings"},
+            {"name":"context","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":1,"jsonName":"context","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_expires_at_ms"},
+            {"name":"_context"},
+          ],
+        },
+        {
           name: "ScanRequest",
           field: [
             {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
@@ -1017,6 +1056,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"Delete","inputType":".kv.v1.DeleteRequest","outputType":".kv.v1.WriteResponse"},
             {"name":"Transact","inputType":".kv.v1.TransactRequest","outputType":".kv.v1.WriteResponse"},
             {"name":"Scan","inputType":".kv.v1.ScanRequest","outputType":".kv.v1.ScanResponse","serverStreaming":true},
+            {"name":"Changes","inputType":".kv.v1.ChangesRequest","outputType":".kv.v1.ChangesResponse","serverStreaming":true},
             {"name":"Session","inputType":".kv.v1.ClientFrame","outputType":".kv.v1.ServerFrame","clientStreaming":true,"serverStreaming":true},
           ],
         },
@@ -2391,6 +2431,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"limit","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":2,"jsonName":"limit","proto3Optional":true},
             {"name":"key_limit","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":3,"jsonName":"keyLimit","proto3Optional":true},
             {"name":"compression","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":4,"jsonName":"compression","proto3Optional":true},
+            {"name":"changes_ms","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":5,"jsonName":"changesMs","proto3Optional":true},
+            {"name":"changes_bytes","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":6,"jsonName":"changesBytes","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -2416,6 +2458,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_limit"},
             {"name":"_key_limit"},
             {"name":"_compression"},
+            {"name":"_changes_ms"},
+            {"name":"_changes_bytes"},
           ],
         },
         {
@@ -2446,6 +2490,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"limit","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":2,"jsonName":"limit","proto3Optional":true},
             {"name":"key_limit","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RateLimit","oneofIndex":3,"jsonName":"keyLimit","proto3Optional":true},
             {"name":"compression","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":4,"jsonName":"compression","proto3Optional":true},
+            {"name":"changes_ms","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":5,"jsonName":"changesMs","proto3Optional":true},
+            {"name":"changes_bytes","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":6,"jsonName":"changesBytes","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -2463,6 +2509,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_limit"},
             {"name":"_key_limit"},
             {"name":"_compression"},
+            {"name":"_changes_ms"},
+            {"name":"_changes_bytes"},
           ],
         },
         {
@@ -2811,6 +2859,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"name","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
             {"name":"keys","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"keys"},
             {"name":"bytes","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"bytes"},
+            {"name":"feed_bytes","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"feedBytes","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_feed_bytes"},
           ],
         },
       ],

@@ -1,4 +1,5 @@
 import { asKvError, KvError } from '../core/errors.js';
+import type { ChangesRequest, ChangesResult } from '../core/feed/feed-messages.js';
 import { GOSSIP_LIMITS } from '../core/gossip-limits.js';
 import { LIMITS } from '../core/limits.js';
 import type { ClusterMetadata, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
@@ -209,6 +210,11 @@ export class KvNode {
     return this.#services.scans.page(request, remainingMs);
   }
 
+  /** Returns one page of a change feed. @throws KvError */
+  changes(request: ChangesRequest, remainingMs: number): Promise<ChangesResult> {
+    return this.#services.feed.coordinator.page(request, remainingMs);
+  }
+
   /** Rejects new work and notifies peers, while in-flight work continues. Idempotent. */
   async leave(): Promise<void> {
     this.readiness.drain();
@@ -313,6 +319,7 @@ export class KvNode {
     loadMonitor.start();
     storage.sweeper.start();
     storage.dropped.start();
+    this.#services.feed.upkeep.start();
     data.hints.start();
     data.serial.start();
     repair.start();

@@ -1,10 +1,11 @@
 import type { NodeRequest } from '../client/cluster/node-calls.js';
-import { fetchPage } from '../client/cluster/scan-failover.js';
+import { fetchChanges, fetchPage } from '../client/cluster/scan-failover.js';
 import { requestRefusal } from '../client/input/requests.js';
 import { Dispatcher } from '../client/operations/dispatcher.js';
 import type { ClientOptions } from '../client/options.js';
 import { unknownLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
+import type { ChangesRequest, ChangesResult } from '../core/feed/feed-messages.js';
 import { LIMITS } from '../core/limits.js';
 import { NAMESPACE_MODES, type NamespaceMode } from '../core/metadata/cluster-metadata.js';
 import { NAME_RULE } from '../core/metadata/names.js';
@@ -208,6 +209,17 @@ export class Router {
   scan(request: ScanRequest, remainingMs: number): Promise<ScanResult> {
     const options = { timeoutMs: remainingMs * NODE_SHARE };
     return this.#runCounted(() => fetchPage(this.dispatcher.pageSource(), request, options));
+  }
+
+  /**
+   * Returns one page of a change feed. Such calls wait for changes, so they do not count as views.
+   * The listener limits them. @throws KvError
+   */
+  async changes(request: ChangesRequest, remainingMs: number): Promise<ChangesResult> {
+    const refusal = this.refusal();
+    if (refusal !== undefined) throw refusal;
+    const options = { timeoutMs: remainingMs * NODE_SHARE };
+    return await fetchChanges(this.dispatcher.pageSource(), request, options);
   }
 
   /** Sends a call that changes nothing to the first node that answers it. @throws KvError */

@@ -51,6 +51,7 @@ export function simConnection(parts: SimConnectionParts): ClientConnection {
     state: () => channel.state(),
     operate: (request, ms, done) => channel.operate(request, ms, done),
     scan: (request, ms) => channel.call(ms, (target) => serverOf(target).scan(request, ms)),
+    changes: (request, ms) => channel.call(ms, (target) => serverOf(target).changes(request, ms)),
     routerDc: () => channel.routerDc,
     close: () => channel.close(),
     ...nodeAdminCalls((ms, call) => channel.callNode(ms, call), parts.process),

@@ -1,4 +1,5 @@
 import { assert } from '../stdx/assert.js';
+import { NoteLog } from './feed/note-log.js';
 import { HashTree } from './hash-tree/hash-tree.js';
 import { Store, type StoreParts } from './store.js';
 
@@ -6,6 +7,7 @@ import { Store, type StoreParts } from './store.js';
 export interface OpenedStore {
   readonly store: Store;
   readonly hashTree: HashTree;
+  readonly notes: NoteLog;
 }
 
 /**
@@ -17,17 +19,17 @@ export async function openStore(
 ): Promise<OpenedStore> {
   const { env, treeCacheBytes: cacheBytes } = parts;
   const log = env.log.child('grid');
-  const opened: HashTree[] = [];
+  let opened: Omit<OpenedStore, 'store'> | undefined;
   const store = await Store.open({
     ...parts,
     derivations: async (storage, last) => {
+      const notes = await NoteLog.open(env, storage, last);
       const hashTree = await HashTree.open({ env: { ...env, log }, storage, cacheBytes }, last);
-      opened.push(hashTree);
-      return opened;
+      opened = { hashTree, notes };
+      return [hashTree, notes];
     },
   });
-  const [hashTree] = opened;
-  assert(hashTree !== undefined, 'the hash tree was opened with the store');
-  hashTree.start(store);
-  return { store, hashTree };
+  assert(opened !== undefined, 'the hash tree was opened with the store');
+  opened.hashTree.start(store);
+  return { store, ...opened };
 }

@@ -17,8 +17,8 @@ import type { ImportParts, PartRow } from './import-parts.js';
 import { Pipeline, type RowOutcome, type Task } from './pipeline.js';
 import type { KeyRecord, RecordValue } from './records.js';
 import type { RejectedOptions } from './rejected-file.js';
-import { retryWhileLimited } from './retry-while-limited.js';
 import { fingerprintOf, SeenKeys } from './seen-keys.js';
+import { storeRecord } from './store-record.js';
 
 /** As many as `putMany` keeps in flight. */
 const AT_ONCE = 2048;
@@ -250,28 +250,17 @@ class ImportRun {
     return { lane, run: (signal) => this.#write(record, repeats, signal) };
   }
 
-  /** Writes that share a context replace the key's siblings, but not each other. */
   async #write(record: KeyRecord, repeats: boolean, signal: AbortSignal): Promise<RecordOutcome> {
     const { client, hasSiblings } = this.#target;
-    const { namespace, level, nowMs } = this.#options;
-    const { key, values } = record;
+    const { namespace, level, ttlMs, nowMs } = this.#options;
+    const { values } = record;
     const outcome = outcomeOf(record, repeats, nowMs());
     if (outcome === 'expired') return outcome;
     const { halted } = this.#pipeline;
-    const options = { namespace, level, signal };
-    const read = hasSiblings
-      ? await retryWhileLimited(halted, () => client.exists(key, options))
-      : undefined;
+    const target = { client, hasSiblings, namespace, level, ttlMs, nowMs, signal, halted };
     let stored = 0;
     try {
-      for (const { value, expiresAtMs, ttlMs: ownMs = this.#options.ttlMs } of values) {
-        await retryWhileLimited(halted, async () => {
-          const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - nowMs();
-          if (ttlMs === undefined || ttlMs > 0)
-            await client.put(key, value, { ttlMs, context: read?.context, ...options });
-        });
-        stored += 1;
-      }
+      await storeRecord(record, target, () => (stored += 1));
     } catch (error) {
       const isRefused = error instanceof KvError && error.outcome === 'not_applied';
       if (!isRefused || values.length > 1) this.#touched += 1;
@@ -354,7 +343,7 @@ function withinLimits(record: KeyRecord, limitBytes: number, nowMs: number): Key
 
 function outcomeOf({ values }: KeyRecord, repeats: boolean, nowMs: number): RecordOutcome {
   const isOver = ({ expiresAtMs = Infinity }: RecordValue): boolean => expiresAtMs <= nowMs;
-  return values.every(isOver) ? 'expired' : repeats ? 'duplicate' : 'new';
+  return values.length > 0 && values.every(isOver) ? 'expired' : repeats ? 'duplicate' : 'new';
 }
 
 function count(counts: ImportCounts, outcome: RecordOutcome | 'rejected'): void {

@@ -26,6 +26,11 @@ interface InputOptions {
   readonly warnings?: Map<string, string>;
 }
 
+/** Whether text starts like the output of `kv changes`. Its next line may take hours, so no reader waits for more. */
+export function isChanges(text: string): boolean {
+  return /^\{"change":"(?:put|delete)","key":"/.test(text);
+}
+
 /** A file or pipe, unpacked if necessary and read once as text. */
 export class Input {
   readonly name: string;
@@ -116,7 +121,7 @@ export class Input {
     let head = '';
     for await (const chunk of this.ahead()) {
       head += chunk;
-      if (head.length >= HEAD_CHARACTERS || isEnough?.(head) === true) break;
+      if (head.length >= HEAD_CHARACTERS || isChanges(head) || isEnough?.(head) === true) break;
     }
     return head;
   }

@@ -17,7 +17,7 @@ export interface RecordValue {
   readonly ttlMs?: number | undefined;
 }
 
-/** A key with its value, or with all its siblings. */
+/** A key with its value, or with all its siblings. Without any, it stands for a deletion. */
 export interface KeyRecord {
   readonly key: Uint8Array;
   readonly values: readonly RecordValue[];
@@ -37,6 +37,7 @@ export const STORED_FIELDS: ReadonlySet<string> = new Set([
 /** Adds the fields that other commands print only for information. */
 export const RECORD_FIELDS: ReadonlySet<string> = new Set([
   ...STORED_FIELDS,
+  'change',
   'found',
   'version',
   'context',

@@ -110,6 +110,7 @@ export function renderImport(
 }
 
 function previewLines({ key, values }: KeyRecord, options: RenderOptions): readonly string[] {
+  if (values.length === 0) return [`${showKey(key, options)}  (deleted)`];
   return values.map(({ value, ttlMs, expiresAtMs }) => {
     const text = utf8DecodeStrict(value) ?? `(${countOf(value.length, 'byte')}, not text)`;
     const shown = text.length > VALUE_SHOWN ? `${text.slice(0, VALUE_SHOWN)}...` : text;

@@ -201,8 +201,16 @@ function recordMapping(input: Input, { layout, sample }: Table, options: ValueOp
   const valuesOf = valuesReader(extra, options);
   return (fields, line) => ({
     key: recordKey(fields, options.keyEncoding),
-    values: valuesOf(fields, line),
+    values: isDeletion(fields) ? [] : valuesOf(fields, line),
   });
+}
+
+/** A row with a value was stored by every release, so only one without can be a deletion. */
+function isDeletion(fields: Fields): boolean {
+  return (
+    fields.text('change') === 'delete' &&
+    (fields.text('value') ?? fields.text('siblings')) === undefined
+  );
 }
 
 function valuesReader(extra: ExtraFields, { valueEncoding, lifetimeColumn }: ValueOptions) {

@@ -1,3 +1,4 @@
+import { isChanges } from './input.js';
 import type { Fields, Row } from './rows.js';
 
 export const FILE_FORMATS = ['csv', 'tsv', 'json', 'jsonl'] as const;
@@ -50,6 +51,7 @@ export async function readSample(
     if (next.done === true) break;
     ahead = ahead.concat(next.value);
     for (const { text } of next.value) characters += text.length;
+    if (isChanges(ahead[0]?.text ?? '')) break;
   }
   async function* rows(): AsyncGenerator<readonly Row[]> {
     yield ahead;

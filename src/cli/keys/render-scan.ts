@@ -109,7 +109,7 @@ function timesOf({ version, expiresAtMs }: Sibling): object {
 }
 
 /** Keeps a value on one line, and keeps it from controlling the terminal. */
-function valueText(value: Uint8Array): string {
+export function valueText(value: Uint8Array): string {
   const text = utf8DecodeStrict(value);
   if (text === undefined) return `0x${toHex(value)}`;
   if (text === '' || isPrintable(text)) return text;

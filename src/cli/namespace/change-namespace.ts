@@ -26,7 +26,7 @@ export async function changeNamespace(
     );
   } catch (cause) {
     const reason = cause instanceof KvError ? cause.reason : undefined;
-    const lacked = (['compression', 'limits', 'modes'] as const).find(
+    const lacked = (['feed', 'compression', 'limits', 'modes'] as const).find(
       (one) => reason === `lacks-${one}`,
     );
     throw lacked === undefined ? cause : waitsForUpgrade([described.name], lacked);

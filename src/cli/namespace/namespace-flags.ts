@@ -1,6 +1,7 @@
 import { Flags } from '@oclif/core';
 import { knownLevel } from '../../core/consistency-level.js';
 import { badUsage, type KvError } from '../../core/errors.js';
+import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
 import { isName } from '../../core/metadata/names.js';
@@ -9,6 +10,7 @@ import { parseRateLimit, RATE_COUNT_MAX, type RateLimit } from '../../core/rate-
 import type { DescribeView } from '../../core/views/describe-views.js';
 import { parseDuration } from '../../stdx/duration.js';
 import { quoted } from '../../stdx/nearest.js';
+import { parseSize } from '../../stdx/size.js';
 
 /** Selects the namespace of a command's keys. */
 export const NAMESPACE_FLAG = {
@@ -38,6 +40,34 @@ export const COMPRESSION_FLAG = {
     helpValue: 'snappy|none',
     summary: 'how nodes compress values on disk and in backups',
     parse: async (text) => parseCompression(text),
+  })(),
+};
+
+/** A namespace's change feed. */
+export const CHANGES_FLAGS = {
+  changes: Flags.custom<number | 'off'>({
+    helpValue: 'TIME|off',
+    summary: 'how long the change feed keeps a change, such as 24h',
+    parse: async (text) => {
+      const { min, max } = FEED_LIMITS.retentionMs;
+      const ms = parseDuration(text) ?? 0;
+      if (text === 'off') return text;
+      if (ms >= min && ms <= max) return ms;
+      throw badUsage(
+        `--changes: ${quoted(text)} is not a time from 1s to 365d, such as 24h, or off`,
+      );
+    },
+  })(),
+  'changes-size': Flags.custom<number>({
+    helpValue: 'SIZE',
+    summary: 'the most that the change feed takes on each node [default: 1GiB]',
+    parse: async (text) => {
+      const bytes = parseSize(text) ?? 0;
+      if (bytes >= FEED_LIMITS.sizeBytes.min && Number.isSafeInteger(bytes)) return bytes;
+      throw badUsage(
+        `--changes-size: ${quoted(text)} is not a size of at least 4KiB, such as 20GiB`,
+      );
+    },
   })(),
 };
 

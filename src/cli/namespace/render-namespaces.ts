@@ -1,4 +1,5 @@
 import { restoreText, unfinishedRestore } from '../../core/backup/restore-state.js';
+import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import { formatRateLimit, hasLimits } from '../../core/rate-limit.js';
 import type {
   ModeView,
@@ -27,6 +28,12 @@ export function renderNamespaces({ namespaces }: SizedNamespaces, options: Rende
   const columns = [...COLUMNS, ...(namespaces.some(hasLimits) ? LIMIT_COLUMNS : [])];
   if (namespaces.some(({ compression }) => compression !== undefined))
     columns.push({ title: 'COMPRESSION', cell: ({ compression = 'none' }) => compression });
+  if (namespaces.some(({ changesMs }) => changesMs !== undefined))
+    columns.push({
+      title: 'CHANGES',
+      align: 'right',
+      cell: ({ changesMs }) => (changesMs ? formatDuration(changesMs) : 'off'),
+    });
   const table = renderTable(columns, namespaces, options);
   return document(notes.length === 0 ? table : [...table, '', ...notes]);
 }
@@ -61,6 +68,7 @@ export function renderNamespace(namespace: SizedNamespace, options: RenderOption
     `  mode         ${modeText(namespace)}`,
     `  id           ${id}`,
     ...(compression === undefined ? [] : [`  compression  ${compression}`]),
+    ...(namespace.changesMs === undefined ? [] : [`  changes      ${changesText(namespace)}`]),
     ...(limit === undefined ? [] : [`  limit        ${formatRateLimit(limit)} per node`]),
     ...(keyLimit === undefined ? [] : [`  key limit    ${formatRateLimit(keyLimit)} per node`]),
     ...(restore === undefined ? [] : [`  restore      ${cleanText(restoreText(restore))}`]),
@@ -98,6 +106,13 @@ export function countsText(counts: Readonly<Record<string, number>>): string {
 
 function ttlText({ defaultTtlMs }: NamespaceView): string {
   return defaultTtlMs === undefined ? 'none' : formatDuration(defaultTtlMs);
+}
+
+/** `1d, up to 1.0 GiB on each node; 3.1 MiB in all` */
+function changesText({ changesMs = 0, changesBytes, feedBytes }: SizedNamespace): string {
+  const max = formatSize(changesBytes ?? FEED_LIMITS.sizeBytes.default);
+  const used = feedBytes === undefined ? '' : `; ${formatSize(feedBytes)} in all`;
+  return `${formatDuration(changesMs)}, up to ${max} on each node${used}`;
 }
 
 function keysText({ keys }: SizedNamespace): string {

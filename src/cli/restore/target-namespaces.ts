@@ -75,6 +75,7 @@ function hasDefaultsOf(a: NamespaceSpec, b: NamespaceSpec): boolean {
     a.defaultLevel === b.defaultLevel &&
     a.defaultTtlMs === b.defaultTtlMs &&
     a.compression === b.compression &&
+    (b.changesMs === undefined || a.changesMs === b.changesMs) &&
     limitsText(a) === limitsText(b)
   );
 }
@@ -85,9 +86,20 @@ function changeOf(
 ): NamespaceChange | undefined {
   if (existing === undefined) return { action: 'create', namespace: spec };
   const { name, defaultTtlMs, defaultLevel, limit, keyLimit, compression } = spec;
+  const { changesMs, changesBytes } = spec;
   return hasDefaultsOf(existing, spec)
     ? undefined
-    : { action: 'alter', name, defaultTtlMs, defaultLevel, limit, keyLimit, compression };
+    : {
+        action: 'alter',
+        name,
+        defaultTtlMs,
+        defaultLevel,
+        limit,
+        keyLimit,
+        compression,
+        changesMs,
+        changesBytes,
+      };
 }
 
 /** Checks the data centres of a new namespace. A sole data centre may take the place of another. */
@@ -130,6 +142,8 @@ function fitted(spec: NamespaceSpec, described: DescribeView): NamespaceSpec {
     limit,
     keyLimit,
     compression,
+    changesMs: spec.changesMs,
+    changesBytes: spec.changesBytes,
   };
 }
 

@@ -117,6 +117,12 @@ function countLines(campaign: Campaign, options: RenderOptions): readonly string
     ),
     ...(available.operations === 0 ? [] : flow(availability, options.width)),
     ...(routerFaults + mergedWrites + cacheHits === 0 ? [] : flow(traffic, options.width)),
+    ...(totals.feed === undefined
+      ? []
+      : flow(
+          [`changes delivered ${formatCount(totals.feed.changes)}`, `gaps ${totals.feed.gaps}`],
+          options.width,
+        )),
     ...(status === 0 ? [] : flow(sizes, options.width)),
     ...(changes.length === 0 ? [] : flow(['ring changes', ...changes], options.width)),
     ...flow(

@@ -1,4 +1,6 @@
 import { badUsage, KvError, type ErrorCode } from '../../core/errors.js';
+import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
+import type { ChangesRequest, ChangesResult } from '../../core/feed/feed-messages.js';
 import { LIMITS } from '../../core/limits.js';
 import { LIMIT_PROBE_MS } from '../../core/rate-limit.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
@@ -6,6 +8,8 @@ import type { Version } from '../../core/version/version.js';
 import { pause } from '../../env/pause.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Backoff } from '../../stdx/backoff.js';
+import { LruCache } from '../../stdx/lru-cache.js';
+import { memoize } from '../../stdx/memoize.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import type { ReadCache } from '../hot/read-cache.js';
 import type { RetryLoop } from '../operations/retry-loop.js';
@@ -29,6 +33,7 @@ export interface PageSource {
   readonly cache: ReadCache;
   /** False in a router, which passes a rate limit's refusal to its caller. */
   readonly waitsForLimits: boolean;
+  readonly isClosed: () => boolean;
   /** Orders the client's later writes after a version that it has read. */
   readonly observe: (version: Version) => void;
 }
@@ -52,8 +57,63 @@ const SHORTEST_ATTEMPT_MS = 50;
 export async function fetchPage(
   source: PageSource,
   request: ScanRequest,
-  { signal, timeoutMs }: ReadOptions,
+  options: ReadOptions,
 ): Promise<ScanResult> {
+  const send: PageCall<ScanResult>['send'] = (node, ms) => node.scan?.(request, ms);
+  const { page } = await fetchWithFailover(source, { request, send }, options);
+  observeAll(source, request.namespace, page.entries);
+  return page;
+}
+
+/** For each client, the nodes that hold the streams of its feeds, by the end of the next cursor. */
+const streamHolders = memoize(
+  (_: NodeRanking) =>
+    new LruCache<string, ClientConnection>({ maxEntries: 4 * FEED_LIMITS.streams }),
+);
+
+/** Like `fetchPage`. It stays with one node, because another would repeat changes. @throws KvError */
+export async function fetchChanges(
+  source: PageSource,
+  request: ChangesRequest,
+  options: ReadOptions,
+): Promise<ChangesResult> {
+  const holders = streamHolders(source.ranking);
+  const nameOf = (cursor: string): string => `${cursor.slice(0, 32)}${cursor.slice(-8)}`;
+  const preferred = holders.get(nameOf(request.cursor));
+  holders.delete(nameOf(request.cursor));
+  const send: PageCall<ChangesResult>['send'] = (node, ms) => node.changes?.(request, ms);
+  const call = { request: { tag: new Uint8Array(0), level: '', ...request }, send, preferred };
+  const { page, node } = await fetchWithFailover(source, call, options);
+  holders.set(nameOf(page.cursor), node);
+  observeAll(source, request.namespace, page.changes);
+  return page;
+}
+
+function observeAll(
+  { observe, cache }: PageSource,
+  namespace: string,
+  entries: readonly { readonly key: Uint8Array; readonly version: Version | undefined }[],
+): void {
+  for (const { key, version } of entries) {
+    if (version === undefined) continue;
+    observe(version);
+    cache.observeScanned(namespace, key, version);
+  }
+}
+
+interface PageCall<P> {
+  readonly request: Pick<ScanRequest, 'tag' | 'namespace' | 'level' | 'cursor'>;
+  /** Returns undefined if the transport lacks the call. */
+  readonly send: (node: ClientConnection, timeoutMs: number) => Promise<P> | undefined;
+  /** The node to try first. */
+  readonly preferred?: ClientConnection | undefined;
+}
+
+async function fetchWithFailover<P extends { readonly clusterId: string }>(
+  source: PageSource,
+  { request, send, preferred }: PageCall<P>,
+  { signal, timeoutMs }: ReadOptions,
+): Promise<{ readonly page: P; readonly node: ClientConnection }> {
   const { clock, random } = source.options;
   const totalMs = timeoutMs ?? source.options.timeoutMs ?? LIMITS.clientTotalMs;
   const deadlineMs = clock.monotonicMs() + totalMs;
@@ -70,14 +130,17 @@ export async function fetchPage(
   };
   const policy = { movesOn, isOver: () => leftMs() <= 0, exhausted: () => undefined };
   for (;;) {
-    const routes = await cancellable(() => routesFor(source, request, leftMs()), signal);
+    const ranked = await cancellable(() => routesFor(source, request, leftMs()), signal);
+    const routes = ranked.toSorted((a, b) => Number(b === preferred) - Number(a === preferred));
     // Leave time for another node, if there is one.
     const shareMs = Math.min(routes.length > 1 ? totalMs / 2 : totalMs, LONGEST_ATTEMPT_MS);
-    const fetchFrom = async (node: ClientConnection): Promise<ScanResult | undefined> => {
+    const fetchFrom = async (
+      node: ClientConnection,
+    ): Promise<{ page: P; node: ClientConnection } | undefined> => {
       for (;;) {
         const ms = Math.min(shareMs, leftMs());
-        const reply = await cancellable(() => attempt(source, { node, request, ms }), signal);
-        if (!(reply instanceof KvError)) return reply;
+        const reply = await cancellable(() => attempt(source, { node, send, ms }), signal);
+        if (!(reply instanceof KvError)) return { page: reply, node };
         const waitMs = Math.max(1, reply.retryAfterMs ?? 0);
         const mayWait = reply.code === 'KV_RATE_LIMITED' && source.waitsForLimits;
         if (!mayWait || leftMs() < waitMs + SHORTEST_ATTEMPT_MS) throw reply;
@@ -112,7 +175,7 @@ function mayPass({ row, code }: KvError): boolean {
 
 async function routesFor(
   { options, sources, ring, ranking, pin }: PageSource,
-  { tag, namespace, level }: ScanRequest,
+  { tag, namespace, level }: PageCall<unknown>['request'],
   leftMs: number,
 ): Promise<readonly ClientConnection[]> {
   if (!pin.isSettled) await pin.choose(leftMs);
@@ -132,25 +195,21 @@ async function routesFor(
   return ranking.of(routes).filter((node) => routes.includes(node));
 }
 
-async function attempt(
-  { ranking, pin, cache, observe }: PageSource,
+async function attempt<P extends { readonly clusterId: string }>(
+  { ranking, pin }: PageSource,
   {
     node,
-    request,
+    send,
     ms,
-  }: { readonly node: ClientConnection; readonly request: ScanRequest; readonly ms: number },
-): Promise<ScanResult | KvError> {
-  if (node.scan === undefined) return badUsage('the transport of this client cannot scan');
+  }: Pick<PageCall<P>, 'send'> & { readonly node: ClientConnection; readonly ms: number },
+): Promise<P | KvError> {
   ranking.recordSent(node);
   try {
-    const page = await node.scan(request, ms);
+    const page = await send(node, ms);
+    if (page === undefined) return badUsage('the transport of this client cannot scan');
     const foreign = pin.admit(formatAddress(node.endpoint), page.clusterId);
     if (foreign !== undefined) return foreign;
     ranking.recordReply(node);
-    for (const { key, version } of page.entries) {
-      observe(version);
-      cache.observeScanned(request.namespace, key, version);
-    }
     return page;
   } catch (error) {
     if (!(error instanceof KvError)) throw error;

@@ -2,6 +2,7 @@ import '../../rpc/load-grpc.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import type { RestoreCalls } from '../../core/backup/restore-calls.js';
 import type { KvError } from '../../core/errors.js';
+import type { ChangesRequest, ChangesResult } from '../../core/feed/feed-messages.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { OnNotice } from '../../core/releases.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
@@ -25,7 +26,7 @@ import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from 
 import { actingCaller } from './acting-caller.js';
 import { ClientChannel } from './client-channel.js';
 import { ForwardingCaller } from './forwarding-caller.js';
-import { scanPage } from './scan-call.js';
+import { changesPage, scanPage } from './scan-call.js';
 import { dialSecurityOf } from './security-options.js';
 import { SessionStream, type SessionGroup } from './session-stream.js';
 import type { SystemEnv } from './system-env.js';
@@ -198,6 +199,10 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
 
   scan(request: ScanRequest, timeoutMs: number): Promise<ScanResult> {
     return scanPage(this.#connection, request, timeoutMs);
+  }
+
+  changes(request: ChangesRequest, timeoutMs: number): Promise<ChangesResult> {
+    return changesPage(this.#connection, request, timeoutMs);
   }
 
   through(node: string): AdminCalls {

@@ -1,10 +1,12 @@
 import { isMissingMethod, waitsForUpgrade } from '../../core/features.js';
+import type { ChangesRequest, ChangesResult } from '../../core/feed/feed-messages.js';
 import { decodeCursor } from '../../core/scan/scan-cursor.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import { AdminService } from '../../generated/kv/v1/admin.js';
 import { KvService, type ScanResponse } from '../../generated/kv/v1/kv.js';
 import type { Connection } from '../../rpc/connection.js';
 import { ResponseParts } from '../../rpc/response-parts.js';
+import { changesFromMessage } from '../../rpc/wire/feed-message.js';
 import { decodeScanResponse, scanFromMessage } from '../../rpc/wire/scan-message.js';
 
 /**
@@ -35,8 +37,28 @@ export async function scanPage(
     return page;
   } catch (cause) {
     if (!isMissingMethod(cause)) throw cause;
-    // This call fails in the same way unless the server is a node of an older release.
-    const { name } = await connection.unary(AdminService.describe, {}, timeoutMs);
-    throw waitsForUpgrade([name], 'scan');
+    throw waitsForUpgrade([await nameOf(connection, timeoutMs)], 'scan');
   }
+}
+
+/** Fetches one page of a change feed in the same way. @throws KvError */
+export async function changesPage(
+  connection: Connection,
+  { caller, ...request }: ChangesRequest,
+  timeoutMs: number,
+): Promise<ChangesResult> {
+  try {
+    const method = { ...KvService.changes, caller };
+    return changesFromMessage(
+      await connection.unary(method, { ...request, maxPages: 1 }, timeoutMs),
+    );
+  } catch (cause) {
+    if (!isMissingMethod(cause)) throw cause;
+    throw waitsForUpgrade([await nameOf(connection, timeoutMs)], 'feed');
+  }
+}
+
+/** Fails like the missing method did, unless the server is a node of an older release. */
+async function nameOf(connection: Connection, timeoutMs: number): Promise<string> {
+  return (await connection.unary(AdminService.describe, {}, timeoutMs)).name;
 }

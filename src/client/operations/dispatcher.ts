@@ -162,7 +162,12 @@ export class Dispatcher {
     const { ring, pin, ranking, cache } = this;
     const { sources, observe, retryLoop, gates } = this.context;
     const parts = { sources, observe, retryLoop, ring, pin, ranking, cache };
-    return { options: this.#options, waitsForLimits: gates !== undefined, ...parts };
+    return {
+      options: this.#options,
+      waitsForLimits: gates !== undefined,
+      isClosed: () => this.calls.isClosed,
+      ...parts,
+    };
   }
 
   stats(): ClientStats {

@@ -4,6 +4,7 @@ import { ACCEPT_LINK_FLAG, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { describedEndpoint } from '../../cli/member-caller.js';
 import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
 import {
+  CHANGES_FLAGS,
   COMPRESSION_FLAG,
   DEFAULT_LEVEL_FLAG,
   defaultTtlFlag,
@@ -30,6 +31,8 @@ const SETTING_FLAGS = [
   'limit',
   'key-limit',
   'compression',
+  'changes',
+  'changes-size',
 ];
 
 /** Flags for the plan that a replication change requires. */
@@ -72,6 +75,7 @@ If the default level would come to depend on the link between data centres, add 
     '<%= config.bin %> <%= command.id %> sessions --default-ttl 30m',
     '<%= config.bin %> <%= command.id %> sessions --no-default-ttl --default-consistency one',
     '<%= config.bin %> <%= command.id %> carts --key-limit 500/s --limit off',
+    '<%= config.bin %> <%= command.id %> shop --changes 24h',
     '<%= config.bin %> <%= command.id %> orders --replication dc1=3 --dry-run',
     '<%= config.bin %> <%= command.id %> accounts --home dc2',
     '<%= config.bin %> <%= command.id %> carts --replication dc1=3,dc2=3 --local-level',
@@ -90,6 +94,7 @@ If the default level would come to depend on the link between data centres, add 
     ...DEFAULT_LEVEL_FLAG,
     ...LIMIT_FLAGS,
     ...COMPRESSION_FLAG,
+    ...CHANGES_FLAGS,
     ...REPLICATION_FLAGS,
   };
 
@@ -108,7 +113,17 @@ If the default level would come to depend on the link between data centres, add 
     const defaultTtlMs = flags['no-default-ttl'] ? 'none' : flags['default-ttl'];
     const defaultLevel = flags['default-consistency'];
     const { limit, 'key-limit': keyLimit, compression } = flags;
-    if ((defaultTtlMs ?? defaultLevel ?? limit ?? keyLimit ?? compression) === undefined)
+    const { changes: changesMs, 'changes-size': changesBytes } = flags;
+    const settings = {
+      defaultTtlMs,
+      defaultLevel,
+      limit,
+      keyLimit,
+      compression,
+      changesMs,
+      changesBytes,
+    } as const;
+    if (Object.values(settings).every((one) => one === undefined))
       throw badUsage('no changes were specified', {
         hints: ['kv help namespace alter'],
       });
@@ -116,11 +131,7 @@ If the default level would come to depend on the link between data centres, add 
       changeNamespace(client, () => ({
         action: 'alter',
         name: args.name,
-        defaultTtlMs,
-        defaultLevel,
-        limit,
-        keyLimit,
-        compression,
+        ...settings,
       })),
     );
     await printChanged(this, changed, 'altered');

@@ -2,6 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
 import {
+  CHANGES_FLAGS,
   COMPRESSION_FLAG,
   DEFAULT_LEVEL_FLAG,
   defaultTtlFlag,
@@ -51,6 +52,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
     ...DEFAULT_LEVEL_FLAG,
     ...LIMIT_FLAGS,
     ...COMPRESSION_FLAG,
+    ...CHANGES_FLAGS,
   };
 
   protected override readonly writes = true;
@@ -73,6 +75,8 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
           limit: flags.limit === 'off' ? undefined : flags.limit,
           keyLimit: flags['key-limit'] === 'off' ? undefined : flags['key-limit'],
           compression: flags.compression === 'none' ? undefined : flags.compression,
+          changesMs: flags.changes === 'off' ? undefined : flags.changes,
+          changesBytes: flags['changes-size'],
         },
       })),
     );

@@ -87,6 +87,7 @@ for the rules and the scenario file syntax.`);
       summary: 'add, remove and kill nodes and change replication during the run',
     }),
     compression: Flags.boolean({ summary: 'switch compression on and off, and compact nodes' }),
+    feed: Flags.boolean({ summary: 'turn the change feed on, and check the copies built from it' }),
     heal: Flags.boolean({
       summary: 'turn healing on and let a machine die for good; needs 4 nodes in a data centre',
     }),
@@ -111,8 +112,8 @@ for the rules and the scenario file syntax.`);
     const scenario = typeof faults === 'string' ? undefined : faults;
     const file = flags.faults;
     const size = sizeOf(flags, scenario === undefined ? undefined : { file, scenario });
-    const { heal, compression } = flags;
-    const drills = { ringChanges: flags['ring-changes'], heal, compression };
+    const { heal, compression, feed } = flags;
+    const drills = { ringChanges: flags['ring-changes'], heal, compression, feed };
     const schedule = typeof faults === 'string' ? faults : faults.faults;
     const mode = flags.mode === 'lww' ? undefined : flags.mode;
     const { graceMs, hosts, racks } = scenario ?? {};
@@ -214,6 +215,7 @@ function extrasOf(options: CampaignPlan['options']): readonly string[] {
     ...(ringChanges === true ? ['ring-changes'] : []),
     ...(options.heal === true ? ['heal'] : []),
     ...(options.compression === true ? ['compression'] : []),
+    ...(options.feed === true ? ['feed'] : []),
     ...(routers === undefined ? [] : [`routers ${routers}`]),
     ...(hotKeys === true ? ['hot-keys'] : []),
   ];

@@ -17,9 +17,9 @@ export type NodeId = string;
  * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, 6 adds
  * security, scheduled backups, and the author and time of each entry, and 7 adds final plans,
  * interrupted plans, plans for data centres and the wait for initial nodes. Format 8 adds
- * replacement in place, rack changes, derived replication and healing.
+ * replacement in place, rack changes, derived replication and healing, and 9 adds change feeds.
  */
-export const METADATA_FORMAT = 8;
+export const METADATA_FORMAT = 9;
 
 export interface NodeAddresses {
   /** The advertised host for all three ports. */
@@ -77,6 +77,10 @@ export interface NamespaceSpec extends NamespaceLimits {
   readonly defaultLevel: string;
   /** How nodes compress its values on disk. Absent means not at all. */
   readonly compression?: 'snappy' | undefined;
+  /** How long its change feed keeps a change. Absent while the feed is off. */
+  readonly changesMs?: number | undefined;
+  /** The most that the feed takes on each node. Absent for the default. */
+  readonly changesBytes?: number | undefined;
 }
 
 /**
@@ -92,6 +96,34 @@ export interface Namespace extends NamespaceSpec {
   readonly isDerived?: boolean | undefined;
   /** The latest restore into it; absent if there was none. */
   readonly restore?: NamespaceRestore | undefined;
+  /** Present exactly while `changesMs` is. */
+  readonly feed?: NamespaceFeed | undefined;
+}
+
+/** What a consumer that was away must know to tell whether it has missed a change. */
+export interface NamespaceFeed {
+  /** The epoch that turned the feed on. */
+  readonly id: number;
+  /** The earlier layouts, oldest first, each with the epoch that ended it. */
+  readonly layouts: readonly (ReplicaLayout & { readonly until: number })[];
+  /** The members that handed over their notes before they left, each from this position on. */
+  readonly handovers: readonly NoteOrigin[];
+}
+
+/** What decides which members can form a quorum for some range. */
+export interface ReplicaLayout {
+  readonly copies: Readonly<Record<string, number>>;
+  /** A quorum of one data centre is enough for a write. */
+  readonly isLocal: boolean;
+  /** What no two replicas in a data centre share. */
+  readonly apart: 'rack' | 'host' | 'node';
+}
+
+/** A place in the notes of a member, which is named by its `joinedEpoch`. */
+export interface NoteOrigin {
+  readonly member: number;
+  readonly chain: number;
+  readonly number: number;
 }
 
 /** The progress of a restore. Each of its workers writes one share of the ring. */
@@ -193,6 +225,7 @@ export type MetadataChange =
   /** Replaces all defaults and limits. */
   | ({ readonly kind: 'alter-namespace'; readonly id: number } & NamespaceDefaults)
   | { readonly kind: 'drop-namespace'; readonly id: number }
+  | ({ readonly kind: 'hand-over-notes'; readonly feed: number } & NoteOrigin)
   | {
       readonly kind: 'set-restore';
       readonly namespaceIds: readonly number[];
@@ -291,7 +324,13 @@ export type PlanEnd = 'done' | 'cancelled';
 /** The namespace settings that can be altered without moving data. */
 export type NamespaceDefaults = Pick<
   NamespaceSpec,
-  'defaultTtlMs' | 'defaultLevel' | 'limit' | 'keyLimit' | 'compression'
+  | 'defaultTtlMs'
+  | 'defaultLevel'
+  | 'limit'
+  | 'keyLimit'
+  | 'compression'
+  | 'changesMs'
+  | 'changesBytes'
 >;
 
 /** One decided step of the log: entry N+1 applies to state N only. */

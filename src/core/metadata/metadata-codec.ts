@@ -143,6 +143,8 @@ const NAMESPACE_DEFAULTS = {
   limit: optional(readRateLimit),
   keyLimit: optional(readRateLimit),
   compression: optional(oneOf(['snappy'] as const)),
+  changesMs: optional(count),
+  changesBytes: optional(count),
 };
 
 const NAMESPACE_SPEC = {
@@ -158,6 +160,21 @@ const readRestore: Read<NamespaceRestore> = objectOf({
   version: text,
   workers: count,
   missing: counts,
+});
+
+const NOTE_ORIGIN = { member: count, chain: count, number: count };
+
+const readFeed = objectOf({
+  id: count,
+  layouts: listOf(
+    objectOf({
+      copies: mapOf(count),
+      isLocal: flag,
+      apart: oneOf(['rack', 'host', 'node']),
+      until: count,
+    }),
+  ),
+  handovers: listOf(objectOf(NOTE_ORIGIN)),
 });
 
 /** The fields of each entry kind. */
@@ -180,6 +197,7 @@ const CHANGES = {
   'create-namespace': { namespace: objectOf(NAMESPACE_SPEC) },
   'alter-namespace': { id: count, ...NAMESPACE_DEFAULTS },
   'drop-namespace': { id: count },
+  'hand-over-notes': { feed: count, ...NOTE_ORIGIN },
   'set-restore': { namespaceIds: counts, restore: orUndefined(readRestore) },
   ...PLAN_CHANGES,
   ...SECURITY_CHANGES,
@@ -219,6 +237,7 @@ const readState: Read<ClusterMetadata> = objectOf({
       ...NAMESPACE_SPEC,
       isDerived: optional(flag),
       restore: optional(readRestore),
+      feed: optional(readFeed),
     }),
   ),
   placementEpoch: count,

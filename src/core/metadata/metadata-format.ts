@@ -14,6 +14,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   'create-namespace': 2,
   'alter-namespace': 2,
   'drop-namespace': 2,
+  'hand-over-notes': 9,
   'set-restore': 7,
   'stage-join': 3,
   'stage-leave': 3,
@@ -60,6 +61,7 @@ const SINCE = {
   replacementInPlace: 8,
   bucketSchedule: 8,
   compression: 8,
+  feed: 9,
 } as const;
 
 /**
@@ -68,6 +70,9 @@ const SINCE = {
  * several additions needs the newest of them.
  */
 export function formatOf(change: MetadataChange): number {
+  if (change.kind === 'create-namespace' && change.namespace.changesMs !== undefined)
+    return SINCE.feed;
+  if (change.kind === 'alter-namespace' && change.changesMs !== undefined) return SINCE.feed;
   if (change.kind === 'stage-join' && change.alias !== undefined) return SINCE.replacementInPlace;
   if (withoutDerived(change) !== change) return DERIVED_SINCE;
   if (change.kind === 'schedule-backups' && change.schedule && usesBucket(change.schedule.order))

@@ -2,6 +2,7 @@ import { memoize } from '../../stdx/memoize.js';
 import { nearest, quoted, shortened } from '../../stdx/nearest.js';
 import { namesText } from '../../stdx/wording.js';
 import { badUsage, KvError } from '../errors.js';
+import { checkFeedSettings } from '../feed/feed-state.js';
 import { LIMITS } from '../limits.js';
 import { levelRefusal } from '../mode-rules.js';
 import { checkLimits } from '../rate-limit.js';
@@ -100,8 +101,18 @@ export function alterNamespace(
   change: NamespaceDefaults & Pick<Namespace, 'id'>,
 ): ClusterMetadata {
   const { id, defaultTtlMs, defaultLevel, limit, keyLimit, compression } = change;
+  const { changesMs, changesBytes } = change;
   const before = namespaceWithId(state, id);
-  const after: Namespace = { ...before, defaultTtlMs, defaultLevel, limit, keyLimit, compression };
+  const after: Namespace = {
+    ...before,
+    defaultTtlMs,
+    defaultLevel,
+    limit,
+    keyLimit,
+    compression,
+    changesMs,
+    changesBytes,
+  };
   checkDefaults(after);
   checkLevel(state, after);
   return { ...state, namespaces: state.namespaces.map((one) => (one === before ? after : one)) };
@@ -138,6 +149,7 @@ export function namespaceWithId({ namespaces }: ClusterMetadata, id: number): Na
 function checkDefaults(spec: NamespaceSpec): void {
   const { defaultTtlMs, defaultLevel } = spec;
   checkLimits(spec);
+  checkFeedSettings(spec);
   const refusal = levelRefusal(spec, defaultLevel);
   if (refusal !== undefined) throw refusal;
   if (defaultLevel === 'any')

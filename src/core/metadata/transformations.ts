@@ -2,6 +2,7 @@ import { unreachable } from '../../stdx/unreachable.js';
 import { changeSchedule } from '../backup/schedule.js';
 import { BACKUP_KINDS } from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';
+import { followFeeds, recordHandover } from '../feed/feed-state.js';
 import { alterAndBegin, removeDc } from '../rebalance/dc-entries.js';
 import { forgetMembers, revisePlan } from '../rebalance/forget-entries.js';
 import { changeHealing } from '../rebalance/healing.js';
@@ -61,6 +62,7 @@ const KINDS: ReadonlySet<string> = new Set([
   'create-namespace',
   'alter-namespace',
   'drop-namespace',
+  'hand-over-notes',
   'set-restore',
   'stage-join',
   'stage-leave',
@@ -114,7 +116,7 @@ export function applyEntry(
   const changed = isSecurityChange(change)
     ? { ...state, security: changeSecurity(state, change) }
     : applyChange(state, change);
-  const next = { ...restoreNames(changed), epoch, minFormat };
+  const next = followFeeds(state, { ...restoreNames(changed), epoch, minFormat });
   return entry.atMs === undefined ? next : revokeRemoved(state, next, entry.atMs);
 }
 
@@ -136,11 +138,11 @@ function applyChange(
     case 'open':
       return openCluster(state);
     case 'create-namespace':
-      return createNamespace(state, change.namespace);
     case 'alter-namespace':
-      return alterNamespace(state, change);
     case 'drop-namespace':
-      return dropNamespace(state, change.id);
+      return changeNamespace(state, change);
+    case 'hand-over-notes':
+      return recordHandover(state, change);
     case 'set-restore':
       return setRestore(state, change);
     case 'stage-join':
@@ -187,6 +189,15 @@ function applyChange(
     default:
       return unreachable(change);
   }
+}
+
+function changeNamespace(
+  state: ClusterMetadata,
+  change: ChangeOf<'create-namespace' | 'alter-namespace' | 'drop-namespace'>,
+): ClusterMetadata {
+  if (change.kind === 'create-namespace') return createNamespace(state, change.namespace);
+  if (change.kind === 'alter-namespace') return alterNamespace(state, change);
+  return dropNamespace(state, change.id);
 }
 
 function stageJoiner(state: ClusterMetadata, change: ChangeOf<'stage-join'>): ClusterMetadata {

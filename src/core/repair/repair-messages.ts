@@ -1,4 +1,5 @@
 import type { Hash64 } from '../../stdx/hash64.js';
+import type { InheritRequestBody, NotesReply, NotesRequestBody } from '../feed/feed-messages.js';
 import type { LeafHashes } from '../hash-tree/leaf-hashes.js';
 import type { LeafRun } from '../hash-tree/leaf-runs.js';
 import type { KeyBounds, Span } from '../hash-tree/spans.js';
@@ -86,6 +87,8 @@ export type RepairRequestBody =
     }
   /** A page of a client's scan. It shares the repair connection, away from live requests. */
   | PageRequestBody
+  | NotesRequestBody
+  | InheritRequestBody
   /** Writes missing records and drops dead ones. */
   | {
       readonly kind: 'apply';
@@ -146,6 +149,7 @@ export interface RepairRequest {
 
 export type RepairReply =
   | PageReply
+  | NotesReply
   | {
       readonly kind: 'begun';
       readonly boot: number;

@@ -29,6 +29,10 @@ export function repairRequestBytes({ body }: RepairRequest): number {
         (body.after?.length ?? 0) +
         sum([body, ...(body.more ?? [])], ({ parts }) => parts.length * PARTS_BYTES)
       );
+    case 'notes':
+      return body.prefix.length;
+    case 'inherit':
+      return sum(body.entries, ({ notes }) => notes.length);
     case 'fetch':
       return sum(body.dataKeys, (key) => key.length);
     case 'apply':
@@ -59,6 +63,8 @@ export function repairReplyBytes(reply: RepairReply): number {
       return sentBytes(reply.copies);
     case 'paged':
       return sum(reply.copies, ({ dataKey, bytes }) => dataKey.length + bytes.length);
+    case 'noted':
+      return sum(reply.entries, ({ notes }) => notes.length) + reply.open.length;
     case 'mended':
       return reply.beganMs.length * 8;
     case 'settled':

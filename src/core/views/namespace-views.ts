@@ -35,6 +35,8 @@ export type NamespaceChange =
       readonly limit?: RateLimit | 'off' | undefined;
       readonly keyLimit?: RateLimit | 'off' | undefined;
       readonly compression?: NamespaceSpec['compression'] | 'none';
+      readonly changesMs?: number | 'off' | undefined;
+      readonly changesBytes?: number | undefined;
     }
   | { readonly action: 'drop'; readonly name: string };
 

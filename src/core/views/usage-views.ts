@@ -7,6 +7,8 @@ export interface NamespaceUsage {
   readonly keys: number;
   /** Bytes of the keys and their values. */
   readonly bytes: number;
+  /** What its change feed takes, on all nodes together in a cluster's view. Absent if it is off. */
+  readonly feedBytes?: number | undefined;
 }
 
 /** Omits the namespaces that are still being counted after a restart. */
@@ -17,10 +19,10 @@ export interface UsageView {
 /** Describes each namespace that has keys, largest first: `orders ~20.0k keys 3.1 MiB`. */
 export function usageTexts(usage: UsageView | undefined): readonly string[] {
   return (usage?.namespaces ?? [])
-    .filter(({ keys }) => keys > 0)
+    .filter(({ keys, feedBytes = 0 }) => keys + feedBytes > 0)
     .sort((a, b) => b.bytes - a.bytes)
     .map(
-      ({ name, keys, bytes }) =>
-        `${name} ~${formatCount(keys)} ${keys === 1 ? 'key' : 'keys'} ${formatSize(bytes)}`,
+      ({ name, keys, bytes, feedBytes }) =>
+        `${name} ~${formatCount(keys)} ${keys === 1 ? 'key' : 'keys'} ${formatSize(bytes)}${feedBytes === undefined ? '' : ` (changes ${formatSize(feedBytes)})`}`,
     );
 }

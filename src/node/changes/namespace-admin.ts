@@ -92,6 +92,8 @@ function entryOf(change: NamespaceChange, before: Namespace | undefined): Metada
   const { defaultTtlMs = before.defaultTtlMs, defaultLevel = before.defaultLevel } = change;
   const { limit = before.limit, keyLimit = before.keyLimit } = change;
   const { compression = before.compression } = change;
+  const { changesMs = before.changesMs } = change;
+  const { changesBytes = changesMs === 'off' ? undefined : before.changesBytes } = change;
   return {
     kind: 'alter-namespace',
     id: before.id,
@@ -100,9 +102,11 @@ function entryOf(change: NamespaceChange, before: Namespace | undefined): Metada
     limit: limit === 'off' ? undefined : limit,
     keyLimit: keyLimit === 'off' ? undefined : keyLimit,
     compression: compression === 'none' ? undefined : compression,
+    changesMs: changesMs === 'off' ? undefined : changesMs,
+    changesBytes,
   };
 }
 
-function viewOf(state: ClusterMetadata, namespace: Namespace): NamespaceView {
+function viewOf(state: ClusterMetadata, { feed: _, ...namespace }: Namespace): NamespaceView {
   return { ...namespace, copies: effectiveReplication(state, namespace) };
 }

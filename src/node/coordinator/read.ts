@@ -50,6 +50,8 @@ interface ReadParameters {
   readonly wantsRecord: boolean;
   /** Replicas to skip because their records are known to be corrupt. */
   readonly exclude: readonly string[];
+  /** A node that must be among those that reply, if it is a replica. */
+  readonly include?: string | undefined;
 }
 
 /** The record that enough replicas agree on. */
@@ -169,7 +171,8 @@ export class ReadOperation implements Timed, Waiter {
       this.#finish(found);
       return;
     }
-    const route = parameters.exclude.length === 0 ? found : healingRoute(found, parameters.exclude);
+    let route = parameters.exclude.length === 0 ? found : healingRoute(found, parameters.exclude);
+    if (parameters.include !== undefined) route = routeThrough(route, parameters.include);
     const order = this.#orderOf(route);
     const attempt = beginReadAttempt(route, order, { parameters, token: this.#token });
     this.#attempt = attempt;
@@ -453,6 +456,15 @@ export class ReadOperation implements Timed, Waiter {
   #remainingMs(): number {
     return this.#task.deadlineMs - this.#context.clock.monotonicMs();
   }
+}
+
+function routeThrough(route: Route, nodeId: string): Route {
+  const { plan, requirement } = route;
+  const replica = plan.replicas.findIndex((one) => one.nodeId === nodeId);
+  if (replica < 0) return route;
+  // It comes first, so that the other groups count it before they recruit.
+  const groups = [{ dc: undefined, needed: 1, members: [replica] }, ...requirement.groups];
+  return { ...route, requirement: { level: requirement.level, groups } };
 }
 
 function healingRoute(route: Route, corrupt: readonly string[]): Route {

@@ -15,6 +15,7 @@ import { isSecurityChange } from '../../core/security/security-json.js';
 import type { SecurityChange } from '../../core/security/security-state.js';
 import type { NewEvent } from '../../core/views/event-views.js';
 import { formatAddress } from '../../stdx/address.js';
+import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { countOf, namesText } from '../../stdx/wording.js';
@@ -93,9 +94,11 @@ export function describeChange(
     case 'create-namespace':
       return `namespace ${change.namespace.name} is created`;
     case 'alter-namespace':
-      return `namespace ${namespaceOf(change.id)} has new defaults${change.compression ? ` (compression ${change.compression})` : ''}${hasLimits(change) ? ` and limits: ${limitsText(change)}` : ''}`;
+      return `namespace ${namespaceOf(change.id)} has new defaults${change.compression ? ` (compression ${change.compression})` : ''}${change.changesMs ? ` (changes ${formatDuration(change.changesMs)})` : ''}${hasLimits(change) ? ` and limits: ${limitsText(change)}` : ''}`;
     case 'drop-namespace':
       return `namespace ${namesIn(before).namespaceOf(change.id)} is dropped`;
+    case 'hand-over-notes':
+      return `${before.members.find((one) => one.joinedEpoch === change.member)?.name ?? 'a node'} has handed over its part of a change feed`;
     case 'set-restore':
       return `the restore of ${change.namespaceIds.map(namespaceOf).join(', ')} is ${change.restore === undefined ? 'abandoned' : restoreText(change.restore)}`;
     case 'stage-join':

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { awaitedHandovers } from '../../core/feed/feed-state.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ChangeOf, MetadataChange, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
@@ -289,6 +290,11 @@ export class PlanDriver {
     // Include suspect nodes, which may respond again soon.
     const alive = leaving.filter(({ nodeId }) => liveness.stateOf(nodeId) !== 'down');
     if (alive.length === 0) return undefined;
+    // A node whose store has failed cannot read its notes. Consumers count them as lost.
+    const noter = alive.find(
+      (one) => !liveness.hasFailed(one.nodeId) && awaitedHandovers(metadata, one).length > 0,
+    );
+    if (noter !== undefined) return `${noter.name} to hand over its part of the change feed`;
     const reports = await fetch(alive.map(({ nodeId }) => nodeId));
     const holder = alive.find(({ nodeId }) => !keepsNoHints(reports.get(nodeId)));
     if (holder === undefined) return this.#findWaitForRedis(metadata.placementEpoch, reports);

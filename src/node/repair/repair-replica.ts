@@ -147,6 +147,9 @@ export class RepairReplica {
         return { kind: 'completed' };
       case 'mend':
         return this.#requestRepair(namespace, body);
+      case 'notes':
+      case 'inherit':
+        throw new KvError('KV_INTERNAL', 'the change feed serves this request');
       case 'page':
         assert(this.#parts.scans !== undefined, 'a whole node serves scans');
         return await this.#parts.scans.handle({ ...request, body }, remainingMs);
@@ -345,6 +348,9 @@ function tokensOf(body: RepairRequest['body']): readonly number[] {
     case 'scan':
     case 'page':
       return body.runs.map(({ from }) => from * SLOT_SIZE);
+    case 'notes':
+    case 'inherit':
+      return [];
     case 'sums':
       return body.slots.map((slot) => slot * SLOT_SIZE);
     case 'spans':

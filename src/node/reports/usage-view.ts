@@ -5,17 +5,22 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import type { UsageView } from '../../core/views/usage-views.js';
 import type { Metrics } from '../../env/metrics.js';
 import { safeSum } from '../../stdx/size.js';
-import type { KeyCounts } from '../../store/api/access.js';
+import type { KeyCounts, NoteLog } from '../../store/api/access.js';
 
 /** Returns what this node stores of each namespace, or undefined if it has counted none. */
 export function localUsage(
   view: ClusterView | undefined,
   counts: Pick<KeyCounts, 'of'>,
+  notes?: Pick<NoteLog, 'sizes'>,
 ): UsageView | undefined {
-  const namespaces = userNamespaces(view?.metadata.namespaces ?? []).flatMap(({ id, name }) => {
-    const tally = counts.of(id);
-    return tally === undefined ? [] : [{ name, ...tally }];
-  });
+  const sizes = notes?.sizes();
+  const namespaces = userNamespaces(view?.metadata.namespaces ?? []).flatMap(
+    ({ id, name, feed }) => {
+      const tally = counts.of(id);
+      const own = feed && { feedBytes: sizes?.get(feed.id) ?? 0 };
+      return tally === undefined ? [] : [{ name, ...tally, ...own }];
+    },
+  );
   return namespaces.length === 0 ? undefined : { namespaces };
 }
 
@@ -51,8 +56,11 @@ export function clusterUsage(
       { shares: readShares(view, namespace), keys: 0, bytes: 0, rings: 0 },
     ]),
   );
+  const feeds = new Map<string, { readonly feedBytes: number }>();
   for (const { nodeId, usage } of reports)
-    for (const { name, keys, bytes } of usage?.namespaces ?? []) {
+    for (const { name, keys, bytes, feedBytes } of usage?.namespaces ?? []) {
+      if (feedBytes !== undefined)
+        feeds.set(name, { feedBytes: safeSum(feeds.get(name)?.feedBytes ?? 0, feedBytes) });
       const sum = sums.get(name);
       const share = sum?.shares.get(nodeId);
       if (sum === undefined || share === undefined) continue;
@@ -66,6 +74,7 @@ export function clusterUsage(
       name,
       keys: Math.round(keys / rings),
       bytes: Math.round(bytes / rings),
+      ...feeds.get(name),
     }));
   return namespaces.length === 0 ? undefined : { namespaces };
 }

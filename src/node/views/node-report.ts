@@ -5,7 +5,7 @@ import type { DamageReport } from '../../core/views/damage-views.js';
 import type { HintReport } from '../../core/views/hint-views.js';
 import type { ClientReport, NodeReport, OperationView } from '../../core/views/node-views.js';
 import type { AuditSink } from '../../env/audit.js';
-import type { Store, StoreEngine } from '../../store/api/access.js';
+import type { NoteLog, Store, StoreEngine } from '../../store/api/access.js';
 import type { NameClaims } from '../metadata/name-claims.js';
 import { localUsage } from '../reports/usage-view.js';
 import type { ContextParts, MetadataService } from '../services.js';
@@ -16,6 +16,7 @@ export interface ReportParts extends ContextParts<'ownId' | 'clock' | 'facts' | 
   readonly boot: number;
   readonly metadata: MetadataService & { readonly claims: NameClaims };
   readonly readiness: Pick<NodeReadiness, 'notInUse' | 'isDrained' | 'isStalled'>;
+  readonly notes?: Pick<NoteLog, 'sizes'>;
   readonly store: Pick<
     Store,
     'recordBytes' | 'diskBytes' | 'sequence' | 'keysWithSiblings' | 'counts'
@@ -79,7 +80,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       writesRefused: parts.reserve.fullness()?.message ?? '',
       loadBytes: store.recordBytes(),
       diskBytes: store.diskBytes(),
-      usage: localUsage(view, store.counts),
+      usage: localUsage(view, store.counts, parts.notes),
       ...parts.stats(),
       sequence: store.sequence(),
       release: facts.release,

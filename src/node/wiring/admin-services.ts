@@ -21,7 +21,7 @@ interface ShownServices {
 
 /** Returns the function that builds this node's report. */
 export function wireReport(
-  { options, directory, store, hlc, reserve, readiness, late }: OpenedNode,
+  { options, directory, store, notes, hlc, reserve, readiness, late }: OpenedNode,
   { cluster, data, repair, storage }: ShownServices,
 ): AdminServiceParts['report'] {
   return reporter({
@@ -29,6 +29,7 @@ export function wireReport(
     metadata: cluster.metadata,
     readiness,
     store,
+    notes,
     hlc,
     reserve,
     boot: directory.boot.boot,

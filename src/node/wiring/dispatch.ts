@@ -11,6 +11,7 @@ import type {
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
+import type { NoteReplica } from '../feed/note-replica.js';
 import type { RepairReplica } from '../repair/repair-replica.js';
 import type { HandleAdminCall, ReplicaService, NodeContext } from '../services.js';
 import type { ClusterServices } from './cluster-services.js';
@@ -24,6 +25,7 @@ export interface DispatchParts extends NodeContext {
   /** The replica of `data`, behind the node's byte budget. */
   readonly replica: ReplicaService;
   readonly repair: RepairReplica;
+  readonly notes: NoteReplica;
   readonly report: (brief: BriefRequest | undefined) => MetaReply;
   readonly handleAdmin: HandleAdminCall;
 }
@@ -88,6 +90,8 @@ export class Dispatch implements PeerHandler {
     const refusal = readiness.notReady() ?? cluster.admission.admitRequest(from, 'repair');
     if (refusal !== undefined) throw refusal;
     const { body } = request;
+    if (body.kind === 'notes' || body.kind === 'inherit')
+      return await this.#parts.notes.handle({ ...request, body }, remainingMs);
     if (body.kind !== 'apply' || body.forwardTo === undefined)
       return await repair.handle(request, remainingMs);
     const [forwarded, reply] = await Promise.all([

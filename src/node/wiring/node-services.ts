@@ -16,6 +16,7 @@ import { wireBackup } from './backup-services.js';
 import { wireCluster, type ClusterServices } from './cluster-services.js';
 import { wireData, type DataServices } from './data-services.js';
 import { Dispatch } from './dispatch.js';
+import { wireFeed, type FeedServices } from './feed-services.js';
 import type { NodeOwner } from './introduction.js';
 import type { OpenedNode } from './open-node.js';
 import { wireRepair, type RepairServices } from './repair-services.js';
@@ -29,6 +30,7 @@ export interface NodeServices {
   readonly loadMonitor: ClientLoadMonitor;
   readonly repair: RepairServices;
   readonly scans: ScanCoordinator;
+  readonly feed: FeedServices;
   readonly storage: StorageServices;
   readonly topology: TopologyServices;
   readonly admin: AdminService;
@@ -61,6 +63,7 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
     local: repair.replica,
     stopping: node.tasks.signal,
   });
+  const feed = wireFeed(node, opened, { data, recovery, scans });
   const storage = wireStorage(node, opened, { data, repair });
   const shown = { cluster, data, repair, storage };
   const report = wireReport(opened, shown);
@@ -86,6 +89,7 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
     report: (brief) => reportReply({ metadata, liveness: membership, report, routers }, brief),
     replica: new AdmittedReplica(replica, data.budget),
     repair: repair.replica,
+    notes: feed.replica,
   });
   const services = {
     cluster,
@@ -93,6 +97,7 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
     loadMonitor,
     repair,
     scans,
+    feed,
     storage,
     topology,
     admin,

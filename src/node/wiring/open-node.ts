@@ -11,6 +11,7 @@ import {
   ExpiryClock,
   type DroppedFrames,
   type HashTree,
+  type NoteLog,
   type Store,
 } from '../../store/api/access.js';
 import { STORE_OPTIONS } from '../../store/api/format.js';
@@ -34,6 +35,7 @@ export interface OpenedNode {
   readonly directory: OpenedDirectory;
   readonly store: Store;
   readonly hashTree: HashTree;
+  readonly notes: NoteLog;
   readonly reserve: DiskReserve;
   readonly hlc: DurableHlc;
   readonly expiry: ExpiryClock;
@@ -73,11 +75,10 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
       const namespaces = late.metadata()?.namespaces;
       return namespaces && compressedIds(namespaces);
     };
-    const refuses = reserve.refuse.bind(reserve);
-    const { store, hashTree } = await openStore({
+    const { store, hashTree, notes } = await openStore({
       env,
       readiness,
-      refuses,
+      refuses: reserve.refuse.bind(reserve),
       options: { ...(options.storage ?? STORE_OPTIONS), reserveBytes, compressedNamespaces },
       cacheBytes: options.cacheBytes,
       treeCacheBytes: options.treeCacheBytes,
@@ -108,6 +109,7 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
       store,
       reserve,
       hashTree,
+      notes,
       hlc,
       expiry,
       lead,

@@ -23,7 +23,7 @@ import { required } from './required.js';
 import { wordOf } from './words.js';
 
 /** They make an older node refuse an action, instead of ignoring its options. */
-export const ACTION_SUFFIXES = /-with-(?:limits|compression)/g;
+export const ACTION_SUFFIXES = /-with-(?:limits|compression|changes)/g;
 const OFF = { count: 0, periodMs: 0 };
 
 const modeOf = wordOf(...NAMESPACE_MODES);
@@ -84,13 +84,15 @@ export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest
   const message = withoutOptions(change);
   if (change.action === 'drop') return message;
   const options = change.action === 'create' ? change.namespace : change;
-  const { compression } = options;
+  const { compression, changesBytes } = options;
+  const changesMs = options.changesMs === 'off' ? 0 : options.changesMs;
   let action = message.action + (hasLimits(options) ? '-with-limits' : '');
   if (compression !== undefined) action += '-with-compression';
+  if ((changesMs ?? changesBytes) !== undefined) action += '-with-changes';
   const [limit, keyLimit] = [options.limit, options.keyLimit].map((one) =>
     one === 'off' ? OFF : one,
   );
-  return { ...message, action, limit, keyLimit, compression };
+  return { ...message, action, limit, keyLimit, compression, changesMs, changesBytes };
 }
 
 function withoutOptions(change: NamespaceChange): ChangeNamespaceRequest {
@@ -125,7 +127,8 @@ function withoutOptions(change: NamespaceChange): ChangeNamespaceRequest {
 
 /** Parses a `ChangeNamespace` request. @throws KvError KV_USAGE for an unknown action */
 export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceChange {
-  const { name, home, replication, defaultTtlMs, limit, keyLimit } = message;
+  const { name, home, replication, defaultTtlMs, limit, keyLimit, changesMs, changesBytes } =
+    message;
   const defaultLevel = canonicalLevel(message.defaultLevel);
   const action = message.action.replace(ACTION_SUFFIXES, '');
   const compression = message.compression ? parseCompression(message.compression) : undefined;
@@ -145,6 +148,8 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
         limit,
         keyLimit,
         compression: compression === 'none' ? undefined : compression,
+        changesMs: changesMs === 0 ? undefined : changesMs,
+        changesBytes,
       } as const;
       return { action: 'create', namespace };
     }
@@ -155,6 +160,8 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
         defaultTtlMs: defaultTtlMs === 0 ? 'none' : defaultTtlMs,
         defaultLevel: defaultLevel === '' ? undefined : defaultLevel,
         compression,
+        changesMs: changesMs === 0 ? 'off' : changesMs,
+        changesBytes,
         ...alteredLimits(message),
       };
     case 'drop':

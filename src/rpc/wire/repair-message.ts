@@ -69,6 +69,13 @@ export function repairRequestBody(body: RepairRequestBody): NonNullable<RequestM
       return { $case: 'scan', value: body };
     case 'page':
       return { $case: 'page', value: { ...body, digestRuns: body.digestRuns ?? [] } };
+    case 'notes':
+      return { $case: 'notes', value: { after: undefined, ...body } };
+    case 'inherit': {
+      const unplaced = { number: 0, run: 0, atMs: 0, origin: undefined };
+      const entries = body.entries.map((entry) => ({ ...unplaced, ...entry }));
+      return { $case: 'inherit', value: { feed: body.feed, entries } };
+    }
     case 'apply': {
       const drops = body.drops.map(({ dataKey, digest: { version, checksum } }) => ({
         dataKey,
@@ -165,6 +172,10 @@ export function repairBodyOf(body: RequestMessage['body']): RepairRequestBody {
       const { runs, content } = body.value;
       return { kind: 'page', ...body.value, runs: runs.map(runOf), content: contentOf(content) };
     }
+    case 'notes':
+      return { kind: 'notes', ...body.value };
+    case 'inherit':
+      return { kind: 'inherit', ...body.value };
     case undefined:
       throw new BadFrame('a repair request of an unknown kind');
     default:
@@ -209,6 +220,10 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
       return { $case: 'completed', value: {} };
     case 'paged':
       return { $case: 'paged', value: reply };
+    case 'noted': {
+      const entries = reply.entries.map((entry) => ({ origin: undefined, ...entry }));
+      return { $case: 'noted', value: { ...reply, entries } };
+    }
     case 'mended':
       return { $case: 'mended', value: { ...reply, beganMs: [...reply.beganMs] } };
     default:
@@ -252,6 +267,8 @@ export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
       return { kind: 'completed' };
     case 'paged':
       return { kind: 'paged', ...body.value };
+    case 'noted':
+      return { kind: 'noted', ...body.value, until: required(body.value.until) };
     case 'mended':
       return { kind: 'mended', ...body.value };
     case 'refused':

@@ -57,7 +57,8 @@ function writeEntry(writer: ProtoWriter, entry: ScannedKey): void {
   writer.end(start);
 }
 
-function entryFromMessage(entry: ScanEntry): ScannedKey {
+/** @throws KvError if the entry is malformed */
+export function entryFromMessage(entry: ScanEntry): ScannedKey {
   const { sizeBytes } = entry;
   const [key, context] = [keptBytes(entry.key), entry.context && keptBytes(entry.context)];
   const newest = valueOf(entry);

@@ -32,6 +32,7 @@ export const ACCESS_RULES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
     delete: 'per-operation',
     transact: 'per-operation',
     scan: ({ namespace }) => reading(namespace),
+    changes: ({ namespace }) => reading(namespace),
   }),
   ...ADMIN_METHODS.map(({ definition, access }) => [definition.path, access] as const),
   [AdminService.watch.path, 'view-cluster'],

@@ -112,6 +112,8 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
       rate('limit', change.limit),
       rate('key-limit', change.keyLimit),
       option('compression', change.compression),
+      option('changes-ms', change.changesMs),
+      option('changes-bytes', change.changesBytes),
     ),
   ),
   describer(AdminService.drain, 'node', ({ drained }) =>

@@ -1,4 +1,5 @@
 import type { KvError } from '../../core/errors.js';
+import type { ChangesRequest, ChangesResult } from '../../core/feed/feed-messages.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { Caller } from '../../core/security/caller.js';
@@ -21,6 +22,12 @@ export interface DataFacade {
   ): void;
   /** Returns one page of a scan. @throws KvError */
   readonly scan: (request: ScanRequest, remainingMs: number, caller: Caller) => Promise<ScanResult>;
+  /** Returns one page of a change feed. @throws KvError */
+  readonly changes: (
+    request: ChangesRequest,
+    remainingMs: number,
+    caller: Caller,
+  ) => Promise<ChangesResult>;
   /** This node's cluster id; empty until it belongs to a cluster. */
   readonly clusterId: () => string;
   /** Only on a router: its data centre. */

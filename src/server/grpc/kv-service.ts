@@ -30,7 +30,7 @@ import type { DataServiceEnv } from './data-service-env.js';
 import { executeAuthorized } from './execute-authorized.js';
 import { failure } from './failure.js';
 import { rawMethod } from './raw-method.js';
-import { scanHandler } from './scan-serving.js';
+import { changesHandler, scanHandler } from './scan-serving.js';
 import type { FrameServerCall } from './serving-stream.js';
 import type { Sessions } from './sessions.js';
 
@@ -50,6 +50,7 @@ export function addKvService(env: DataServiceEnv, sessions: Sessions): void {
       delete: unary(env, deleteRequest, writeResponse),
       transact: unary(env, transactRequest, writeResponse),
       scan: scanHandler(env),
+      changes: changesHandler(env),
     },
   );
 }

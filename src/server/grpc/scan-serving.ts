@@ -4,13 +4,18 @@ import { asKvError, KvError } from '../../core/errors.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type { ScanResult } from '../../core/scan/scan-messages.js';
-import type { ScanRequest } from '../../generated/kv/v1/kv.js';
+import type { ChangesRequest, ChangesResponse, ScanRequest } from '../../generated/kv/v1/kv.js';
+import { changesToMessage } from '../../rpc/wire/feed-message.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import { remainingOf } from './call-deadline.js';
 import type { DataServiceEnv } from './data-service-env.js';
 import { failure } from './failure.js';
 
-type ScanCall = ServerWritableStream<ScanRequest, ScanResult>;
+type PageSender<Q, R> = (
+  env: DataServiceEnv,
+  call: ServerWritableStream<Q, R>,
+  ended: AbortSignal,
+) => Promise<void>;
 
 /** The rest of the caller's time is for delivering the page, or the reason that it failed. */
 const WORK_SHARE = 0.9;
@@ -19,10 +24,25 @@ const WORK_SHARE = 0.9;
 export function scanHandler(
   env: DataServiceEnv,
 ): handleServerStreamingCall<ScanRequest, ScanResult> {
+  return pagedHandler(env, 'scans', sendScan);
+}
+
+/** Serves `Changes` in the same way. */
+export function changesHandler(
+  env: DataServiceEnv,
+): handleServerStreamingCall<ChangesRequest, ChangesResponse> {
+  return pagedHandler(env, 'change feeds', sendChanges);
+}
+
+function pagedHandler<Q, R>(
+  env: DataServiceEnv,
+  what: string,
+  sendPages: PageSender<Q, R>,
+): handleServerStreamingCall<Q, R> {
   let streams = 0;
   return (call) => {
     if (streams >= SCAN_LIMITS.streams) {
-      const message = `the ${env.facade.router === undefined ? 'node' : 'router'} has too many open scans`;
+      const message = `the ${env.facade.router === undefined ? 'node' : 'router'} has too many open ${what}`;
       call.emit('error', failure(new KvError('KV_OVERLOADED', message)));
       return;
     }
@@ -41,9 +61,9 @@ export function scanHandler(
   };
 }
 
-async function sendPages(
+async function sendScan(
   { facade, clock, identify }: DataServiceEnv,
-  call: ScanCall,
+  call: ServerWritableStream<ScanRequest, ScanResult>,
   ended: AbortSignal,
 ): Promise<void> {
   const { request } = call;
@@ -66,8 +86,32 @@ async function sendPages(
   }
 }
 
+async function sendChanges(
+  { facade, clock, identify }: DataServiceEnv,
+  call: ServerWritableStream<ChangesRequest, ChangesResponse>,
+  ended: AbortSignal,
+): Promise<void> {
+  const { caller } = identify(call);
+  const { maxPages, namespace, ...rest } = call.request;
+  let request = { ...rest, namespace: namespace || DEFAULT_NAMESPACE.name };
+  for (let pagesLeft = maxPages || Infinity; pagesLeft > 0; pagesLeft--) {
+    const page = await facade.changes(
+      request,
+      remainingOf(call, clock.wallMs()) * WORK_SHARE,
+      caller,
+    );
+    await send(call, changesToMessage(page), ended);
+    if ((page.isCaughtUp && !request.follow) || ended.aborted) return;
+    request = { ...request, cursor: page.cursor, continues: true };
+  }
+}
+
 /** Resolves when the page has left or the stream has ended. Keepalive detects a dead reader. */
-async function send(call: ScanCall, page: ScanResult, ended: AbortSignal): Promise<void> {
+async function send<Q, R>(
+  call: ServerWritableStream<Q, R>,
+  page: R,
+  ended: AbortSignal,
+): Promise<void> {
   if (ended.aborted) return;
   await new Promise<void>((resolve) => {
     const forget = onAbort(ended, resolve);

@@ -1,3 +1,4 @@
+import type { FeedCounts } from '../feed/feed-watch.js';
 import type { Available } from './availability-watch.js';
 import type { Fault, ScheduledFault } from '../faults/fault.js';
 import type { Traffic } from '../network.js';
@@ -50,6 +51,8 @@ export interface SimReport {
   /** Coverage of `level-unavailable`. */
   readonly available: Available;
   readonly trafficCounts: TrafficCounts;
+  /** Absent without a change feed. */
+  readonly feed?: FeedCounts | undefined;
   /** Ring changes requested, by kind. */
   readonly ringChanges: RingChanges;
   /** Counts of data that nodes removed permanently. */

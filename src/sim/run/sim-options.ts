@@ -33,6 +33,8 @@ export interface SimOptions {
   readonly heal?: boolean | undefined;
   /** Whether compression is switched on and off, and nodes compact. */
   readonly compression?: boolean | undefined;
+  /** Whether the change feed is on, and consumers build copies from it. */
+  readonly feed?: boolean | undefined;
   /** Three of every four clients use this many routers, which have faults of their own. */
   readonly routers?: number | undefined;
   /** Whether keys become hot in bursts, and some reads accept a cached copy. `lww` only. */

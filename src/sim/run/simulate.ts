@@ -8,6 +8,7 @@ import type { ScheduledFault } from '../faults/fault.js';
 import { FaultInjector } from '../faults/injector.js';
 import { dcOf, hostOf, rackOf } from '../faults/machine-list.js';
 import { randomSchedule } from '../faults/random-schedule.js';
+import { FeedWatch } from '../feed/feed-watch.js';
 import type { DiskStep } from '../memory-storage.js';
 import type { NetworkOptions } from '../network.js';
 import { Scheduler } from '../scheduler.js';
@@ -108,6 +109,7 @@ class Simulation {
   readonly #processes = new Map<string, SimProcess>();
   #mode: ModeWorkload | undefined;
   #routers: RouterOperator | undefined;
+  #feed: FeedWatch | undefined;
 
   constructor(options: SimOptions, host: SimHost) {
     const { seed, clients } = options;
@@ -206,6 +208,7 @@ class Simulation {
       if (this.#mode === undefined) client.start();
     }
     if (this.#mode !== undefined) await this.#mode.start([...this.#modeClients]);
+    if (this.#options.feed === true) await this.#startFeed();
     this.#injector.schedule(this.#schedule);
     this.#monitor.start(this.#schedule);
     this.#levels.availability.start(this.#schedule);
@@ -234,6 +237,7 @@ class Simulation {
     await checkConvergence(this.#world, auditor, { keys, findings: this.#findings });
     await checkStuckClocks(this.#world, this.#findings);
     if (this.#mode !== undefined) await this.#mode.audit(this.#modeClients[this.#options.clients]!);
+    await this.#feed?.finalCheck(this.#modeClients[this.#options.clients]!.client);
     if (this.#options.ringChanges === true) await checkLeftovers(this.#world, this.#findings);
     await this.#hints.finalCheck();
     await checkIdle(this.#world, this.#findings);
@@ -253,6 +257,17 @@ class Simulation {
       launched: (process) => this.#processes.set(process.name, process),
     });
     await this.#routers.boot();
+  }
+
+  async #startFeed(): Promise<void> {
+    this.#feed = new FeedWatch({
+      world: this.#world,
+      findings: this.#findings,
+      random: chanceOf(this.#options.seed, 'feed'),
+      namespace: this.#options.mode ?? 'default',
+      schedule: this.#schedule,
+    });
+    await this.#feed.start();
   }
 
   #startHealing(): HealDrill {
@@ -411,6 +426,7 @@ class Simulation {
       linearized,
       available: this.#levels.checkAvailability(),
       trafficCounts: trafficCounts(history, this.#routers?.faults ?? 0),
+      feed: this.#feed?.counts(),
       ringChanges: this.#ring.changes(),
       forgotten: this.#watermarks.forgotten(),
       viewBytes: this.#views.bytes(),

@@ -12,6 +12,7 @@ type Summed = Pick<
   | 'linearized'
   | 'available'
   | 'trafficCounts'
+  | 'feed'
   | 'ringChanges'
   | 'forgotten'
   | 'viewBytes'
@@ -58,6 +59,9 @@ export function withRun(totals: Totals, report: SimReport): Totals {
     linearized: summed(totals.linearized, report.linearized),
     available: summed({ ...totals.available }, { ...report.available }),
     trafficCounts: summed({ ...totals.trafficCounts }, { ...report.trafficCounts }),
+    ...(report.feed && {
+      feed: summed({ ...report.feed }, { changes: 0, gaps: 0, ...totals.feed }),
+    }),
     ringChanges: summed(totals.ringChanges, report.ringChanges),
     forgotten: summed({ ...totals.forgotten }, { ...report.forgotten }),
     viewBytes: {

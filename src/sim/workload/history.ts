@@ -116,6 +116,9 @@ export type RuleName =
   | 'not-converged'
   /** A node still holds unowned data long after a ring change. */
   | 'left-over'
+  | 'feed-differs'
+  | 'feed-went-back'
+  | 'feed-false-gap'
   | 'false-death'
   | 'healed-wrongly'
   | 'clock-stuck'

@@ -18,6 +18,7 @@ export type { CorruptRecords } from '../corrupt-records.js';
 export { dataBound, dataOfSlots } from '../data-range.js';
 export { DiskReserve, type SpaceUse } from '../disk-reserve.js';
 export { ExpiryClock } from '../expiry-clock.js';
+export type { NoteLog, NoteRules } from '../feed/note-log.js';
 export type { HashTree } from '../hash-tree/hash-tree.js';
 export type { HashedHead } from '../hash-tree/range-scan.js';
 export type { SlotState } from '../hash-tree/slot-check.js';

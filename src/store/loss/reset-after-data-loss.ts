@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, KeyRange, Storage } from '../../env/storage.js';
+import { NOTE_ENTRIES } from '../feed/note-format.js';
 import * as hashTree from '../hash-tree/tree-keys.js';
 import {
   CEILING_KEY,
@@ -38,6 +39,8 @@ const FORGOTTEN: readonly Pick<KeyRange, 'gte' | 'lt'>[] = [
   hashTree.DELTAS,
   hashTree.PAGES,
   hashTree.UNKNOWN_PAGES,
+  // A consumer must learn that some may be missing.
+  NOTE_ENTRIES,
   MARKERS,
 ];
 
@@ -77,6 +80,11 @@ export async function resetAfterDataLoss(
     { type: 'put', key: marker, value: sealU48(marker, sequence) },
   ];
   await storage.write(operations, { sync: true });
+}
+
+/** Whether a store with this batch number has ever been reset. */
+export function hasLostData(sequence: number): boolean {
+  return sequence >= LEAP;
 }
 
 /** Returns the highest batch number found in a marker or delta. */

@@ -14,6 +14,8 @@ const runs = [
   { from: 0, to: 1 },
   { from: 1_048_575, to: 1_048_576 },
 ];
+const position = { chain: 0xffff_ffff, number: 2 ** 40, run: 7 };
+const inherited = { origin: { member: 3, chain: 0, number: 2 ** 40 }, notes: record };
 
 /** Every kind of repair request, each with a reply. */
 export const REPAIR_EXAMPLES: readonly (readonly [RepairRequestBody, RepairReply])[] = [
@@ -120,6 +122,18 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairRequestBody, RepairReply
       clients: { state: 'served', pressure: 0.25 },
     },
   ],
+  [
+    {
+      ...{ kind: 'notes', feed: 9, after: position, fromOldest: false, prefix: record },
+      ...{ fromToken: 0, toToken: 2 ** 32, limit: 16, waitMs: 1, listsOpen: true },
+    },
+    {
+      ...{ kind: 'noted', entries: [{ number: 1, run: 7, atMs: version.ms, ...inherited }] },
+      ...{ until: position, untilMs: version.ms, head: 2 ** 40, open: record },
+      ...{ isLost: true, isRecovering: true, epoch: 12 },
+    },
+  ],
+  [{ kind: 'inherit', feed: 9, entries: [inherited] }, { kind: 'completed' }],
   [
     { kind: 'scan', runs, after: dataKey, pageBytes: 1 },
     { kind: 'scanned', copies: [], until: undefined, clients: { state: 'none', pressure: 0 } },

@@ -72,6 +72,17 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
     ['backup cancel', 0, /^no backup is running/],
     ['backup schedule', 0, /^no backups are scheduled/],
   ],
+  [
+    ['namespace create fed --changes 1h', 0, /fed/],
+    ['namespace create mirrored', 0, /mirrored/],
+    ['put k v -n fed', 0, /^k written/],
+    ['changes -n fed --history', 0, /"change":"put","key":"k"/],
+    [
+      'mirror -n fed --to-namespace mirrored --to ENDPOINT --cursor-file BACKUPS.cursor',
+      0,
+      /^copied 1 change/,
+    ],
+  ],
   [['delete gone', 0, /^gone deleted by /]],
   [
     ['import examples/products.csv --key product:{sku}', 0, /^imported 5 rows/m],
@@ -187,6 +198,7 @@ describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, (
   const fill = (text: string): string =>
     text
       .replaceAll('BACKUPS', `${stage.dir}/backups`)
+      .replaceAll('ENDPOINT', `${tunnel.endpoint.host}:${tunnel.endpoint.port}`)
       .replaceAll('JOB', named.JOB)
       .replaceAll('REPAIR', named.REPAIR);
 

@@ -33,6 +33,7 @@ const EMPTY_REQUESTS: readonly (readonly [method: string, node: string, router?:
   ...['Get', 'Exists', 'Put', 'Delete'].map((name) => [`Kv/${name}`, 'KV_KEY_INVALID'] as const),
   ['Kv/Transact', 'KV_USAGE'],
   ['Kv/Scan', 'OK'],
+  ['Kv/Changes', 'KV_CHANGES_OFF'],
   ['Kv/Session', 'OK'],
   ...[
     ...['Describe', 'Status', 'Ring', 'Gossip', 'Events', 'Storage', 'Tombstones'],
@@ -79,6 +80,8 @@ const ECHOES: readonly (readonly [method: string, request: (text: string) => obj
   ['Kv/Get', (namespace) => ({ key: Buffer.from('k'), namespace })],
   ['Kv/Get', (level) => ({ key: Buffer.from('k'), level })],
   ['Kv/Scan', (cursor) => ({ cursor })],
+  ['Kv/Changes', (cursor) => ({ cursor })],
+  ['Kv/Changes', (namespace) => ({ namespace })],
 ];
 const LONG_TEXTS = ['n', 'a b', '鍵', 'x😀'].map((part) => part.repeat(100_000 / part.length));
 /** The default limit of gRPC for Java, Python and C++. */

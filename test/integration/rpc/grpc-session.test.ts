@@ -222,6 +222,7 @@ describe('a session with a node', () => {
           clusterId: () => '',
           admin: {} as never,
           scan: neverCalled,
+          changes: neverCalled,
           forward: neverCalled,
         },
       },

@@ -53,7 +53,7 @@ const ALTERATIONS: readonly (readonly [allowed: readonly string[], fields: objec
 
 const ROWS: readonly Row[] = [
   ['Kv/Session', [...USERS, 'router']],
-  ...['Kv/Get', 'Kv/Exists', 'Kv/Scan', 'Admin/Owners'].flatMap((method): Row[] => [
+  ...['Kv/Get', 'Kv/Exists', 'Kv/Scan', 'Kv/Changes', 'Admin/Owners'].flatMap((method): Row[] => [
     [method, READERS],
     [method, ORDERS_READERS, ORDERS],
   ]),

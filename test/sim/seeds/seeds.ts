@@ -31,11 +31,12 @@ export function describeSeeds(mode: keyof typeof SIZES): void {
     describe(`kv sim run --mode ${mode} --minutes ${minutes} --clients ${clients} ${flags}`, () => {
       const forgetful: SimReport['forgotten'][] = [];
 
-      it.each(seeds)('--seed %i breaks no rule', async (seed) => {
+      it.each(seeds)('--seed %i, with --feed if 4 divides it, breaks no rule', async (seed) => {
         const report = await runSeed(seed, {
           mode: mode === 'lww' ? undefined : mode,
           minutes,
           clients,
+          feed: seed % SEEDS_OF_A_SHAPE === 0,
           ...shape,
         });
         expect(brokenRules(report)).toEqual([]);

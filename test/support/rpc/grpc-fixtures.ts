@@ -166,6 +166,7 @@ export async function openClientPort(options: ClientPortOptions = {}): Promise<C
       scan:
         options.scan ??
         (() => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store'))),
+      changes: () => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store')),
       // A call that the test has not stubbed throws.
       admin: (options.admin ?? {}) as ServedAdminCalls,
       forward: options.forward ?? neverCalled,

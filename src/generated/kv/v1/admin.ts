@@ -1468,7 +1468,15 @@ export interface Namespace {
     | RateLimit
     | undefined;
   /** `snappy`; absent if values are stored as they are. */
-  readonly compression?: string | undefined;
+  readonly compression?:
+    | string
+    | undefined;
+  /** How long the change feed keeps a change; absent if it is off. */
+  readonly changesMs?:
+    | number
+    | undefined;
+  /** The most that the feed takes on each node; absent for the default, 1 GiB. */
+  readonly changesBytes?: number | undefined;
 }
 
 export interface Namespace_ReplicationEntry {
@@ -1503,7 +1511,7 @@ export interface ChangeNamespaceRequest {
    * One of: create, create-serial, create-siblings, alter, drop. The mode is part of the action so
    * that an older node refuses it instead of creating an lww namespace. For the same reason,
    * add the suffix `-with-limits` if `limit` or `key_limit` is present, and then
-   * `-with-compression` if `compression` is.
+   * `-with-compression` if `compression` is, and `-with-changes` if a `changes_` field is.
    */
   readonly action: string;
   readonly name: string;
@@ -1528,7 +1536,12 @@ export interface ChangeNamespaceRequest {
     | RateLimit
     | undefined;
   /** One of: snappy, none. Absent means none for create and unchanged for alter. */
-  readonly compression?: string | undefined;
+  readonly compression?:
+    | string
+    | undefined;
+  /** As in Namespace. Absent means unchanged for alter. 0 turns the change feed off. */
+  readonly changesMs?: number | undefined;
+  readonly changesBytes?: number | undefined;
 }
 
 export interface ChangeNamespaceRequest_ReplicationEntry {
@@ -1889,6 +1902,8 @@ export interface NamespaceUsage {
   /** Live keys, and the bytes of those keys and their values. */
   readonly keys: number;
   readonly bytes: number;
+  /** What the change feed takes, summed over the nodes; absent if it is off. */
+  readonly feedBytes?: number | undefined;
 }
 
 function createBaseTickRequest(): TickRequest {
@@ -12808,6 +12823,8 @@ function createBaseNamespace(): Namespace {
     limit: undefined,
     keyLimit: undefined,
     compression: undefined,
+    changesMs: undefined,
+    changesBytes: undefined,
   };
 }
 
@@ -12848,6 +12865,12 @@ export const Namespace: MessageFns<Namespace> = {
     }
     if (message.compression !== undefined) {
       writer.uint32(98).string(message.compression);
+    }
+    if (message.changesMs !== undefined) {
+      writer.uint32(104).uint64(message.changesMs);
+    }
+    if (message.changesBytes !== undefined) {
+      writer.uint32(112).uint64(message.changesBytes);
     }
     return writer;
   },
@@ -12965,6 +12988,22 @@ export const Namespace: MessageFns<Namespace> = {
             }
 
             message.compression = reader.string();
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.changesMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.changesBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -13255,6 +13294,8 @@ function createBaseChangeNamespaceRequest(): ChangeNamespaceRequest {
     limit: undefined,
     keyLimit: undefined,
     compression: undefined,
+    changesMs: undefined,
+    changesBytes: undefined,
   };
 }
 
@@ -13286,6 +13327,12 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
     }
     if (message.compression !== undefined) {
       writer.uint32(74).string(message.compression);
+    }
+    if (message.changesMs !== undefined) {
+      writer.uint32(80).uint64(message.changesMs);
+    }
+    if (message.changesBytes !== undefined) {
+      writer.uint32(88).uint64(message.changesBytes);
     }
     return writer;
   },
@@ -13376,6 +13423,22 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
             }
 
             message.compression = reader.string();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.changesMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.changesBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -16068,7 +16131,7 @@ export const Usage: MessageFns<Usage> = {
 };
 
 function createBaseNamespaceUsage(): NamespaceUsage {
-  return { name: "", keys: 0, bytes: 0 };
+  return { name: "", keys: 0, bytes: 0, feedBytes: undefined };
 }
 
 export const NamespaceUsage: MessageFns<NamespaceUsage> = {
@@ -16081,6 +16144,9 @@ export const NamespaceUsage: MessageFns<NamespaceUsage> = {
     }
     if (message.bytes !== 0) {
       writer.uint32(24).uint64(message.bytes);
+    }
+    if (message.feedBytes !== undefined) {
+      writer.uint32(32).uint64(message.feedBytes);
     }
     return writer;
   },
@@ -16120,6 +16186,14 @@ export const NamespaceUsage: MessageFns<NamespaceUsage> = {
             }
 
             message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.feedBytes = longToNumber(reader.uint64());
             continue;
           }
         }

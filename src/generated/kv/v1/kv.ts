@@ -540,6 +540,59 @@ export interface TraceStep {
   readonly unsent?: boolean | undefined;
 }
 
+export interface ChangesRequest {
+  /** Empty: `default`. */
+  readonly namespace: string;
+  /** Only keys that start with these bytes. */
+  readonly prefix: Uint8Array;
+  /** Takes share `worker`, from 1, of `workers` equal shares of the keys. Default: all keys. */
+  readonly worker: number;
+  readonly workers: number;
+  /** Continues a feed with the same namespace, prefix and share. */
+  readonly cursor: string;
+  /**
+   * Without a cursor, one of: now (default); snapshot, which sends every key first; history, which
+   * starts at the oldest change that the nodes keep.
+   */
+  readonly start: string;
+  /** Waits for new changes. Otherwise the stream ends once it has caught up. */
+  readonly follow: boolean;
+  /** Ends the stream after this many pages. 0: no limit. */
+  readonly maxPages: number;
+  /**
+   * For a caller that fetches one page per call: it has the whole page that returned the cursor.
+   * The node then leaves out repeats of that page, and `caught_up` counts from the first call.
+   */
+  readonly continues: boolean;
+}
+
+export interface ChangesResponse {
+  /** May be empty. The first page of a new feed always is. */
+  readonly changes: readonly Change[];
+  /** Continues after this page. */
+  readonly cursor: string;
+  /** Every write that was acknowledged before the stream began has been sent. */
+  readonly caughtUp: boolean;
+  readonly clusterId: string;
+}
+
+/** The state of a key after a change. */
+export interface Change {
+  readonly key: Uint8Array;
+  /** The key was deleted, or its value has expired. */
+  readonly deleted: boolean;
+  /** With several siblings, this is the newest. */
+  readonly value: Uint8Array;
+  /** Empty only for a deletion whose tombstone has been purged. */
+  readonly version: Uint8Array;
+  readonly expiresAtMs?:
+    | number
+    | undefined;
+  /** Siblings mode only, as in ReadResponse. */
+  readonly siblings: Siblings | undefined;
+  readonly context?: Uint8Array | undefined;
+}
+
 export interface ScanRequest {
   /** Empty: `default`. */
   readonly namespace: string;
@@ -3546,6 +3599,349 @@ export const TraceStep: MessageFns<TraceStep> = {
   },
 };
 
+function createBaseChangesRequest(): ChangesRequest {
+  return {
+    namespace: "",
+    prefix: new Uint8Array(0),
+    worker: 0,
+    workers: 0,
+    cursor: "",
+    start: "",
+    follow: false,
+    maxPages: 0,
+    continues: false,
+  };
+}
+
+export const ChangesRequest: MessageFns<ChangesRequest> = {
+  encode(message: ChangesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.prefix.length !== 0) {
+      writer.uint32(18).bytes(message.prefix);
+    }
+    if (message.worker !== 0) {
+      writer.uint32(24).uint32(message.worker);
+    }
+    if (message.workers !== 0) {
+      writer.uint32(32).uint32(message.workers);
+    }
+    if (message.cursor !== "") {
+      writer.uint32(42).string(message.cursor);
+    }
+    if (message.start !== "") {
+      writer.uint32(50).string(message.start);
+    }
+    if (message.follow !== false) {
+      writer.uint32(56).bool(message.follow);
+    }
+    if (message.maxPages !== 0) {
+      writer.uint32(64).uint32(message.maxPages);
+    }
+    if (message.continues !== false) {
+      writer.uint32(72).bool(message.continues);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangesRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.prefix = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.worker = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.workers = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.cursor = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.start = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.follow = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.maxPages = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.continues = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseChangesResponse(): ChangesResponse {
+  return { changes: [], cursor: "", caughtUp: false, clusterId: "" };
+}
+
+export const ChangesResponse: MessageFns<ChangesResponse> = {
+  encode(message: ChangesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.changes) {
+      Change.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.cursor !== "") {
+      writer.uint32(18).string(message.cursor);
+    }
+    if (message.caughtUp !== false) {
+      writer.uint32(24).bool(message.caughtUp);
+    }
+    if (message.clusterId !== "") {
+      writer.uint32(34).string(message.clusterId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangesResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.changes.push(Change.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.cursor = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.caughtUp = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.clusterId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseChange(): Change {
+  return {
+    key: new Uint8Array(0),
+    deleted: false,
+    value: new Uint8Array(0),
+    version: new Uint8Array(0),
+    expiresAtMs: undefined,
+    siblings: undefined,
+    context: undefined,
+  };
+}
+
+export const Change: MessageFns<Change> = {
+  encode(message: Change, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.deleted !== false) {
+      writer.uint32(16).bool(message.deleted);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(26).bytes(message.value);
+    }
+    if (message.version.length !== 0) {
+      writer.uint32(34).bytes(message.version);
+    }
+    if (message.expiresAtMs !== undefined) {
+      writer.uint32(40).uint64(message.expiresAtMs);
+    }
+    if (message.siblings !== undefined) {
+      Siblings.encode(message.siblings, writer.uint32(50).fork()).join();
+    }
+    if (message.context !== undefined) {
+      writer.uint32(58).bytes(message.context);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Change {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChange() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.deleted = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.version = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.expiresAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.siblings = Siblings.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.context = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseScanRequest(): ScanRequest {
   return {
     namespace: "",
@@ -4022,6 +4418,19 @@ export const KvService = {
     responseDeserialize: (value: Buffer): ScanResponse => ScanResponse.decode(value),
   },
   /**
+   * Sends the changes of a namespace whose change feed is on, one page per message. After an error
+   * other than KV_CHANGES_GAP, call any node again with the last cursor.
+   */
+  changes: {
+    path: "/kv.v1.Kv/Changes" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: ChangesRequest): Buffer => Buffer.from(ChangesRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ChangesRequest => ChangesRequest.decode(value),
+    responseSerialize: (value: ChangesResponse): Buffer => Buffer.from(ChangesResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ChangesResponse => ChangesResponse.decode(value),
+  },
+  /**
    * Operations and results may arrive in any order and are matched by id. A malformed frame closes
    * the connection.
    */
@@ -4048,6 +4457,11 @@ export interface KvServer extends UntypedServiceImplementation {
    * come in key order. After an error, call any node again with the last cursor.
    */
   scan: handleServerStreamingCall<ScanRequest, ScanResponse>;
+  /**
+   * Sends the changes of a namespace whose change feed is on, one page per message. After an error
+   * other than KV_CHANGES_GAP, call any node again with the last cursor.
+   */
+  changes: handleServerStreamingCall<ChangesRequest, ChangesResponse>;
   /**
    * Operations and results may arrive in any order and are matched by id. A malformed frame closes
    * the connection.
@@ -4129,6 +4543,16 @@ export interface KvClient extends Client {
    */
   scan(request: ScanRequest, options?: Partial<CallOptions>): ClientReadableStream<ScanResponse>;
   scan(request: ScanRequest, metadata?: Metadata, options?: Partial<CallOptions>): ClientReadableStream<ScanResponse>;
+  /**
+   * Sends the changes of a namespace whose change feed is on, one page per message. After an error
+   * other than KV_CHANGES_GAP, call any node again with the last cursor.
+   */
+  changes(request: ChangesRequest, options?: Partial<CallOptions>): ClientReadableStream<ChangesResponse>;
+  changes(
+    request: ChangesRequest,
+    metadata?: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<ChangesResponse>;
   /**
    * Operations and results may arrive in any order and are matched by id. A malformed frame closes
    * the connection.

@@ -138,6 +138,11 @@ function facadeOf(router: Router): DataFacade {
       if (refusal !== undefined) throw refusal;
       return await router.scan({ ...request, caller: caller.routed }, remainingMs);
     },
+    changes: async (request, remainingMs, caller) => {
+      const refusal = router.leaveRefusal();
+      if (refusal !== undefined) throw refusal;
+      return await router.changes({ ...request, caller: caller.routed }, remainingMs);
+    },
     clusterId: () => router.clusterId,
     router: { dc: () => router.dc },
   };

@@ -54,6 +54,15 @@ const CHANGES: readonly MetadataChange[] = [
   },
   { kind: 'alter-namespace', id: 4, defaultTtlMs: undefined, defaultLevel: 'all' },
   { kind: 'drop-namespace', id: 4 },
+  {
+    kind: 'alter-namespace',
+    id: 4,
+    defaultTtlMs: undefined,
+    defaultLevel: 'all',
+    changesMs: 1_000,
+    changesBytes: 4_096,
+  },
+  { kind: 'hand-over-notes', feed: 9, member: 2, chain: 0, number: 17 },
   { kind: 'set-restore', namespaceIds: [1] },
   {
     kind: 'set-restore',
@@ -106,7 +115,7 @@ describe('the metadata codec', () => {
       return parsed;
     });
     expect(formats).toMatchObject(
-      [1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 7, 7, 3, 4, 3, 4, 7, 7].map((format) => ({ format })),
+      [1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 9, 9, 7, 7, 3, 4, 3, 4, 7, 7].map((format) => ({ format })),
     );
   });
 
@@ -127,7 +136,7 @@ describe('decoding an entry', () => {
     ['invalid JSON', utf8Encode('{"format":1'), 'metadata entry is not JSON'],
     ['null', utf8Encode('null'), 'metadata entry is not an object'],
     ['a missing format', asText({ entry }), 'metadata entry.format is missing'],
-    ['a newer format', asText({ format: 9, entry, more: 1 }), 'has format 9'],
+    ['a newer format', asText({ format: 10, entry, more: 1 }), 'has format 10'],
     [
       'a missing field',
       asText({ format: 1, entry: { ...entry, id: undefined } }),

@@ -641,6 +641,8 @@ export interface RepairRequest {
     | { readonly $case: "scan"; readonly value: RepairScan }
     | { readonly $case: "page"; readonly value: ScanPage }
     | { readonly $case: "spans"; readonly value: RepairSpans }
+    | { readonly $case: "notes"; readonly value: FeedNotes }
+    | { readonly $case: "inherit"; readonly value: FeedInherit }
     | undefined;
   /** The copies of `apply`, as a run of stored records. Requires wire version 6. */
   readonly run?: Uint8Array | undefined;
@@ -663,9 +665,74 @@ export interface RepairResponse {
     | { readonly $case: "scanned"; readonly value: RepairScanned }
     | { readonly $case: "paged"; readonly value: ScanPaged }
     | { readonly $case: "spans"; readonly value: SlotSpans }
+    | { readonly $case: "noted"; readonly value: FeedNoted }
     | undefined;
   /** The copies of `scanned`, as a run of stored records, if the request's hello has wire version 6. */
   readonly run?: Uint8Array | undefined;
+}
+
+/**
+ * Requests the notes of a change feed that have the prefix and a token in [from_token, to_token).
+ * Sent only once the metadata has format 9.
+ */
+export interface FeedNotes {
+  readonly feed: number;
+  /** If absent, the reply has only a position: the newest, or with `from_oldest` the oldest. */
+  readonly after: NotePosition | undefined;
+  readonly fromOldest: boolean;
+  readonly prefix: Uint8Array;
+  readonly fromToken: number;
+  readonly toToken: number;
+  readonly limit: number;
+  /** How long to wait for a matching note. */
+  readonly waitMs: number;
+  readonly listsOpen: boolean;
+}
+
+export interface FeedNoted {
+  readonly entries: readonly NoteEntry[];
+  readonly until: NotePosition | undefined;
+  readonly untilMs: number;
+  /** The number of the newest entry. */
+  readonly head: number;
+  /** Notes for the keys of open Paxos proposals. */
+  readonly open: Uint8Array;
+  /** Notes that followed `after` are gone, and `until` is the oldest position. */
+  readonly isLost: boolean;
+  readonly isRecovering: boolean;
+  readonly epoch: number;
+}
+
+/** Gives notes of a leaving node to a next owner of their keys. The reply is `completed`. */
+export interface FeedInherit {
+  readonly feed: number;
+  /** Only `origin` and `notes` are set. */
+  readonly entries: readonly NoteEntry[];
+}
+
+export interface NotePosition {
+  readonly chain: number;
+  readonly number: number;
+  readonly run: number;
+}
+
+export interface NoteEntry {
+  readonly number: number;
+  readonly run: number;
+  readonly atMs: number;
+  readonly origin:
+    | NoteOrigin
+    | undefined;
+  /** As they are stored. */
+  readonly notes: Uint8Array;
+}
+
+/** Where inherited notes were on the member that left. */
+export interface NoteOrigin {
+  /** The epoch in which that member joined. */
+  readonly member: number;
+  readonly chain: number;
+  readonly number: number;
 }
 
 /** The slots in [from, to). */
@@ -5225,6 +5292,12 @@ export const RepairRequest: MessageFns<RepairRequest> = {
       case "spans":
         RepairSpans.encode(message.body.value, writer.uint32(122).fork()).join();
         break;
+      case "notes":
+        FeedNotes.encode(message.body.value, writer.uint32(322).fork()).join();
+        break;
+      case "inherit":
+        FeedInherit.encode(message.body.value, writer.uint32(330).fork()).join();
+        break;
     }
     if (message.run !== undefined) {
       writer.uint32(242).bytes(message.run);
@@ -5365,6 +5438,22 @@ export const RepairRequest: MessageFns<RepairRequest> = {
             message.body = { $case: "spans", value: RepairSpans.decode(reader, reader.uint32()) };
             continue;
           }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.body = { $case: "notes", value: FeedNotes.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 41: {
+            if (tag !== 330) {
+              break;
+            }
+
+            message.body = { $case: "inherit", value: FeedInherit.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 30: {
             if (tag !== 242) {
               break;
@@ -5431,6 +5520,9 @@ export const RepairResponse: MessageFns<RepairResponse> = {
         break;
       case "spans":
         SlotSpans.encode(message.body.value, writer.uint32(106).fork()).join();
+        break;
+      case "noted":
+        FeedNoted.encode(message.body.value, writer.uint32(322).fork()).join();
         break;
     }
     if (message.run !== undefined) {
@@ -5556,12 +5648,579 @@ export const RepairResponse: MessageFns<RepairResponse> = {
             message.body = { $case: "spans", value: SlotSpans.decode(reader, reader.uint32()) };
             continue;
           }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.body = { $case: "noted", value: FeedNoted.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 30: {
             if (tag !== 242) {
               break;
             }
 
             message.run = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFeedNotes(): FeedNotes {
+  return {
+    feed: 0,
+    after: undefined,
+    fromOldest: false,
+    prefix: new Uint8Array(0),
+    fromToken: 0,
+    toToken: 0,
+    limit: 0,
+    waitMs: 0,
+    listsOpen: false,
+  };
+}
+
+export const FeedNotes: MessageFns<FeedNotes> = {
+  encode(message: FeedNotes, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.feed !== 0) {
+      writer.uint32(8).uint32(message.feed);
+    }
+    if (message.after !== undefined) {
+      NotePosition.encode(message.after, writer.uint32(18).fork()).join();
+    }
+    if (message.fromOldest !== false) {
+      writer.uint32(24).bool(message.fromOldest);
+    }
+    if (message.prefix.length !== 0) {
+      writer.uint32(34).bytes(message.prefix);
+    }
+    if (message.fromToken !== 0) {
+      writer.uint32(40).uint64(message.fromToken);
+    }
+    if (message.toToken !== 0) {
+      writer.uint32(48).uint64(message.toToken);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(56).uint32(message.limit);
+    }
+    if (message.waitMs !== 0) {
+      writer.uint32(64).uint32(message.waitMs);
+    }
+    if (message.listsOpen !== false) {
+      writer.uint32(72).bool(message.listsOpen);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FeedNotes {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFeedNotes() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.feed = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.after = NotePosition.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.fromOldest = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.prefix = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.fromToken = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.toToken = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.waitMs = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.listsOpen = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFeedNoted(): FeedNoted {
+  return {
+    entries: [],
+    until: undefined,
+    untilMs: 0,
+    head: 0,
+    open: new Uint8Array(0),
+    isLost: false,
+    isRecovering: false,
+    epoch: 0,
+  };
+}
+
+export const FeedNoted: MessageFns<FeedNoted> = {
+  encode(message: FeedNoted, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.entries) {
+      NoteEntry.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.until !== undefined) {
+      NotePosition.encode(message.until, writer.uint32(18).fork()).join();
+    }
+    if (message.untilMs !== 0) {
+      writer.uint32(24).uint64(message.untilMs);
+    }
+    if (message.head !== 0) {
+      writer.uint32(32).uint64(message.head);
+    }
+    if (message.open.length !== 0) {
+      writer.uint32(42).bytes(message.open);
+    }
+    if (message.isLost !== false) {
+      writer.uint32(48).bool(message.isLost);
+    }
+    if (message.isRecovering !== false) {
+      writer.uint32(56).bool(message.isRecovering);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(64).uint64(message.epoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FeedNoted {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFeedNoted() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.entries.push(NoteEntry.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.until = NotePosition.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.untilMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.head = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.open = reader.bytes();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.isLost = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.isRecovering = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFeedInherit(): FeedInherit {
+  return { feed: 0, entries: [] };
+}
+
+export const FeedInherit: MessageFns<FeedInherit> = {
+  encode(message: FeedInherit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.feed !== 0) {
+      writer.uint32(8).uint32(message.feed);
+    }
+    for (const v of message.entries) {
+      NoteEntry.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FeedInherit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFeedInherit() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.feed = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.entries.push(NoteEntry.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNotePosition(): NotePosition {
+  return { chain: 0, number: 0, run: 0 };
+}
+
+export const NotePosition: MessageFns<NotePosition> = {
+  encode(message: NotePosition, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.chain !== 0) {
+      writer.uint32(8).uint32(message.chain);
+    }
+    if (message.number !== 0) {
+      writer.uint32(16).uint64(message.number);
+    }
+    if (message.run !== 0) {
+      writer.uint32(24).uint32(message.run);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NotePosition {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNotePosition() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.chain = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.run = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNoteEntry(): NoteEntry {
+  return { number: 0, run: 0, atMs: 0, origin: undefined, notes: new Uint8Array(0) };
+}
+
+export const NoteEntry: MessageFns<NoteEntry> = {
+  encode(message: NoteEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    if (message.run !== 0) {
+      writer.uint32(16).uint32(message.run);
+    }
+    if (message.atMs !== 0) {
+      writer.uint32(24).uint64(message.atMs);
+    }
+    if (message.origin !== undefined) {
+      NoteOrigin.encode(message.origin, writer.uint32(34).fork()).join();
+    }
+    if (message.notes.length !== 0) {
+      writer.uint32(42).bytes(message.notes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NoteEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNoteEntry() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.run = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.atMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.origin = NoteOrigin.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.notes = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNoteOrigin(): NoteOrigin {
+  return { member: 0, chain: 0, number: 0 };
+}
+
+export const NoteOrigin: MessageFns<NoteOrigin> = {
+  encode(message: NoteOrigin, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.member !== 0) {
+      writer.uint32(8).uint32(message.member);
+    }
+    if (message.chain !== 0) {
+      writer.uint32(16).uint32(message.chain);
+    }
+    if (message.number !== 0) {
+      writer.uint32(24).uint64(message.number);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NoteOrigin {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNoteOrigin() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.member = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.chain = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
             continue;
           }
         }

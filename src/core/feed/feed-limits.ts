@@ -1,0 +1,42 @@
+const MIB = 1024 * 1024;
+
+export const FEED_LIMITS = {
+  /** The bounds of a namespace's settings. */
+  retentionMs: { min: 1_000, max: 365 * 86_400_000 },
+  sizeBytes: { min: 4096, default: 1024 * MIB },
+  /** A feed takes at most this share of a node's free space, but may always take `smallBytes`. */
+  freeShare: 1 / 10,
+  smallBytes: MIB,
+  trimEveryMs: 1_000,
+  /** Notes in one entry, and entries that are read or deleted together. */
+  entryNotes: 128,
+  pageEntries: 256,
+  /** The most notes that a node examines for one reply, whether or not they match. */
+  examinedNotes: 8_192,
+  /** Notes that a consumer requests at a time: from all nodes together, and from one. */
+  requestedNotes: { total: 12_000, min: 16, max: 2_000 },
+  /** How long a node holds a request for notes while it has none, and how many it holds. */
+  pollMs: 10_000,
+  heldPolls: 4_096,
+  /** The time for a reply beyond that wait, and for the read of one key. */
+  replyMs: 1_000,
+  /** The pause before a node that failed is asked again. */
+  retryMs: 250,
+  /** How long changes gather between the pages of a consumer that keeps up. */
+  gatherMs: 20,
+  /** The longest that a page waits for a change. */
+  pageWaitMs: 5_000,
+  /** Keys that one consumer reads at a time. */
+  reads: 256,
+  /** Consumers that a node coordinates, and how long it keeps the state of a silent one. */
+  streams: 256,
+  streamIdleMs: 30_000,
+  /** Delivered keys that a node remembers to drop repeats: for all consumers, and for one. */
+  recentKeys: { total: 400_000, max: 100_000 },
+  workers: 4_096,
+  /** Notes that a leaving node hands over in one step. */
+  handoverNotes: 50_000,
+  /** What the metadata keeps for each feed. An older cursor tolerates fewer lost nodes. */
+  layouts: 8,
+  handovers: 512,
+} as const;

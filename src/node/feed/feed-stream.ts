@@ -1,0 +1,270 @@
+import { KvError } from '../../core/errors.js';
+import type { FeedCursor } from '../../core/feed/feed-cursor.js';
+import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
+import type { KeyChange } from '../../core/feed/feed-messages.js';
+import type { Note } from '../../core/feed/note.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { cursorAfter, decodeCursor } from '../../core/scan/scan-cursor.js';
+import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
+import { nextTurn } from '../../env/incremental.js';
+import { within } from '../../env/within.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { Deferred } from '../../stdx/deferred.js';
+import type { ScanCoordinator } from '../scan/scan-coordinator.js';
+import type { ContextParts } from '../services.js';
+import { readKeys, type KeyReaderParts, type KeyState, type WantedKey } from './key-reader.js';
+import type { NoteSource, QueuedEntry } from './note-source.js';
+import {
+  NoteSources,
+  type FeedScope,
+  type NoteFilter,
+  type NoteSourcesParts,
+} from './note-sources.js';
+import { RecentKeys } from './recent-keys.js';
+
+export interface FeedStreamParts extends NoteSourcesParts, KeyReaderParts, ContextParts<'tasks'> {
+  readonly scans: Pick<ScanCoordinator, 'page'>;
+}
+
+export interface PageTask {
+  /** Returns the namespace in the latest metadata. @throws KvError if the stream must end */
+  readonly scope: () => FeedScope;
+  readonly follow: boolean;
+  /** Monotonic time. */
+  readonly deadlineMs: number;
+  readonly maxRecentKeys: number;
+}
+
+/** A key's read, and the note that asks for it. */
+interface NotedKey extends WantedKey {
+  readonly note: Note;
+  readonly source: NoteSource;
+}
+
+const NO_BYTES = new Uint8Array(0);
+
+/**
+ * One consumer's feed between two pages. It is only a cache: the cursor alone continues the feed,
+ * at the price of a request to each member and a few repeats. Keys are read one wave after
+ * another, and a quorum read never returns less than an earlier one, so a key never goes back.
+ */
+export class FeedStream {
+  readonly #parts: FeedStreamParts;
+  readonly #filter: NoteFilter;
+  readonly #sources: NoteSources;
+  readonly #recent: RecentKeys;
+  #scan: string | undefined;
+  #replied = new Deferred<void>();
+  #changes: KeyChange[] = [];
+  #pageBytes = 0;
+  /** Keys in the next wave. It shrinks for large values, which would overflow the page. */
+  #waveKeys = 8;
+  #gatherUntilMs = 0;
+
+  constructor(
+    parts: FeedStreamParts,
+    { scope, filter }: { readonly scope: FeedScope; readonly filter: NoteFilter },
+    from: FeedCursor | 'now' | 'history' | 'snapshot',
+  ) {
+    const onReply = (): void => this.#replied.resolve();
+    this.#parts = parts;
+    this.#filter = filter;
+    this.#recent = new RecentKeys(scope.namespace.mode === 'siblings');
+    this.#sources = new NoteSources(
+      parts,
+      { scope, filter, onReply },
+      from === 'snapshot' ? 'now' : from,
+    );
+    this.#scan = typeof from === 'object' ? from.scan : from === 'snapshot' ? '' : undefined;
+  }
+
+  get isCaughtUp(): boolean {
+    return this.#scan === undefined && this.#sources.isCaughtUp;
+  }
+
+  positions(): Pick<FeedCursor, 'epoch' | 'members' | 'scan'> {
+    return { scan: this.#scan, ...this.#sources.positions() };
+  }
+
+  /**
+   * Returns the next changes. The first page of a new feed is empty, so that every change has a
+   * cursor before it.
+   * @throws KvError, after which the positions are still safe
+   */
+  async page(task: PageTask): Promise<readonly KeyChange[]> {
+    this.#changes = [];
+    this.#pageBytes = 0;
+    this.#recent.limit(task.maxRecentKeys);
+    if (!this.#sources.hasStarted) await this.#begin(task);
+    else if (this.#scan !== undefined) await this.#readSnapshot(this.#scan, task);
+    else await this.#readNotes(task);
+    return this.#changes;
+  }
+
+  async #begin({ scope, deadlineMs }: PageTask): Promise<void> {
+    const { clock } = this.#parts;
+    const sources = this.#sources;
+    const endMs = clock.monotonicMs() + 0.75 * (deadlineMs - clock.monotonicMs());
+    for (;;) {
+      sources.review(scope());
+      if (sources.hasStarted) return;
+      if (clock.monotonicMs() >= endMs)
+        throw (
+          sources.obstacle() ?? new KvError('KV_READ_TIMEOUT', 'the members did not reply in time')
+        );
+      await this.#awaitReply(endMs);
+    }
+  }
+
+  /** A scan does not repair, so it only lists the keys: their values might otherwise go back. */
+  async #readSnapshot(cursor: string, { scope, deadlineMs }: PageTask): Promise<void> {
+    const { scans, clock } = this.#parts;
+    const { prefix, fromToken, toToken } = this.#filter;
+    const { namespace } = scope();
+    const bounds = { prefix, tag: NO_BYTES, from: NO_BYTES, to: NO_BYTES, cursor, fromToken };
+    const level = namespace.mode === 'serial' ? '' : 'quorum';
+    const page = await scans.page(
+      { namespace: namespace.name, level, keysOnly: true, pageSize: 4 * this.#waveKeys, ...bounds },
+      (deadlineMs - clock.monotonicMs()) / 2,
+    );
+    const keys = page.entries
+      .map(({ key }) => ({ key, token: tokenOf(key), reporter: undefined }))
+      .filter(({ token }) => token < toToken);
+    for (let at = 0; at < keys.length;) {
+      const states = await this.#read(namespace, keys.slice(at, at + this.#waveKeys));
+      for (const state of states) {
+        if (state instanceof KvError && at === 0) throw state;
+        if (state instanceof KvError || !this.#hasRoom(state)) return;
+        if (!state.change.deleted) this.#add(state);
+        this.#scan = cursorAfter(page.startCursor, keys[at++]!.key);
+      }
+      if (at < keys.length && !this.#hasTime(deadlineMs)) return;
+    }
+    const isOver = page.cursor === '' || decodeCursor(page.cursor).token >= toToken;
+    this.#scan = isOver ? undefined : page.cursor;
+    if (isOver) this.#sources.restart();
+  }
+
+  async #readNotes({ scope, follow, deadlineMs }: PageTask): Promise<void> {
+    const { clock, tasks } = this.#parts;
+    const sources = this.#sources;
+    const startMs = clock.monotonicMs();
+    const endMs = startMs + Math.min(FEED_LIMITS.pageWaitMs, (deadlineMs - startMs) / 2);
+    const wasCaughtUp = sources.isCaughtUp;
+    if (startMs < this.#gatherUntilMs) await tasks.pause(this.#gatherUntilMs - startMs);
+    for (;;) {
+      const current = scope();
+      sources.review(current);
+      if (sources.isCaughtUp && (!follow || !wasCaughtUp)) return;
+      sources.request();
+      const due = sources.due();
+      if (due.length > 0) await this.#deliver(current.namespace, due, deadlineMs);
+      if (this.#changes.length > 0) break;
+      if (clock.monotonicMs() >= endMs) {
+        const obstacle = sources.obstacle();
+        if (obstacle !== undefined) throw obstacle;
+        return;
+      }
+      // Local reads can end without any I/O, and other requests must get their turn.
+      await (due.length > 0 ? nextTurn(clock) : this.#awaitReply(endMs));
+    }
+    const gathers = follow && !this.#isFull() && !sources.hasBacklog();
+    this.#gatherUntilMs = gathers ? clock.monotonicMs() + FEED_LIMITS.gatherMs : 0;
+    // Replies arrive while the page travels and the next one gathers.
+    sources.request();
+  }
+
+  async #awaitReply(endMs: number): Promise<void> {
+    const { clock } = this.#parts;
+    const replied = (this.#replied = new Deferred());
+    this.#sources.request();
+    const waitMs = Math.min(FEED_LIMITS.retryMs, endMs - clock.monotonicMs());
+    await within(clock, waitMs, replied.promise);
+  }
+
+  /** Reads the keys of the entries' notes, until the page is full. */
+  async #deliver(
+    namespace: Namespace,
+    due: readonly QueuedEntry[],
+    deadlineMs: number,
+  ): Promise<void> {
+    for (let from = 0, hasRoom = true; from < due.length && hasRoom;) {
+      const wave = new Map<string, NotedKey>();
+      const named = new Map<QueuedEntry, readonly string[]>();
+      for (let at = from; at < due.length && wave.size < this.#waveKeys; at++)
+        named.set(due[at]!, this.#addToWave(wave, due[at]!));
+      const read = await this.#readWave(namespace, wave);
+      for (const [entry, names] of named)
+        // The read began after this source had sent these notes, so it has seen their records.
+        entry.notes = entry.notes.filter(
+          (note, at) =>
+            read.get(names[at]!) !== entry.source && !this.#recent.covers(names[at]!, note),
+        );
+      for (const source of new Set([...named.keys()].map((one) => one.source))) source.advance();
+      while (from < due.length && due[from]!.notes.length === 0) from += 1;
+      hasRoom = read.size === wave.size && this.#hasTime(deadlineMs);
+    }
+  }
+
+  /** Adds the keys that need a read, and returns the name of each note's key. */
+  #addToWave(wave: Map<string, NotedKey>, { notes, source }: QueuedEntry): readonly string[] {
+    return notes.map((note) => {
+      const { key, token } = note;
+      const name = byteText(key);
+      if (wave.size < this.#waveKeys && !wave.has(name) && !this.#recent.covers(name, note))
+        wave.set(name, { key, token, reporter: source.member.nodeId, note, source });
+      return name;
+    });
+  }
+
+  /** Adds the new states to the page. Returns the keys that were read, each with its reporter. */
+  async #readWave(
+    namespace: Namespace,
+    wave: ReadonlyMap<string, NotedKey>,
+  ): Promise<ReadonlyMap<string, NoteSource>> {
+    const states = await this.#read(namespace, [...wave.values()]);
+    const read = new Map<string, NoteSource>();
+    const retryAtMs = this.#parts.clock.monotonicMs() + FEED_LIMITS.retryMs;
+    let at = 0;
+    for (const [name, { note, source }] of wave) {
+      const state = states[at++]!;
+      if (state instanceof KvError) source.fail(state, retryAtMs);
+      else if (this.#hasRoom(state)) {
+        if (this.#recent.add(name, state, note)) this.#add(state);
+        read.set(name, source);
+      }
+    }
+    return read;
+  }
+
+  async #read(namespace: Namespace, keys: readonly WantedKey[]): ReturnType<typeof readKeys> {
+    const states = await readKeys(this.#parts, namespace, keys);
+    let largest = 1;
+    for (const one of states)
+      if (!(one instanceof KvError)) largest = Math.max(largest, one.sizeBytes);
+    const fitting = Math.ceil(SCAN_LIMITS.pageBytes / largest);
+    this.#waveKeys = Math.min(fitting, 2 * this.#waveKeys, FEED_LIMITS.reads);
+    return states;
+  }
+
+  /** A page has the bounds of a scan's, which fit the messages of every client. */
+  #hasRoom({ sizeBytes }: KeyState): boolean {
+    return this.#changes.length === 0 || this.#pageBytes + sizeBytes <= 2 * SCAN_LIMITS.pageBytes;
+  }
+
+  /** Whether the page may take another wave. */
+  #hasTime(deadlineMs: number): boolean {
+    return !this.#isFull() && deadlineMs - this.#parts.clock.monotonicMs() > FEED_LIMITS.replyMs;
+  }
+
+  #isFull(): boolean {
+    const { pageEntries, pageBytes } = SCAN_LIMITS;
+    return this.#changes.length >= pageEntries || this.#pageBytes >= pageBytes;
+  }
+
+  #add({ change, sizeBytes }: KeyState): void {
+    this.#changes.push(change);
+    this.#pageBytes += sizeBytes;
+  }
+}

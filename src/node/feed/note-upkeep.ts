@@ -1,0 +1,205 @@
+import { expected, KvError } from '../../core/errors.js';
+import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
+import type { InheritRequestBody, NoteEntry } from '../../core/feed/feed-messages.js';
+import { awaitedHandovers, feedIds } from '../../core/feed/feed-state.js';
+import { readNotes, type Note } from '../../core/feed/note.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Member, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
+import { majority } from '../../core/metadata/voters.js';
+import { byCentre } from '../../core/rebalance/fencing.js';
+import { nextTurn } from '../../env/incremental.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
+import { getOrAdd } from '../../stdx/maps.js';
+import type { NoteLog } from '../../store/api/access.js';
+import { joinedView } from '../joined-view.js';
+import type { ContextParts } from '../services.js';
+import { encoded } from './note-replica.js';
+
+export interface NoteUpkeepParts extends ContextParts<
+  'ownId' | 'clock' | 'disk' | 'log' | 'metrics' | 'metadata' | 'liveness' | 'peers' | 'tasks'
+> {
+  readonly notes: NoteLog;
+}
+
+/** The notes for one heir, in entries, each with the number that its last note has here. */
+type Parcel = { number: number; readonly notes: Note[] }[];
+
+const HEIRS_AT_ONCE = 16;
+/** Keeps a request well below the limit of a peer message, even with the longest keys. */
+const PARCEL_ENTRIES = 32;
+
+/** Keeps this node's notes within their bounds, and hands them over before the node leaves. */
+export class NoteUpkeep {
+  readonly #parts: NoteUpkeepParts;
+  #isRunning = false;
+
+  constructor(parts: NoteUpkeepParts) {
+    const { metrics, metadata, notes } = parts;
+    this.#parts = parts;
+    const help = 'Bytes that the change feed takes on this node.';
+    metrics.gaugesFrom({ name: 'kv_changes_bytes', help, label: 'namespace' }, () => {
+      const sizes = notes.sizes();
+      const namespaces = metadata.current()?.metadata.namespaces ?? [];
+      return new Map(
+        namespaces.flatMap(({ name, feed }) => (feed ? [[name, sizes.get(feed.id) ?? 0]] : [])),
+      );
+    });
+  }
+
+  /** Runs nothing until a feed is on, or one has left notes behind. */
+  start(): void {
+    const { metadata, notes, tasks, log } = this.#parts;
+    const review = (): void => {
+      const feeds = feedIds(joinedView(metadata).metadata.namespaces);
+      if (this.#isRunning || feeds.size + notes.sizes().size === 0) return;
+      this.#isRunning = true;
+      tasks.repeat('note trimming', {
+        turn: () => this.#trimAll(),
+        restMs: FEED_LIMITS.trimEveryMs,
+        onError: (error) => log.warn('could not trim the change feed; will retry', { error }),
+      });
+      tasks.repeat('note handover', {
+        turn: () => this.#handOverAll(),
+        restMs: LIMITS.planPollMs,
+        onError: (error) => log.warn('could not hand over the change feed; will retry', { error }),
+      });
+    };
+    metadata.subscribe(review);
+    review();
+  }
+
+  async #trimAll(): Promise<void> {
+    const { notes, metadata, disk, clock, tasks } = this.#parts;
+    const freeBytes = (await disk.freeBytes()) ?? Infinity;
+    const { epoch, namespaces } = joinedView(metadata).metadata;
+    for (const [feed, ownBytes] of notes.sizes()) {
+      // A higher id belongs to an epoch that this node has yet to apply.
+      if (feed > epoch) continue;
+      const namespace = namespaces.find((one) => one.feed?.id === feed);
+      const { changesMs = 0, changesBytes = FEED_LIMITS.sizeBytes.default } = namespace ?? {};
+      const roomBytes = (freeBytes + ownBytes) * FEED_LIMITS.freeShare;
+      const maxBytes = Math.min(changesBytes, Math.max(roomBytes, FEED_LIMITS.smallBytes));
+      const nowMs = clock.wallMs();
+      // An entry from the far future would otherwise keep all later ones.
+      const isDue = (atMs: number, sizeBytes: number): boolean =>
+        sizeBytes > maxBytes || Math.abs(nowMs - atMs) >= changesMs;
+      // One busy feed must not keep the others waiting for good.
+      const endMs = clock.monotonicMs() + 10 * FEED_LIMITS.trimEveryMs;
+      let trimmed: number;
+      do trimmed = await notes.trim(feed, isDue);
+      while (
+        trimmed >= FEED_LIMITS.pageEntries &&
+        clock.monotonicMs() < endMs &&
+        !tasks.isStopping()
+      );
+      if (namespace === undefined && trimmed === 0) await notes.remove(feed);
+    }
+  }
+
+  async #handOverAll(): Promise<void> {
+    const state = joinedView(this.#parts.metadata).metadata;
+    const own = memberOf(state, this.#parts.ownId);
+    if (own?.state !== 'leaving' || state.plan?.step !== 'read-new') return;
+    for (const namespace of awaitedHandovers(state, own)) await this.#handOver(namespace, own);
+  }
+
+  /** In step `read-new`, every later write is noted on a quorum of the next owners anyway. */
+  async #handOver(namespace: Namespace, { joinedEpoch: member }: Member): Promise<void> {
+    const { notes, metadata, tasks } = this.#parts;
+    const feed = namespace.feed?.id ?? 0;
+    const head = await notes.head(feed);
+    let from = notes.oldest(feed);
+    let entries: NoteEntry[] = [];
+    let count = 0;
+    for (let at = from; at.number < head;) {
+      if (tasks.isStopping()) return;
+      const page = await notes.read(feed, at, Math.min(head, at.number + FEED_LIMITS.pageEntries));
+      at = page.until;
+      // Trimming has overtaken the handover, which is complete only from here.
+      if (page.isLost) from = at;
+      entries.push(...page.entries);
+      for (const entry of page.entries) count += readNotes(entry.notes).length;
+      if (count < FEED_LIMITS.handoverNotes && at.number < head) continue;
+      await this.#distribute(namespace, entries, { member, chain: at.chain });
+      [entries, count] = [[], 0];
+    }
+    const { chain, number } = from;
+    await metadata.change(({ metadata: state }) => {
+      const own = memberOf(state, this.#parts.ownId);
+      const isAwaited = own && awaitedHandovers(state, own).some((one) => one.feed?.id === feed);
+      return isAwaited ? { kind: 'hand-over-notes', feed, member, chain, number } : undefined;
+    }, LIMITS.requestMs);
+  }
+
+  /** Stores each note on a majority of its key's next owners in each data centre. @throws KvError */
+  async #distribute(
+    { id, feed }: Namespace,
+    entries: readonly NoteEntry[],
+    origin: { readonly member: number; readonly chain: number },
+  ): Promise<void> {
+    const view = joinedView(this.#parts.metadata);
+    const { epoch, namespaces } = view.metadata;
+    const namespace = namespaces.find((one) => one.id === id);
+    if (namespace === undefined || feed === undefined) return;
+    const parcels = new Map<NodeId, Parcel>();
+    const sets = new Set<readonly NodeId[]>();
+    for (const [at, { number, notes }] of entries.entries()) {
+      if (at % 64 === 63) await nextTurn(this.#parts.clock);
+      for (const note of readNotes(notes)) {
+        const { next } = view.ownersOf(namespace, note.token);
+        sets.add(next);
+        for (const nodeId of next)
+          addTo(
+            getOrAdd(parcels, nodeId, () => []),
+            number,
+            note,
+          );
+      }
+    }
+    const failed = new Map<NodeId, KvError>();
+    await eachAtOnce(parcels, HEIRS_AT_ONCE, async ([nodeId, parcel]) => {
+      const all = parcel.map(({ number, notes }) => ({
+        origin: { number, ...origin },
+        notes: encoded(notes),
+      }));
+      await this.#send(nodeId, { epoch, namespace: id, feed: feed.id }, all).catch(
+        (error: unknown) => failed.set(nodeId, expected(error)),
+      );
+    });
+    const dcOf = (nodeId: NodeId): string => memberOf(view.metadata, nodeId)?.dc ?? '';
+    for (const set of failed.size === 0 ? [] : sets)
+      for (const owners of byCentre(set, { dcOf })) {
+        const left = owners.filter((one) => memberOf(view.metadata, one)?.isForgotten !== true);
+        const errors = left.flatMap((nodeId) => failed.get(nodeId) ?? []);
+        if (errors[0] && left.length - errors.length < majority(left.length)) throw errors[0];
+      }
+  }
+
+  async #send(
+    nodeId: NodeId,
+    {
+      feed,
+      ...scope
+    }: { readonly epoch: number; readonly namespace: number; readonly feed: number },
+    all: InheritRequestBody['entries'],
+  ): Promise<void> {
+    const { peers, liveness } = this.#parts;
+    const link = liveness.stateOf(nodeId) === 'down' ? undefined : peers.linkTo(nodeId);
+    if (link === undefined) throw new KvError('KV_UNAVAILABLE', `${peers.nameOf(nodeId)} is down`);
+    for (let at = 0; at < all.length; at += PARCEL_ENTRIES) {
+      const body = { kind: 'inherit', feed, entries: all.slice(at, at + PARCEL_ENTRIES) } as const;
+      await link.repair({ body, ...scope }, LIMITS.requestMs);
+    }
+  }
+}
+
+function addTo(parcel: Parcel, number: number, note: Note): void {
+  const last = parcel.at(-1);
+  if (last === undefined || last.notes.length >= FEED_LIMITS.entryNotes)
+    parcel.push({ number, notes: [note] });
+  else {
+    last.number = number;
+    last.notes.push(note);
+  }
+}

@@ -1,0 +1,123 @@
+import type { KvClient } from '../../client/client.js';
+import type { Change, ChangesOptions } from '../../client/feed.js';
+import { expected, type KvError } from '../../core/errors.js';
+import { compareVersions, formatVersion } from '../../core/version/version.js';
+import { pause } from '../../env/pause.js';
+import type { Random } from '../../env/random.js';
+import type { Findings } from '../run/findings.js';
+import type { SimProcess } from '../sim-process.js';
+
+export interface ConsumerParts {
+  readonly client: KvClient;
+  readonly process: SimProcess;
+  readonly random: Random;
+  readonly findings: Findings;
+  readonly options: Pick<ChangesOptions, 'namespace' | 'worker'>;
+  /** Called with the cursor that had the gap. */
+  readonly onGap: (error: KvError, cursor: string) => void;
+}
+
+const RETRY_MS = 1_000;
+
+/** Builds a copy from a change feed, and checks that no key goes back within a stream. */
+export class FeedConsumer {
+  /** The live keys. */
+  readonly copy = new Map<string, Change>();
+  delivered = 0;
+  readonly #parts: ConsumerParts;
+  readonly #stopping = new AbortController();
+  #cursor: string | undefined;
+
+  constructor(parts: ConsumerParts) {
+    this.#parts = parts;
+  }
+
+  get name(): string {
+    return this.#parts.process.name;
+  }
+
+  /** Alternates between being away and following, until `stop`. Each visit ends between two changes. */
+  async run({
+    awayMs,
+    visitMs,
+  }: {
+    readonly awayMs: number;
+    readonly visitMs: number;
+  }): Promise<void> {
+    const { process, random } = this.#parts;
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      await pause(process, random.nextFloat() * awayMs, signal);
+      const untilMs = process.monotonicMs() + random.nextFloat() * visitMs;
+      if ((await this.#read({ follow: true, signal }, untilMs)) !== undefined)
+        await pause(process, RETRY_MS, signal);
+    }
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  /** Reads until the feed has caught up. Returns the error that prevents it. */
+  catchUp(): Promise<KvError | undefined> {
+    return this.#read({ follow: false }, Infinity);
+  }
+
+  async #read(how: ChangesOptions, untilMs: number): Promise<KvError | undefined> {
+    const { client, process, options, onGap } = this.#parts;
+    const feed = client.changes({ cursor: this.#cursor, snapshot: true, ...options, ...how });
+    const stream = new StreamOrder();
+    try {
+      for await (const change of feed) {
+        const key = change.keyText();
+        const problem = stream.add(key, change);
+        if (problem !== undefined)
+          this.#parts.findings.add('feed-went-back', `${this.name} got ${key} ${problem}`, { key });
+        if (change.deleted) this.copy.delete(key);
+        else this.copy.set(key, change);
+        this.delivered += 1;
+        if (process.monotonicMs() >= untilMs) break;
+      }
+      this.#cursor = feed.cursor;
+      return undefined;
+    } catch (thrown) {
+      const error = expected(thrown);
+      const hasGap = error.code === 'KV_CHANGES_GAP';
+      this.#cursor = hasGap ? undefined : feed.cursor;
+      if (hasGap) this.copy.clear();
+      if (hasGap) onGap(error, feed.cursor ?? '');
+      return error;
+    }
+  }
+}
+
+/** What one stream has delivered of each key. */
+class StreamOrder {
+  readonly #last = new Map<string, Change>();
+  /** The siblings that a later change no longer had. */
+  readonly #replaced = new Set<string>();
+
+  /** Returns how the change goes back, if it does. */
+  add(key: string, change: Change): string | undefined {
+    const last = this.#last.get(key);
+    const { version, deleted } = change;
+    this.#last.set(key, change);
+    if (change.context !== undefined) {
+      const dotsOf = (one: Change | undefined): readonly string[] =>
+        one?.siblings?.map((sibling) => `${key} ${formatVersion(sibling.version)}`) ?? [];
+      const dots = dotsOf(change);
+      for (const dot of dotsOf(last)) if (!dots.includes(dot)) this.#replaced.add(dot);
+      return dots.some((dot) => this.#replaced.has(dot))
+        ? 'with a sibling that was gone'
+        : undefined;
+    }
+    if (last?.version === undefined || version === undefined) return undefined;
+    const order = compareVersions(version, last.version);
+    // Each attempt at a write has its own expiry, so one may outlive another.
+    const isRevived =
+      order === 0 && last.deleted && !deleted && last.expiresAtMs === change.expiresAtMs;
+    return order < 0 || isRevived
+      ? `at ${formatVersion(version)} after ${formatVersion(last.version)}`
+      : undefined;
+  }
+}

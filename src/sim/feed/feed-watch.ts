@@ -1,0 +1,182 @@
+import type { KvClient } from '../../client/client.js';
+import type { Change } from '../../client/feed.js';
+import type { ScanEntry } from '../../client/scan-entry.js';
+import { expected, KvError } from '../../core/errors.js';
+import { decodeFeedCursor } from '../../core/feed/feed-cursor.js';
+import { formatVersion } from '../../core/version/version.js';
+import type { Random } from '../../env/random.js';
+import { crc32c } from '../../stdx/crc32c.js';
+import type { Fault, ScheduledFault } from '../faults/fault.js';
+import { newestViewOf } from '../newest-view.js';
+import type { Findings } from '../run/findings.js';
+import type { World } from '../run/world.js';
+import { FeedConsumer } from './feed-consumer.js';
+
+interface FeedWatchParts {
+  readonly world: World;
+  readonly findings: Findings;
+  readonly random: Random;
+  readonly namespace: string;
+  readonly schedule: readonly ScheduledFault[];
+}
+
+/** What the consumers of a run received. */
+export interface FeedCounts {
+  readonly changes: number;
+  readonly gaps: number;
+}
+
+/** The share of runs whose feed keeps so little that cursors get too old. */
+const SHORT_SHARE = 1 / 8;
+const CALL_MS = 120_000;
+/** The time for the last expiries to be swept and delivered. */
+const SETTLE_MS = 120_000;
+const POLL_MS = 5_000;
+/** The faults that can take notes from a node. */
+const LOSSES: readonly Fault['kind'][] = ['lose-store', 'rot-tail', 'restore', 'copy'];
+
+/**
+ * Checks that a copy built from the change feed ends equal to a scan at `all`, and that each gap
+ * has a cause. One consumer follows throughout, and one is away until the end. Two workers share a
+ * third copy, start late, and come and go.
+ */
+export class FeedWatch {
+  readonly #parts: FeedWatchParts;
+  readonly #copies: (readonly FeedConsumer[])[] = [];
+  readonly #running: Promise<void>[] = [];
+  readonly #isShort: boolean;
+  #gaps = 0;
+
+  constructor(parts: FeedWatchParts) {
+    this.#parts = parts;
+    this.#isShort = parts.random.nextFloat() < SHORT_SHARE;
+  }
+
+  /** Turns the feed on. Call it before the faults begin. */
+  async start(): Promise<void> {
+    const { world, namespace: name } = this.#parts;
+    const { cluster } = world;
+    const kept = { defaultTtlMs: undefined, defaultLevel: undefined };
+    const change = {
+      action: 'alter',
+      name,
+      changesMs: this.#isShort ? 15_000 : 86_400_000,
+      ...kept,
+    } as const;
+    const { scheduler } = cluster;
+    await scheduler.settle(
+      cluster.running()[0]!.node.admin.namespaces.change(change, CALL_MS),
+      CALL_MS,
+    );
+    const [live, absent] = [this.#consumer(1), this.#consumer(2)];
+    const workers = [1, 2].map((index) => this.#consumer(2 + index, { index, count: 2 }));
+    this.#copies.push([live], [absent], workers);
+    await scheduler.settle(absent.catchUp(), CALL_MS);
+    this.#running.push(live.run({ awayMs: 0, visitMs: 1e9 }));
+    for (const one of workers) this.#running.push(one.run({ awayMs: 40_000, visitMs: 10_000 }));
+  }
+
+  counts(): FeedCounts {
+    const changes = this.#copies.flat().reduce((sum, { delivered }) => sum + delivered, 0);
+    return { changes, gaps: this.#gaps };
+  }
+
+  /** Compares the copies with a scan, once the cluster has healed and the writes have ended. */
+  async finalCheck(auditor: KvClient): Promise<void> {
+    const { world, findings } = this.#parts;
+    const { scheduler } = world.cluster;
+    for (const one of this.#copies.flat()) one.stop();
+    await scheduler.settle(Promise.all(this.#running), CALL_MS);
+    // An expiry reaches a copy later than a scan, so only a lasting difference counts.
+    let lasting: ReadonlyMap<string, string> | undefined;
+    let failure = '';
+    for (let waitedMs = 0; waitedMs <= SETTLE_MS && lasting?.size !== 0; waitedMs += POLL_MS) {
+      if (waitedMs > 0) await scheduler.advance(POLL_MS);
+      const found = await scheduler.settle(this.#compare(auditor), 10 * CALL_MS);
+      if (found instanceof KvError) failure = found.message;
+      else lasting = new Map([...found].filter(([where]) => lasting?.has(where) ?? true));
+    }
+    if (lasting === undefined) findings.add('feed-differs', `the feed never caught up: ${failure}`);
+    for (const [where, how] of lasting ?? [])
+      findings.add('feed-differs', `${where} ${how}`, { key: where.split(' ')[0] });
+  }
+
+  /** Returns the differences, by key and copy. */
+  async #compare(auditor: KvClient): Promise<ReadonlyMap<string, string> | KvError> {
+    const { namespace, world } = this.#parts;
+    const errors = await Promise.all(this.#copies.flat().map((one) => one.catchUp()));
+    const error = errors.find((one) => one !== undefined);
+    if (error !== undefined) return error;
+    const { mode } =
+      newestViewOf(world.cluster)?.metadata.namespaces.find(({ name }) => name === namespace) ?? {};
+    const stored = new Map<string, string>();
+    try {
+      for await (const entry of auditor.scan({
+        namespace,
+        level: mode === 'serial' ? 'serial' : 'all',
+      }))
+        stored.set(entry.keyText(), stateOf(entry));
+    } catch (thrown) {
+      return expected(thrown);
+    }
+    const differences = new Map<string, string>();
+    for (const consumers of this.#copies) {
+      const copy = new Map(consumers.flatMap((one) => [...one.copy]));
+      for (const key of new Set([...stored.keys(), ...copy.keys()])) {
+        const [own, wanted] = [stateOf(copy.get(key)), stored.get(key) ?? stateOf(undefined)];
+        const where = `${key} in the copy of ${consumers.map(({ name }) => name).join(' and ')}`;
+        if (own !== wanted) differences.set(where, `is ${own}, but a scan finds it ${wanted}`);
+      }
+    }
+    return differences;
+  }
+
+  #consumer(
+    number: number,
+    worker?: { readonly index: number; readonly count: number },
+  ): FeedConsumer {
+    const { world, findings, random, namespace } = this.#parts;
+    return new FeedConsumer({
+      ...world.cluster.client(`f${number}`),
+      random,
+      findings,
+      options: { namespace, worker },
+      onGap: (error, cursor) => {
+        this.#gaps += 1;
+        if (!this.#isShort && this.#countLosses(cursor) < 2)
+          findings.add(
+            'feed-false-gap',
+            `f${number} got a gap, though no two nodes lost their notes: ${error.message}`,
+          );
+      },
+    });
+  }
+
+  /** Counts the nodes that may have lost notes by now. Every simulated quorum has at least two. */
+  #countLosses(cursor: string): number {
+    const { world, schedule, namespace } = this.#parts;
+    const { members = [], namespaces = [] } = newestViewOf(world.cluster)?.metadata ?? {};
+    const handovers = namespaces.find(({ name }) => name === namespace)?.feed?.handovers ?? [];
+    const struck = schedule.flatMap(({ fault }) =>
+      LOSSES.includes(fault.kind) && 'node' in fault ? fault.node : [],
+    );
+    // A member that was down when the feed began has notes that nobody can place.
+    const unplaced = decodeFeedCursor(cursor).members.filter(
+      (one) => one.isLost || one.position === undefined,
+    );
+    return members.filter(
+      ({ name, state, joinedEpoch }) =>
+        struck.includes(name) ||
+        unplaced.some(({ member }) => member === joinedEpoch) ||
+        (state === 'removed' && handovers.every(({ member }) => member !== joinedEpoch)),
+    ).length;
+  }
+}
+
+function stateOf(one: Change | ScanEntry | undefined): string {
+  if (one?.value === undefined || one.version === undefined) return 'absent';
+  const values = one.siblings ?? [{ value: one.value, version: one.version }];
+  return values
+    .map(({ value, version }) => `at ${formatVersion(version)} (${crc32c(value)})`)
+    .join(' and ');
+}

@@ -1,0 +1,66 @@
+import { describe, it } from 'vitest';
+import { NoteReplica } from '../../../src/node/feed/note-replica.js';
+import { RecentKeys } from '../../../src/node/feed/recent-keys.js';
+import { NoteLog } from '../../../src/store/feed/note-log.js';
+import { expectCaught, inMethod } from '../../support/sim/find-violation.js';
+
+const RUN = { feed: true, nodes: 3, clients: 2, minutes: 0.2, faults: [], seeds: 3 } as const;
+
+describe('the simulator catches a change feed', () => {
+  it('that notes no deletions', async () => {
+    const plant = inMethod(
+      NoteLog.prototype,
+      'derive',
+      (right) =>
+        function (this: NoteLog, changes) {
+          return right.call(
+            this,
+            changes.filter(({ after }) => after?.tombstone === false),
+          );
+        },
+    );
+    await expectCaught({ plant, rule: 'feed-differs', ...RUN });
+  });
+
+  it('that hides a gap, and goes on with the oldest notes', async () => {
+    const plant = inMethod(
+      NoteLog.prototype,
+      'read',
+      (right) =>
+        async function (this: NoteLog, ...[feed, after, upTo]) {
+          const page = await right.call(this, feed, after, upTo);
+          return page.isLost ? await right.call(this, feed, page.until, upTo) : page;
+        },
+    );
+    // The feeds of these seeds keep their notes for 15 s.
+    await expectCaught({ plant, rule: 'feed-differs', ...RUN, minutes: 0.5, seeds: [4, 8] });
+  });
+
+  it('that reports a gap though it has every note', async () => {
+    const plant = inMethod(
+      NoteReplica.prototype,
+      'handle',
+      (right) =>
+        async function (this: NoteReplica, request, remainingMs) {
+          const reply = await right.call(this, request, remainingMs);
+          return reply.kind === 'noted' && reply.entries.length > 4
+            ? { ...reply, isLost: true }
+            : reply;
+        },
+    );
+    await expectCaught({ plant, rule: 'feed-false-gap', ...RUN });
+  });
+
+  it('that delivers a state which it read earlier', async () => {
+    const plant = inMethod(RecentKeys.prototype, 'add', (right) => {
+      const first = new Map<string, object>();
+      return function (this: RecentKeys, ...[name, state, note]) {
+        const isNew = right.call(this, name, state, note);
+        if (!first.has(name)) first.set(name, { ...state.change });
+        else if (note.ms % 8 === 0) Object.assign(state.change, first.get(name));
+        return isNew;
+      };
+    });
+    await expectCaught({ plant, rule: 'feed-went-back', ...RUN });
+  });
+});
