@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import type * as Library from '../src/client/package-entry.js';
-import { Cluster, oldBuild } from './availability/cluster.js';
+import { Cluster, NAMESPACES, oldBuild } from './availability/cluster.js';
 import type { EventKind } from './availability/events.js';
+import { FeedCopy } from './availability/feed-copy.js';
 import { checkKey } from './availability/history.js';
 import { Load } from './availability/load.js';
 import { LIBRARY, optionsOf, type Options } from './availability/options.js';
@@ -19,7 +20,7 @@ import { printReport } from './report.js';
  * docs/benchmarks.md describes the load, the events and the target.
  *
  *     npm run bench -- availability [--calls 1000000] [--rate 500] [--events kill,restart]
- *       [--fault-seconds 15,1,7,3] [--build DIR] [--logs DIR] [--json]
+ *       [--fault-seconds 15,1,7,3] [--build DIR] [--logs DIR] [--feed] [--json]
  */
 const options = parsedOptions();
 /** The limit for the start, each event and the final reads. */
@@ -36,6 +37,8 @@ const tally = new Tally(print);
 const workload = new Workload();
 const cluster = new Cluster(options, run);
 const notRun: { readonly event: string; readonly reason: string }[] = [];
+const copies = new Map<string, FeedCopy>();
+const feedRows: Record<'namespace' | 'changes' | 'wrongKeys', string | number>[] = [];
 
 function parsedOptions(): Options {
   try {
@@ -74,6 +77,10 @@ async function startLoad(): Promise<Load> {
   const [library, router] = [await connect(cluster.endpoints), await connect(addresses.listen)];
   // The first write opens the cluster, which is part of setting it up.
   await library.put('opened', '', { timeoutMs: 60_000 });
+  for (const namespace of options.feed ? Object.values(NAMESPACES) : []) {
+    await cluster.command('namespace', 'alter', namespace, '--changes', '24h');
+    copies.set(namespace, new FeedCopy(await connect(cluster.endpoints), namespace, run));
+  }
   const redis = new RedisPool(cluster.servers);
   await redis.open(signal);
   return new Load({ library, router, redis, cluster, workload, tally, signal }, options.rate);
@@ -110,6 +117,11 @@ async function measure(): Promise<void> {
   }
   tally.step('reading every key');
   await inTime('the final reads', load.finish());
+  for (const [namespace, copy] of copies) {
+    const wrong = await inTime('the check of a copy', copy.differences());
+    for (const key of wrong.slice(0, WRONG_KEYS_PRINTED)) print(`WRONG ${key} in the feed's copy`);
+    feedRows.push({ namespace, changes: copy.changes, wrongKeys: wrong.length });
+  }
 }
 
 function checkKeys(): Record<'keys' | 'wrongKeys' | 'undecidedKeys', number> {
@@ -158,6 +170,7 @@ printReport('calls by event', tally.eventRows(), options);
 if (tally.groupRows().length > 0)
   printReport('calls that do not count towards the target', tally.groupRows(), options);
 if (notRun.length > 0) printReport('events that did not run', notRun, options);
+if (feedRows.length > 0) printReport('copies from the change feed', feedRows, options);
 const result = {
   ...tally.totals(),
   ...(error && { target: 'unfinished' }),
@@ -166,4 +179,5 @@ const result = {
 };
 printReport('result', [result], options);
 if (error === INTERRUPTED) process.exit(130);
-process.exit(result.target === 'met' && result.wrongKeys === 0 ? 0 : 1);
+const isRight = [result, ...feedRows].every(({ wrongKeys }) => wrongKeys === 0);
+process.exit(result.target === 'met' && isRight ? 0 : 1);

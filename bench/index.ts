@@ -37,6 +37,7 @@ const ALL = [
   'import',
   'backup',
   'scan',
+  'changes',
   'tls',
 ];
 /** The default set. The others take minutes. */

@@ -13,6 +13,8 @@ export interface Options {
   readonly faultMs: readonly number[];
   readonly build: string;
   readonly logs: string | undefined;
+  /** Whether consumers follow the change feeds, and check their copies at the end. */
+  readonly feed: boolean;
   readonly json: boolean;
 }
 
@@ -28,22 +30,26 @@ export function optionsOf(args: string[]): Options {
       'fault-seconds': { type: 'string', default: '15,1,7,3' },
       build: { type: 'string', default: ROOT },
       logs: { type: 'string' },
+      feed: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
     },
   });
-  const { build, logs, json } = values;
+  const { build, logs, feed, json } = values;
   if (!existsSync(resolve(build, LIBRARY)))
     throw new Error(`--build must be a checkout of kv that has been built, not "${build}"`);
   if (logs !== undefined) mkdirSync(logs, { recursive: true });
+  const events = values.events === undefined ? EVENTS : eventsOf(values.events.split(','));
   return {
     calls: positiveOf('--calls', values.calls),
     rate: positiveOf('--rate', values.rate),
-    events: values.events === undefined ? EVENTS : eventsOf(values.events.split(',')),
+    // The old release cannot run in a cluster that has a change feed.
+    events: events.filter(({ name }) => !feed || !['upgrade', 'downgrade'].includes(name)),
     faultMs: values['fault-seconds']
       .split(',')
       .map((text) => 1_000 * positiveOf('--fault-seconds', text)),
     build: resolve(build),
     logs,
+    feed,
     json,
   };
 }

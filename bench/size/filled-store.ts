@@ -30,12 +30,12 @@ export async function openStoreIn(
   const fail = (error: Error): never => {
     throw error;
   };
-  const { store, hashTree } = await openStore({ env, readiness: { fail }, options });
+  const { store, hashTree, notes } = await openStore({ env, readiness: { fail }, options });
   const close = async (): Promise<void> => {
     await hashTree.stop();
     await store.close();
   };
-  return { store, hashTree, close };
+  return { store, hashTree, notes, close };
 }
 
 export function inDefault(key: Uint8Array): DataKey {
