@@ -1,3 +1,4 @@
+import type { Change, ChangesOptions } from '../client/feed.js';
 import type { ScanEntry } from '../client/scan-entry.js';
 import type { ScanOptions, ScanPage } from '../client/scan.js';
 import type { HotQuery, HotView } from '../core/hot/hot-views.js';
@@ -47,6 +48,13 @@ export interface CommandCall {
 
 export type ListedKey = Pick<ScanEntry, 'key' | 'sizeBytes' | 'version' | 'expiresAtMs'>;
 export type KeyPage = Omit<ScanPage, 'entries'> & { readonly entries: readonly ListedKey[] };
+export type ChangedKey = Pick<Change, 'key' | 'value' | 'version' | 'expiresAtMs'>;
+
+export interface KeyChanges {
+  readonly changes: readonly ChangedKey[];
+  /** Undefined if there are more changes than one call reads. */
+  readonly cursor: string | undefined;
+}
 
 export interface TickOptions {
   /** The node to watch, or undefined for the first reachable one. */
@@ -69,6 +77,8 @@ export interface TickSource {
   namespaces(node: SourceNode | undefined): Promise<readonly string[]>;
   /** Returns one page of keys, without their values. */
   scan(options: ScanOptions, node: SourceNode | undefined): Promise<KeyPage>;
+  /** Returns the changes since a cursor, without waiting for any. */
+  changes(options: ChangesOptions, node: SourceNode | undefined): Promise<KeyChanges>;
   /** Returns a key's value, its siblings, or nothing. */
   values(
     key: Uint8Array,

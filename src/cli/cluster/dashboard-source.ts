@@ -2,6 +2,7 @@ import type { Config } from '@oclif/core';
 import type { KvClient } from '../../client/client.js';
 import { isRefusal } from '../../client/cluster/merge-errors.js';
 import type { NodeEndpoint } from '../../client/cluster/node-calls.js';
+import type { Change, ChangesOptions } from '../../client/feed.js';
 import type { ScanOptions } from '../../client/scan.js';
 import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
@@ -21,6 +22,7 @@ import { formatAddress } from '../../stdx/address.js';
 import { assert } from '../../stdx/assert.js';
 import type {
   CommandCall,
+  KeyChanges,
   KeyPage,
   NodeJobId,
   PlanChange,
@@ -33,6 +35,9 @@ import { fetchHot } from '../hot/fetch-hot.js';
 import { jobsOfNode } from '../job/job-list.js';
 import { fetchOwners } from '../ring/fetch-owners.js';
 import { requireOperator, runEmbedded } from './embedded-command.js';
+
+/** The most pages of changes for one refresh. */
+const FEED_PAGES = 4;
 
 type Connect = (
   endpoints: readonly Endpoint[],
@@ -126,6 +131,19 @@ export class DashboardSource implements TickSource {
     );
     assert(page.done !== true, 'a scan has a page');
     return page.value;
+  }
+
+  async changes(options: ChangesOptions, node: SourceNode | undefined): Promise<KeyChanges> {
+    return await this.#read(node, async (client) => {
+      const feed = client.changes({ follow: false, ...options });
+      const changes: Change[] = [];
+      let pages = 0;
+      for await (const page of feed.pages()) {
+        changes.push(...page.changes);
+        if (++pages >= FEED_PAGES && !page.isCaughtUp) return { changes, cursor: undefined };
+      }
+      return { changes, cursor: feed.cursor };
+    });
   }
 
   async values(

@@ -1,9 +1,10 @@
+import { KvError } from '../../core/errors.js';
 import type { Sibling } from '../../core/operations.js';
 import { concatBytes, toHex, utf8Encode } from '../../stdx/bytes.js';
 import { sortedByName } from '../../stdx/compare-names.js';
 import { keyText } from '../../stdx/inert-text.js';
 import { messageOf } from './deadline.js';
-import type { KeyPage, ListedKey } from '../source.js';
+import type { ChangedKey, KeyPage, ListedKey } from '../source.js';
 import type { Browse, KeyRow, KeyScan, Moment } from '../state/state.js';
 import { valueLines } from '../text/value-lines.js';
 import { selectedKey } from '../views/Keys.js';
@@ -12,11 +13,12 @@ import type { WatchParts } from './watch-parts.js';
 /** A prefix does not shorten a scan, so one keystroke reads only this much. */
 const BATCH = { keys: 200, pages: 20 };
 const KEPT_KEYS = 2000;
-/** How often the selected value is read, a large one, and a list that takes only one batch. */
-const EVERY_MS = { value: 1900, largeValue: 30_000, list: 4900 };
+/** How often the selected value is read, a large one, a list that takes only one batch, and changes. */
+const EVERY_MS = { value: 1900, largeValue: 30_000, list: 4900, changes: 400 };
 const LARGE_BYTES = 64 * 1024;
+const NO_VERSION = { ms: 0, logical: 0, writerHi: 0, writerLo: 0 };
 
-type Parts = WatchParts<'namespaces' | 'scan' | 'values' | 'owners'>;
+type Parts = WatchParts<'namespaces' | 'scan' | 'changes' | 'values' | 'owners'>;
 
 /** Fetches what the Keys view shows, one call at a time, and keeps it current while it is open. */
 export class KeyBrowser {
@@ -37,7 +39,9 @@ export class KeyBrowser {
       state.frozen === undefined && at !== undefined && state.now.monoMs - at.monoMs >= everyMs;
     const valueMs = (row?.sizeBytes ?? 0) > LARGE_BYTES ? EVERY_MS.largeValue : EVERY_MS.value;
     const { detail } = browse;
-    if (browse.isLoading) void this.#apply(browse, this.#list(browse));
+    if (browse.feed && (browse.isLoading || isDue(browse.triedAt, EVERY_MS.changes)))
+      void this.#apply(browse, this.#follow(browse));
+    else if (browse.isLoading) void this.#apply(browse, this.#list(browse));
     else if (row !== undefined && (row.id !== detail?.id || isDue(detail.readAt, valueMs)))
       void this.#apply(browse, this.#read(browse, row));
     else if (browse.isWhole === true && isDue(browse.triedAt, EVERY_MS.list))
@@ -95,6 +99,31 @@ export class KeyBrowser {
     };
   }
 
+  /** Puts the keys that have changed on top. With too many, or after a gap, it goes on from now. */
+  async #follow(browse: Browse): Promise<Partial<Browse>> {
+    const { source, target, state } = this.#parts;
+    const { namespace, feed } = browse;
+    const [prefix] = prefixesOf(browse.prefix);
+    const done = (): Partial<Browse> => ({ isLoading: false, triedAt: state().now });
+    try {
+      const { changes, cursor } = await source.changes(
+        { namespace, prefix, cursor: feed?.cursor },
+        target(),
+      );
+      const all = [...changes.map(rowOf).reverse(), ...browse.rows];
+      const seen = new Set<string>();
+      const rows = all.filter(({ id }) => !seen.has(id) && seen.add(id)).slice(0, KEPT_KEYS);
+      const hasSkipped = feed?.hasSkipped === true || cursor === undefined;
+      return { rows, feed: { cursor, hasSkipped }, error: undefined, ...done() };
+    } catch (error) {
+      const hasGap = error instanceof KvError && error.code === 'KV_CHANGES_GAP';
+      return {
+        ...(hasGap ? { feed: { hasSkipped: true } } : { error: messageOf(error) }),
+        ...done(),
+      };
+    }
+  }
+
   async #scan(browse: Browse, { prefix, cursor: from }: KeyScan): Promise<KeyPage> {
     const { source, target } = this.#parts;
     const { namespace } = browse;
@@ -129,6 +158,11 @@ export class KeyBrowser {
       detail: { value: valueLines(values), ...read },
     };
   }
+}
+
+function rowOf({ key, value, version = NO_VERSION, expiresAtMs }: ChangedKey): KeyRow {
+  const shown = { id: toHex(key), text: keyText(key), sizeBytes: value?.length ?? 0 };
+  return { key, version, expiresAtMs, isGone: value === undefined, ...shown };
 }
 
 /** Brings a row up to date with what a read has returned. */

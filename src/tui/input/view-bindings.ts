@@ -89,6 +89,13 @@ const onKeys: readonly Binding[] = [
     },
   },
   {
+    keystrokes: ['f'],
+    label: 'f',
+    text: 'follow the keys that change, or list all again',
+    hint: [3.1, 'f follow'],
+    run: ({ browse }) => act({ type: 'scan', follows: browse.feed === undefined }),
+  },
+  {
     keystrokes: ['m'],
     label: 'm',
     text: 'scan for more keys',

@@ -46,7 +46,12 @@ export type Action =
   | { readonly type: 'confirmation'; readonly confirmation: PendingAction | undefined }
   | { readonly type: 'sheet'; readonly sheet: Sheet | undefined }
   | { readonly type: 'browse'; readonly browse: Browse }
-  | { readonly type: 'scan'; readonly namespace?: string | undefined; readonly prefix?: string }
+  | {
+      readonly type: 'scan';
+      readonly namespace?: string | undefined;
+      readonly prefix?: string;
+      readonly follows?: boolean;
+    }
   | { readonly type: 'filter'; readonly text: string }
   | { readonly type: 'sort-next' }
   | { readonly type: 'sort'; readonly column: string }

@@ -146,7 +146,8 @@ function moveAbout(state: State, action: Moving): State {
 /** Lists the keys afresh. A selected key stays selected if it is found again. */
 function rescan(state: State, change: Omit<Extract<Action, { type: 'scan' }>, 'type'>): State {
   const { namespace = state.browse.namespace, prefix = state.browse.prefix } = change;
-  const browse = { namespace, prefix, namespaces: state.browse.namespaces, ...NEW_SCAN };
+  const feed = (change.follows ?? state.browse.feed !== undefined) ? {} : undefined;
+  const browse = { namespace, prefix, feed, namespaces: state.browse.namespaces, ...NEW_SCAN };
   return inPlace(goTo({ ...state, browse }, 'keys'), { index: 0, top: 0 });
 }
 

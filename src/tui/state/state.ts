@@ -136,6 +136,9 @@ export interface Browse {
   /** Whether one batch listed all keys, which makes listing them again cheap. */
   readonly isWhole?: boolean;
   readonly error?: string | undefined;
+  /** Set while the rows are the keys that change, newest first. */
+  readonly feed?:
+    { readonly cursor?: string | undefined; readonly hasSkipped?: boolean } | undefined;
   /** The replicas and the value of one row. A string is an error. */
   readonly detail?: {
     readonly id: string;

@@ -54,6 +54,7 @@ export function Keys({ state }: StateProps): ReactNode {
 
 function Summary(browse: Browse): ReactNode {
   const { namespace, prefix, rows, unfinished, progress, isLoading, error, listedAt } = browse;
+  const { feed } = browse;
   const more = unfinished.length === 0 ? '' : `, ${formatShare(progress)} scanned: m for more`;
   const count = error !== undefined && more === '' ? '' : countOf(rows.length, 'key') + more;
   return (
@@ -62,6 +63,7 @@ function Summary(browse: Browse): ReactNode {
         <Text role="dim">namespace</Text> <Text role="bold">{namespace}</Text>
       </Text>
       {(isLoading || count !== '') && <Text>{isLoading ? 'scanning' : count}</Text>}
+      {feed && <Text role="accent">following{feed.hasSkipped === true && ', some skipped'}</Text>}
       {prefix !== '' && <Text role="accent">prefix {clipText(prefix, PREFIX_CELLS)}</Text>}
       {listedAt && <Text role="dim">listed at {formatClock(listedAt.wallMs)}</Text>}
     </Fitting>

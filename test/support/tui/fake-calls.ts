@@ -1,7 +1,8 @@
+import type { ChangesOptions } from '../../../src/client/feed.js';
 import type { ScanOptions } from '../../../src/client/scan.js';
 import type { Sibling } from '../../../src/core/operations.js';
 import type { StorageView } from '../../../src/core/views/storage-views.js';
-import type { CommandCall, KeyPage } from '../../../src/tui/source.js';
+import type { CommandCall, KeyChanges, KeyPage } from '../../../src/tui/source.js';
 import { START_MS } from './fake-cluster.js';
 
 const TIMES = {
@@ -42,6 +43,8 @@ const STORAGE: StorageView = {
 export class FakeCalls {
   /** The namespace `default`, with keys in Latin-1. A page examines 100 of them. */
   readonly stored = new Map<string, string | Uint8Array>([['user:1', 'Ada']]);
+  /** The keys that have changed, in order. */
+  readonly changed: string[] = [];
   pages = 0;
   plan = 'the plan\n';
   /** The commands that ran to their end. */
@@ -66,6 +69,22 @@ export class FakeCalls {
       }));
     const progress = end / this.stored.size;
     return { entries, progress, cursor: progress < 1 ? String(end) : undefined };
+  }
+
+  async changes({ namespace, prefix, cursor }: ChangesOptions): Promise<KeyChanges> {
+    if (namespace !== 'default') throw new Error('the feed is off');
+    const changes = this.changed
+      .slice(Number(cursor ?? Infinity))
+      .filter((key) => key.startsWith(Buffer.from(prefix as Uint8Array).toString()))
+      .map((key) => {
+        const value = this.stored.get(key);
+        return {
+          key: Buffer.from(key),
+          value: value === undefined ? value : Buffer.from(value),
+          ...TIMES,
+        };
+      });
+    return { changes, cursor: changes.length > 100 ? undefined : String(this.changed.length) };
   }
 
   async values(key: Uint8Array): Promise<readonly Sibling[]> {

@@ -54,6 +54,28 @@ describe('the Keys view', () => {
     await see(/user:2[^]*Edsger/);
   });
 
+  it('follows the keys of a prefix that change, newest first', async () => {
+    const { see, tty, source, pass } = open({ initialView: 'keys' });
+    const change = (...keys: readonly string[]): void => {
+      source.changed.push(...keys);
+      pass(1000);
+      source.send(greeting('n1'));
+    };
+    await see('Ada');
+    tty.type('f/user:\r');
+    await see(/0 keys +following +prefix user:/);
+    change('user:1', 'other', 'user:2');
+    await see(/2 keys [^]*user:2 +gone[^]*user:1 +3 B/);
+    change(...new Array<string>(101).fill('user:1'));
+    await see(/2 keys .*some skipped[^]*user:1 +3 B[^]*user:2/);
+    tty.type(']');
+    await see('the feed is off');
+    tty.type(']');
+    await see(/namespace default +0 keys/);
+    tty.type('f');
+    await see(/1 key +prefix user: +listed at/);
+  });
+
   it('marks a replica with an older version', async () => {
     const owners = fakeOwners(new Uint8Array());
     const replicas = owners.replicas.with(1, { ...owners.replicas[1]!, version: '0100' });
