@@ -36,7 +36,7 @@ export interface ChangesOptions extends Pick<ReadOptions, 'namespace' | 'signal'
   readonly worker?: { readonly index: number; readonly count: number } | undefined;
   /** The time for each page. Without it, a feed that follows waits for an outage to end. */
   readonly timeoutMs?: number | undefined;
-  /** Called each time that such a feed has to try again. */
+  /** Called before each new attempt. With it, a feed that follows waits whenever it has a cursor. */
   readonly onRetry?: ((error: KvError) => void) | undefined;
 }
 
@@ -212,7 +212,8 @@ export class Feed implements AsyncIterable<Change> {
   async #fetch(cursor: string, continues: boolean): Promise<ChangesResult> {
     const { signal, timeoutMs, onRetry } = this.#options;
     const request = { cursor, continues, ...this.#request };
-    const waits = continues && request.follow && (timeoutMs ?? undefined) === undefined;
+    const isPatient = onRetry ? cursor !== '' : continues && (timeoutMs ?? undefined) === undefined;
+    const waits = request.follow && isPatient;
     for (;;) {
       try {
         return await fetchChanges(this.#source, request, {

@@ -51,6 +51,8 @@ A terminal gets one line per change. A pipe gets JSON Lines, which \`kv import\`
       isText ? renderChange(one, renderOptions) : changeLine(one);
     const namespace = cleanText(flags.namespace ?? 'default');
     let [pages, count] = [0, 0];
+    if (options.cursor !== undefined && (snapshot || history))
+      await this.note('continuing from the cursor file');
     try {
       await this.withClient(flags, async (client, signal) => {
         for await (const { changes, cursor } of client.changes({ signal, ...options }).pages()) {

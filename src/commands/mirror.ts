@@ -10,6 +10,7 @@ import { cleanText } from '../cli/output/show-key.js';
 import { chooseDestination } from '../cli/security/destination.js';
 import type { KvClient } from '../client/client.js';
 import type { ChangesPage } from '../client/feed.js';
+import type { ScanOptions } from '../client/scan.js';
 import { badUsage } from '../core/errors.js';
 import { namespaceNamed } from '../core/metadata/namespaces.js';
 import { formatDuration } from '../stdx/duration.js';
@@ -27,8 +28,8 @@ The cursor file is saved only after the target has stored the changes before it.
 --consistency is the level of the writes. The login flags apply to the source. For a target with TLS, save its login with \`kv context add\`, and use --to-context.`;
 
   static override readonly examples = [
-    '<%= config.bin %> <%= command.id %> -n shop --to 10.0.1.1:7400 --cursor-file shop.cursor --follow',
-    '<%= config.bin %> <%= command.id %> -n shop --to-context staging --to-namespace shop-copy --cursor-file shop.cursor',
+    '<%= config.bin %> <%= command.id %> -n shop --to 10.0.1.1:7400 --cursor-file mirror.cursor --follow',
+    '<%= config.bin %> <%= command.id %> -n shop --to-context staging --to-namespace shop-copy --cursor-file mirror.cursor',
   ];
 
   static override readonly flags = {
@@ -85,6 +86,8 @@ The cursor file is saved only after the target has stored the changes before it.
       hasSiblings: mode === 'siblings',
       level: flags.consistency,
     };
+    if (options.cursor === undefined && flags.worker === undefined)
+      await this.#warnOfKeys(client, { namespace, prefix: options.prefix });
     const nowMs = clusterClock(described, Date.now);
     let [changes, hasCaughtUp] = [0, false];
     const onStored = async (page: ChangesPage): Promise<void> => {
@@ -95,10 +98,7 @@ The cursor file is saved only after the target has stored the changes before it.
     };
     try {
       await this.withClient(flags, async (own, signal) => {
-        if (namespace === source && (await own.describe()).clusterId === described.clusterId)
-          throw badUsage(
-            'the target is the source itself: name another cluster, or add --to-namespace',
-          );
+        await checkPair(own, source, { clusterId: described.clusterId, ...target });
         await mirror(own.changes({ signal, ...options }).pages(), {
           target: { nowMs, signal, halted: signal, ...target },
           cursorFile,
@@ -124,6 +124,19 @@ The cursor file is saved only after the target has stored the changes before it.
           ? ''
           : `copied ${countOf(changes, 'change')} to ${where} in ${formatDuration(tookMs)}\n`,
     });
+  }
+
+  /** A snapshot has no deletions, so it leaves such keys as they are. */
+  async #warnOfKeys(client: KvClient, scope: ScanOptions): Promise<void> {
+    const page = await client
+      .scan({ keysOnly: true, limit: 1, ...scope })
+      .pages()
+      .next();
+    if (page.done !== true && page.value.entries.length > 0)
+      this.warnOnce({
+        code: 'KV_INPUT_AMBIGUOUS',
+        message: 'the target already has keys, and keeps those that the source lacks',
+      });
   }
 
   /** The variables name the source's endpoints and login, so the target ignores them. */
@@ -152,3 +165,19 @@ The cursor file is saved only after the target has stored the changes before it.
 }
 
 const SOURCE_VARIABLES = /^KV_(?:ENDPOINTS|CONTEXT|CA|CERT|CERT_KEY|USER|PASSWORD|PASSWORD_FILE)$/;
+
+/** @throws KvError KV_USAGE if the target cannot hold a copy of the source */
+async function checkPair(
+  client: KvClient,
+  source: string,
+  target: { readonly clusterId: string; readonly namespace: string; readonly hasSiblings: boolean },
+): Promise<void> {
+  const [{ clusterId }, { namespaces }] = await Promise.all([
+    client.describe(),
+    client.namespaces(),
+  ]);
+  if (target.namespace === source && target.clusterId === clusterId)
+    throw badUsage('the target is the source itself: name another cluster, or add --to-namespace');
+  if (namespaceNamed(namespaces, source).mode === 'siblings' && !target.hasSiblings)
+    throw badUsage(`namespace ${source} is in siblings mode, so the target must be too`);
+}

@@ -38,10 +38,10 @@ export class CursorFile {
         cause,
       });
     }
-    if (target === '' || target === this.#target) return cursor;
-    throw badUsage(
-      `${path} belongs to a mirror into another namespace or cluster: name another file`,
-    );
+    if (target === this.#target) return cursor;
+    const mirror = this.#target === '' ? 'a mirror' : 'a mirror into another namespace or cluster';
+    const owner = target === '' ? 'a feed that was only printed' : mirror;
+    throw badUsage(`${path} belongs to ${owner}: name another file`);
   }
 
   /** Call it once all changes before the cursor are handled. @throws KvError */
@@ -65,7 +65,7 @@ export class CursorFile {
     if (!(error instanceof KvError) || error.code !== 'KV_CHANGES_GAP' || this.#path === undefined)
       return error;
     const copy = this.#target === '' ? 'the copy' : 'the target namespace';
-    const message = `${error.message}\nempty ${copy} and delete ${this.#path} first`;
+    const message = `${error.message}, but first empty ${copy} and delete ${this.#path}`;
     return new KvError(error.code, message, { cause: error });
   }
 }

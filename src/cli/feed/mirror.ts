@@ -1,5 +1,5 @@
 import type { ChangesPage } from '../../client/feed.js';
-import { badUsage, KvError } from '../../core/errors.js';
+import { KvError } from '../../core/errors.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
 import { pause } from '../../env/pause.js';
 import { SystemClock } from '../../host/system-clock.js';
@@ -49,10 +49,6 @@ async function storePage(page: ChangesPage, task: MirrorTask): Promise<void> {
 }
 
 async function store({ key, values }: KeyRecord, { target, onRetry }: MirrorTask): Promise<void> {
-  if (values.length > 1 && !target.hasSiblings)
-    throw badUsage(
-      `${quoteBytes(key)} has ${values.length} siblings, which need a target in siblings mode`,
-    );
   for (;;) {
     // A value that has expired on the way must still replace the one before it.
     const live = values.filter(({ expiresAtMs = Infinity }) => expiresAtMs > target.nowMs());

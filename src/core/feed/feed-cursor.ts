@@ -13,6 +13,8 @@ export interface MemberPosition {
   readonly position: NotePosition | undefined;
   /** Some of its notes were missed, and no round has made up for them yet. */
   readonly isLost: boolean;
+  /** How many of the next entries are older than the feed, so that their trimming is no loss. */
+  readonly earlier?: number;
 }
 
 /** The whole state of a consumer. Any node can continue from it. */
@@ -35,14 +37,17 @@ const FORMAT = 1;
 const CHECKSUM = 4;
 const MAX_CHARACTERS = 512 * 1024;
 
-/** Encodes a cursor in base64url. Each member takes 17 bytes, which are 23 characters. */
+/** Encodes a cursor in base64url. Each member takes 19 bytes, which are about 25 characters. */
 export function encodeFeedCursor(cursor: FeedCursor): string {
   const fields = new FieldWriter().u8(FORMAT).u32(cursor.scope).u32(cursor.filter);
   fields.u32(cursor.feed).u32(cursor.epoch).u48(cursor.nonce);
-  fields.list(cursor.members, ({ member, position, isLost }) => {
+  fields.list(cursor.members, ({ member, position, isLost, earlier = 0 }) => {
     // Epochs stay far below 2^31, which leaves a bit for the flag.
     fields.u32(2 * member + Number(isLost));
-    fields.optional(position, ({ chain, number, run }) => fields.u32(chain).u48(number).u16(run));
+    // Three bytes say whether there is a position, and hold `earlier` or a safe lower number.
+    const mark = position === undefined ? 0 : Math.min(1 + earlier, 0xff_ffff);
+    fields.u8(mark >>> 16).u16(mark & 0xffff);
+    if (position !== undefined) fields.u32(position.chain).u48(position.number).u16(position.run);
   });
   fields.optional(cursor.scan, (scan) => fields.raw(utf8Encode(scan)));
   const text = btoa(byteText(fields.u32(crc32c(fields.view())).view()));
@@ -75,8 +80,14 @@ function readCursor(fields: FieldReader): FeedCursor {
     nonce: fields.u48(),
     members: fields.list(() => {
       const word = fields.u32();
-      const position = fields.optional(readPosition);
-      return { member: word >>> 1, position, isLost: word % 2 === 1 };
+      const mark = fields.u8() * 0x1_0000 + fields.u16();
+      const position = mark === 0 ? undefined : readPosition();
+      return {
+        member: word >>> 1,
+        position,
+        isLost: word % 2 === 1,
+        earlier: Math.max(0, mark - 1),
+      };
     }),
     scan: fields.optional(() => utf8Decode(fields.raw())),
   };

@@ -42,14 +42,20 @@ export function followFeeds(before: ClusterMetadata, state: ClusterMetadata): Cl
   const hasNewRacks = state.members.some(
     ({ nodeId, rack }) => (memberOf(before, nodeId)?.rack ?? rack) !== rack,
   );
+  const cancelled = before.members
+    .filter((one) => one.state === 'joining' && memberOf(state, one.nodeId)?.state === 'removed')
+    .map(({ joinedEpoch }) => joinedEpoch);
   const namespaces = state.namespaces.map((one): Namespace => {
-    const { feed, ...rest } = one;
-    if (one.changesMs === undefined) return feed === undefined ? one : rest;
+    const { feed: known, ...rest } = one;
+    if (one.changesMs === undefined) return known === undefined ? one : rest;
     const earlier = before.namespaces.find(({ id }) => id === one.id);
-    if (feed === undefined || earlier === undefined)
-      return { ...rest, feed: { id: state.epoch, layouts: [], handovers: [] } };
+    if (known === undefined || earlier === undefined)
+      return { ...rest, feed: { id: state.epoch, layouts: [], handovers: [], cancelled: [] } };
+    const kept = [...known.cancelled.slice(-FEED_LIMITS.handovers), ...cancelled];
+    const feed = { ...known, cancelled: kept };
     const old = layoutOf(before, earlier);
-    if (!hasNewRacks && canonicalJson(old) === canonicalJson(layoutOf(state, one))) return one;
+    if (!hasNewRacks && canonicalJson(old) === canonicalJson(layoutOf(state, one)))
+      return cancelled.length === 0 ? one : { ...rest, feed };
     let layouts = [...feed.layouts, { ...old, until: state.epoch }];
     // Members keep only their latest rack, so it says nothing about earlier replicas.
     if (hasNewRacks) layouts = layouts.map((layout) => ({ ...layout, apart: 'node' }));

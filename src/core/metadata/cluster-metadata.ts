@@ -108,6 +108,8 @@ export interface NamespaceFeed {
   readonly layouts: readonly (ReplicaLayout & { readonly until: number })[];
   /** The members that handed over their notes before they left, each from this position on. */
   readonly handovers: readonly NoteOrigin[];
+  /** The members that were removed while they were still joining, so that no write needs them. */
+  readonly cancelled: readonly number[];
 }
 
 /** What decides which members can form a quorum for some range. */

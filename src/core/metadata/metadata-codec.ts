@@ -175,6 +175,7 @@ const readFeed = objectOf({
     }),
   ),
   handovers: listOf(objectOf(NOTE_ORIGIN)),
+  cancelled: listOf(count),
 });
 
 /** The fields of each entry kind. */

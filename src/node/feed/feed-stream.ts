@@ -13,7 +13,13 @@ import { byteText } from '../../stdx/byte-text.js';
 import { Deferred } from '../../stdx/deferred.js';
 import type { ScanCoordinator } from '../scan/scan-coordinator.js';
 import type { ContextParts } from '../services.js';
-import { readKeys, type KeyReaderParts, type KeyState, type WantedKey } from './key-reader.js';
+import {
+  coveringLevel,
+  readKeys,
+  type KeyReaderParts,
+  type KeyState,
+  type WantedKey,
+} from './key-reader.js';
 import type { NoteSource, QueuedEntry } from './note-source.js';
 import {
   NoteSources,
@@ -123,7 +129,7 @@ export class FeedStream {
     const { prefix, fromToken, toToken } = this.#filter;
     const { namespace } = scope();
     const bounds = { prefix, tag: NO_BYTES, from: NO_BYTES, to: NO_BYTES, cursor, fromToken };
-    const level = namespace.mode === 'serial' ? '' : 'quorum';
+    const level = namespace.mode === 'serial' ? '' : coveringLevel(namespace);
     const page = await scans.page(
       { namespace: namespace.name, level, keysOnly: true, pageSize: 4 * this.#waveKeys, ...bounds },
       (deadlineMs - clock.monotonicMs()) / 2,
@@ -208,12 +214,16 @@ export class FeedStream {
   }
 
   /** Adds the keys that need a read, and returns the name of each note's key. */
-  #addToWave(wave: Map<string, NotedKey>, { notes, source }: QueuedEntry): readonly string[] {
+  #addToWave(
+    wave: Map<string, NotedKey>,
+    { notes, source, isInherited }: QueuedEntry,
+  ): readonly string[] {
+    const reporter = isInherited ? undefined : source.member.nodeId;
     return notes.map((note) => {
       const { key, token } = note;
       const name = byteText(key);
       if (wave.size < this.#waveKeys && !wave.has(name) && !this.#recent.covers(name, note))
-        wave.set(name, { key, token, reporter: source.member.nodeId, note, source });
+        wave.set(name, { key, token, reporter, note, source });
       return name;
     });
   }
@@ -244,7 +254,9 @@ export class FeedStream {
     for (const one of states)
       if (!(one instanceof KvError)) largest = Math.max(largest, one.sizeBytes);
     const fitting = Math.ceil(SCAN_LIMITS.pageBytes / largest);
-    this.#waveKeys = Math.min(fitting, 2 * this.#waveKeys, FEED_LIMITS.reads);
+    // Reads that time out may be large ones.
+    const growth = states.some((one) => one instanceof KvError) ? 1 / 4 : 2;
+    this.#waveKeys = Math.min(fitting, Math.ceil(growth * this.#waveKeys), FEED_LIMITS.reads);
     return states;
   }
 

@@ -4,12 +4,14 @@ import type { KeyChange } from '../../core/feed/feed-messages.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClientResult } from '../../core/operations.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
+import { isCountedByCentre } from '../../core/rebalance/owner-quorums.js';
 import { oversizedError } from '../../core/siblings/oversized-set.js';
 import { ReadOperation, type ReadResult } from '../coordinator/read.js';
 import type { OperationContext } from '../routing/operation-context.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
+import type { ContextParts } from '../services.js';
 
-export interface KeyReaderParts {
+export interface KeyReaderParts extends ContextParts<'metadata'> {
   readonly context: OperationContext;
   readonly serial: { readonly coordinator: Pick<SerialCoordinator, 'execute'> };
 }
@@ -31,19 +33,27 @@ export interface KeyState {
 
 const NO_VALUE = new Uint8Array(0);
 
+/** The level that finds every write which the feed promises, without knowing who has it. */
+export function coveringLevel(namespace: Namespace): 'quorum' | 'each-quorum' {
+  return isCountedByCentre(namespace) ? 'each-quorum' : 'quorum';
+}
+
 /**
  * Reads keys at a quorum. Each read includes the reporter, and therefore returns the noted record
  * or a later one, even if its write has not reached the other replicas. A serial read sees every
  * decided record anyway.
  */
 export function readKeys(
-  { context, serial }: KeyReaderParts,
+  { context, serial, metadata }: KeyReaderParts,
   namespace: Namespace,
   keys: readonly WantedKey[],
 ): Promise<readonly (KeyState | KvError)[]> {
   const startMs = context.clock.monotonicMs();
   const deadlineMs = startMs + FEED_LIMITS.replyMs;
   const states = new Array<KeyState | KvError>(keys.length);
+  const isReplica = (token: number, nodeId: NodeId | undefined): boolean =>
+    nodeId !== undefined &&
+    metadata.current()?.ownersOf(namespace, token).read.includes(nodeId) === true;
   let left = keys.length;
   return new Promise((resolve) => {
     if (left === 0) resolve(states);
@@ -65,7 +75,7 @@ export function readKeys(
           parameters: {
             namespace: name,
             key,
-            level: 'quorum',
+            level: isReplica(token, reporter) ? 'quorum' : coveringLevel(namespace),
             wantsRecord: true,
             exclude: [],
             include: reporter,

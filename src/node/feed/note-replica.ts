@@ -97,7 +97,7 @@ export class NoteReplica implements NoteRules {
     const { notes } = this.#parts;
     const head = await notes.head(feed);
     const until = fromOldest ? notes.oldest(feed) : await notes.positionOf(feed, head);
-    return { entries: [], until, untilMs: 0, head: until.number, isLost: false };
+    return { entries: [], until, untilMs: 0, head, isLost: false };
   }
 
   async #poll(body: NotesRequestBody, after: NotePosition): Promise<Found> {

@@ -9,6 +9,8 @@ export interface QueuedEntry {
   readonly source: NoteSource;
   readonly atMs: number;
   notes: readonly Note[];
+  /** The member got these notes from one that left, and may not have their records. */
+  readonly isInherited: boolean;
   /** The position after it. Undefined for the keys of open proposals. */
   readonly end: NotePosition | undefined;
 }
@@ -35,11 +37,24 @@ export class NoteSource {
   /** Why the source cannot go on. Only progress clears it. */
   error: KvError | undefined;
   retryAtMs = 0;
+  /** The newest entry when the feed began. A feed of the history starts before it. */
+  #startHead: number;
 
-  constructor(member: Member, { position, isLost }: Omit<MemberPosition, 'member'>) {
+  constructor(member: Member, { position, isLost, earlier = 0 }: Omit<MemberPosition, 'member'>) {
     this.member = member;
     this.position = this.fetched = position;
     this.isLost = isLost;
+    this.#startHead = (position?.number ?? 0) + earlier;
+  }
+
+  get earlier(): number {
+    return Math.max(0, this.#startHead - (this.position?.number ?? 0));
+  }
+
+  /** Whether going on from this oldest position skips only notes from before the feed began. */
+  mayStartAt({ chain, number }: NotePosition): boolean {
+    const { fetched } = this;
+    return fetched?.chain === chain && fetched.number < number && number <= this.#startHead;
   }
 
   get isGone(): boolean {
@@ -56,21 +71,36 @@ export class NoteSource {
   /** Queues a reply. `isKnown` tells whether an heir's notes were read on the node that left. */
   add(reply: NotesReply, isKnown: (origin: NoteOrigin) => boolean): void {
     const { entries, until, untilMs, head, open } = reply;
-    const queue = (atMs: number, notes: readonly Note[], end?: NotePosition): number =>
-      this.queue.push({ source: this, atMs, notes, end });
-    if (reply.isLost || this.position === undefined) {
+    const queue = (entry: Partial<QueuedEntry>): number =>
+      this.queue.push({
+        source: this,
+        atMs: 0,
+        notes: [],
+        isInherited: false,
+        end: undefined,
+        ...entry,
+      });
+    const isStart = this.position === undefined;
+    if (isStart) this.#startHead = head;
+    else if (reply.isLost && !this.mayStartAt(until)) this.#startHead = 0;
+    if (reply.isLost || isStart) {
       this.position = until;
       this.queue = [];
     }
     for (const { number, run, atMs, origin, notes } of entries)
       if (origin === undefined || !isKnown(origin))
-        queue(atMs, readNotes(notes), { chain: until.chain, number, run });
-    if (open.length > 0) queue(0, readNotes(open));
-    queue(untilMs, [], until);
+        queue({
+          atMs,
+          notes: readNotes(notes),
+          isInherited: origin !== undefined,
+          end: { chain: until.chain, number, run },
+        });
+    if (open.length > 0) queue({ notes: readNotes(open) });
+    queue({ atMs: untilMs, end: until });
     this.fetched = until;
     this.behindAtMs = until.number < head ? untilMs : undefined;
     if (this.roundHead === undefined) this.isRecovering = reply.isRecovering;
-    this.roundHead ??= head;
+    this.roundHead ??= isStart ? until.number : head;
     this.advance();
   }
 

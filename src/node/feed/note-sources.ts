@@ -83,10 +83,11 @@ export class NoteSources {
   }
 
   positions(): Pick<FeedCursor, 'epoch' | 'members'> {
-    const members = [...this.#sources].map(([member, { position, isLost }]) => ({
+    const members = [...this.#sources].map(([member, { position, isLost, earlier }]) => ({
       member,
       position,
       isLost,
+      earlier,
     }));
     return { epoch: this.#epoch, members };
   }
@@ -197,11 +198,13 @@ export class NoteSources {
   #followMembers(): void {
     const { state, namespace } = this.#scope;
     const present = new Set(state.members.map(({ joinedEpoch }) => joinedEpoch));
-    // Only a node that never owned a range loses its row.
+    for (const member of namespace.feed?.cancelled ?? []) present.delete(member);
+    // The others never owned a range.
     for (const member of this.#sources.keys())
       if (!present.has(member)) this.#sources.delete(member);
     for (const member of state.members) {
       let source = this.#sources.get(member.joinedEpoch);
+      if (!present.has(member.joinedEpoch)) continue;
       if (source === undefined && member.joinedEpoch <= this.#epoch) continue;
       const position = this.hasStarted ? FIRST_POSITION : undefined;
       source ??= new NoteSource(member, { position, isLost: false });
@@ -234,7 +237,7 @@ export class NoteSources {
       if (source.poll !== poll) return;
       source.poll = undefined;
       if (reply.isLost || (source.position === undefined && this.hasStarted)) {
-        source.isLost = true;
+        source.isLost ||= !source.mayStartAt(reply.until);
         this.#beginRound();
         source.add(reply, () => false);
         source.roundHead = undefined;

@@ -1,6 +1,6 @@
 import { expected, KvError } from '../../core/errors.js';
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
-import type { InheritRequestBody, NoteEntry } from '../../core/feed/feed-messages.js';
+import type { InheritRequestBody, NoteEntry, NotePosition } from '../../core/feed/feed-messages.js';
 import { awaitedHandovers, feedIds } from '../../core/feed/feed-state.js';
 import { readNotes, type Note } from '../../core/feed/note.js';
 import { LIMITS } from '../../core/limits.js';
@@ -25,6 +25,16 @@ export interface NoteUpkeepParts extends ContextParts<
 /** The notes for one heir, in entries, each with the number that its last note has here. */
 type Parcel = { number: number; readonly notes: Note[] }[];
 
+/** How far a handover has come, so that another attempt does not fill the heirs with repeats. */
+interface Handover {
+  readonly member: number;
+  /** The notes between these are distributed. */
+  from: NotePosition;
+  done: NotePosition;
+  /** After that, the last entry that each heir has taken. */
+  readonly sent: Map<NodeId, number>;
+}
+
 const HEIRS_AT_ONCE = 16;
 /** Keeps a request well below the limit of a peer message, even with the longest keys. */
 const PARCEL_ENTRIES = 32;
@@ -32,6 +42,7 @@ const PARCEL_ENTRIES = 32;
 /** Keeps this node's notes within their bounds, and hands them over before the node leaves. */
 export class NoteUpkeep {
   readonly #parts: NoteUpkeepParts;
+  readonly #handovers = new Map<string, Handover>();
   #isRunning = false;
 
   constructor(parts: NoteUpkeepParts) {
@@ -70,20 +81,25 @@ export class NoteUpkeep {
   }
 
   async #trimAll(): Promise<void> {
-    const { notes, metadata, disk, clock, tasks } = this.#parts;
+    const { notes, metadata, disk, clock, liveness, tasks } = this.#parts;
     const freeBytes = (await disk.freeBytes()) ?? Infinity;
-    const { epoch, namespaces } = joinedView(metadata).metadata;
+    const { epoch, namespaces, settings } = joinedView(metadata).metadata;
+    const isClockRight = Math.abs(liveness.clockOffsetMs() ?? 0) <= settings.clockSkewMaxMs;
     for (const [feed, ownBytes] of notes.sizes()) {
       // A higher id belongs to an epoch that this node has yet to apply.
       if (feed > epoch) continue;
       const namespace = namespaces.find((one) => one.feed?.id === feed);
       const { changesMs = 0, changesBytes = FEED_LIMITS.sizeBytes.default } = namespace ?? {};
       const roomBytes = (freeBytes + ownBytes) * FEED_LIMITS.freeShare;
-      const maxBytes = Math.min(changesBytes, Math.max(roomBytes, FEED_LIMITS.smallBytes));
+      // Otherwise inherited notes would push out the node's own, which are as new.
+      const allowedBytes = changesBytes * (notes.hasInherited(feed) ? 2 : 1);
+      const maxBytes = Math.min(allowedBytes, Math.max(roomBytes, FEED_LIMITS.smallBytes));
       const nowMs = clock.wallMs();
       // An entry from the far future would otherwise keep all later ones.
       const isDue = (atMs: number, sizeBytes: number): boolean =>
-        sizeBytes > maxBytes || Math.abs(nowMs - atMs) >= changesMs;
+        sizeBytes > maxBytes ||
+        namespace === undefined ||
+        (isClockRight && Math.abs(nowMs - atMs) >= changesMs);
       // One busy feed must not keep the others waiting for good.
       const endMs = clock.monotonicMs() + 10 * FEED_LIMITS.trimEveryMs;
       let trimmed: number;
@@ -109,22 +125,31 @@ export class NoteUpkeep {
     const { notes, metadata, tasks } = this.#parts;
     const feed = namespace.feed?.id ?? 0;
     const head = await notes.head(feed);
-    let from = notes.oldest(feed);
+    const oldest = notes.oldest(feed);
+    const name = `${feed} ${joinedView(metadata).metadata.placementEpoch}`;
+    const handover = getOrAdd(this.#handovers, name, () => ({
+      member,
+      from: oldest,
+      done: oldest,
+      sent: new Map(),
+    }));
     let entries: NoteEntry[] = [];
     let count = 0;
-    for (let at = from; at.number < head;) {
+    for (let at = handover.done; at.number < head;) {
       if (tasks.isStopping()) return;
       const page = await notes.read(feed, at, Math.min(head, at.number + FEED_LIMITS.pageEntries));
       at = page.until;
       // Trimming has overtaken the handover, which is complete only from here.
-      if (page.isLost) from = at;
+      if (page.isLost) handover.from = at;
       entries.push(...page.entries);
       for (const entry of page.entries) count += readNotes(entry.notes).length;
       if (count < FEED_LIMITS.handoverNotes && at.number < head) continue;
-      await this.#distribute(namespace, entries, { member, chain: at.chain });
+      await this.#distribute(namespace, entries, handover);
+      handover.done = at;
+      handover.sent.clear();
       [entries, count] = [[], 0];
     }
-    const { chain, number } = from;
+    const { chain, number } = handover.from;
     await metadata.change(({ metadata: state }) => {
       const own = memberOf(state, this.#parts.ownId);
       const isAwaited = own && awaitedHandovers(state, own).some((one) => one.feed?.id === feed);
@@ -136,7 +161,7 @@ export class NoteUpkeep {
   async #distribute(
     { id, feed }: Namespace,
     entries: readonly NoteEntry[],
-    origin: { readonly member: number; readonly chain: number },
+    { member, from, sent }: Handover,
   ): Promise<void> {
     const view = joinedView(this.#parts.metadata);
     const { epoch, namespaces } = view.metadata;
@@ -149,7 +174,7 @@ export class NoteUpkeep {
       for (const note of readNotes(notes)) {
         const { next } = view.ownersOf(namespace, note.token);
         sets.add(next);
-        for (const nodeId of next)
+        for (const nodeId of next.filter((one) => (sent.get(one) ?? 0) < number))
           addTo(
             getOrAdd(parcels, nodeId, () => []),
             number,
@@ -160,10 +185,11 @@ export class NoteUpkeep {
     const failed = new Map<NodeId, KvError>();
     await eachAtOnce(parcels, HEIRS_AT_ONCE, async ([nodeId, parcel]) => {
       const all = parcel.map(({ number, notes }) => ({
-        origin: { number, ...origin },
+        origin: { member, chain: from.chain, number },
         notes: encoded(notes),
       }));
-      await this.#send(nodeId, { epoch, namespace: id, feed: feed.id }, all).catch(
+      await this.#send(nodeId, { epoch, namespace: id, feed: feed.id }, all).then(
+        () => sent.set(nodeId, entries.at(-1)?.number ?? 0),
         (error: unknown) => failed.set(nodeId, expected(error)),
       );
     });

@@ -22,6 +22,8 @@ export class RecentKeys {
   readonly #merges: boolean;
   #young = new Map<string, Delivered>();
   #old = new Map<string, Delivered>();
+  /** The young keys, of which a long one counts as several. */
+  #weight = 0;
 
   /** With `merges`, the records are sibling sets, whose versions do not order them. */
   constructor(merges: boolean) {
@@ -45,6 +47,7 @@ export class RecentKeys {
     const { ms, checksum } = record ?? note;
     const { deleted, version, expiresAtMs } = change;
     const siblings = change.siblings?.length ?? 0;
+    if (!this.#young.has(name)) this.#weight += 1 + (name.length >>> 7);
     this.#young.set(name, { ms, checksum, deleted, version, expiresAtMs, siblings });
     if (last === undefined || !looksAlike(last, change) || last.siblings !== siblings) return true;
     // Sets, and two writes with one version, can differ in ways that only the checksum shows.
@@ -53,7 +56,8 @@ export class RecentKeys {
 
   /** Forgets the older keys once there are about `maxKeys`. */
   limit(maxKeys: number): void {
-    if (2 * this.#young.size < maxKeys) return;
+    if (2 * this.#weight < maxKeys) return;
+    this.#weight = 0;
     this.#old = this.#young;
     this.#young = new Map();
   }

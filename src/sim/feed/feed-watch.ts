@@ -156,7 +156,8 @@ export class FeedWatch {
   #countLosses(cursor: string): number {
     const { world, schedule, namespace } = this.#parts;
     const { members = [], namespaces = [] } = newestViewOf(world.cluster)?.metadata ?? {};
-    const handovers = namespaces.find(({ name }) => name === namespace)?.feed?.handovers ?? [];
+    const { feed } = namespaces.find(({ name }) => name === namespace) ?? {};
+    const { handovers = [], cancelled = [] } = feed ?? {};
     const struck = schedule.flatMap(({ fault }) =>
       LOSSES.includes(fault.kind) && 'node' in fault ? fault.node : [],
     );
@@ -164,12 +165,14 @@ export class FeedWatch {
     const unplaced = decodeFeedCursor(cursor).members.filter(
       (one) => one.isLost || one.position === undefined,
     );
-    return members.filter(
-      ({ name, state, joinedEpoch }) =>
-        struck.includes(name) ||
-        unplaced.some(({ member }) => member === joinedEpoch) ||
-        (state === 'removed' && handovers.every(({ member }) => member !== joinedEpoch)),
-    ).length;
+    return members
+      .filter((one) => !cancelled.includes(one.joinedEpoch))
+      .filter(
+        ({ name, state, joinedEpoch }) =>
+          struck.includes(name) ||
+          unplaced.some(({ member }) => member === joinedEpoch) ||
+          (state === 'removed' && handovers.every(({ member }) => member !== joinedEpoch)),
+      ).length;
   }
 }
 

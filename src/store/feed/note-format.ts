@@ -20,6 +20,8 @@ export interface StoredEntry extends NoteEntry {
   readonly endBytes: number;
 }
 
+type StoredChain = Readonly<Record<'id' | 'oldest' | 'inherited', number>>;
+
 /** An entry's key and fixed fields. */
 export const ENTRY_OVERHEAD = 30;
 
@@ -77,18 +79,28 @@ export function chainKey(feed: number): Uint8Array {
   return new FieldWriter().raw(CHAIN_KEYS.gte).u32(feed).copy();
 }
 
-/** Stores a chain's id and the number of its oldest entry. */
-export function putChain(feed: number, id: number, oldest: number): BatchOperation {
+/** Stores a chain's id, and the numbers of its oldest entry and of the last that it inherited. */
+export function putChain(feed: number, { id, oldest, inherited }: StoredChain): BatchOperation {
   const key = chainKey(feed);
-  return { type: 'put', key, value: seal(key, new FieldWriter().u32(id).u48(oldest).view()) };
+  return {
+    type: 'put',
+    key,
+    value: seal(key, new FieldWriter().u32(id).u48(oldest).u48(inherited).view()),
+  };
 }
 
 /** Reverses `putChain`. A damaged value gives only the feed. */
 export function decodeChain(
   key: Uint8Array,
   value: Uint8Array,
-): { readonly feed: number; readonly id?: number; readonly oldest?: number } {
+): { readonly feed: number } & Partial<StoredChain> {
   const body = unseal(key, value);
-  const stored = body && readFields(body, (fields) => ({ id: fields.u32(), oldest: fields.u48() }));
+  const stored =
+    body &&
+    readFields(body, (fields) => ({
+      id: fields.u32(),
+      oldest: fields.u48(),
+      inherited: fields.u48(),
+    }));
   return { feed: readU32be(key, 2), ...stored };
 }

@@ -30,6 +30,8 @@ interface Chain {
   last: number;
   written: number;
   endBytes: number;
+  /** The newest entry that came from a leaving node. */
+  inherited: number;
   /** The highest entry that was found unreadable. Everything up to it is trimmed. */
   damaged: number;
 }
@@ -74,7 +76,7 @@ export class NoteLog implements Derivation {
   ): Promise<NoteLog> {
     const log = new NoteLog(env, sequence);
     for await (const { key, value } of storage.iterate(format.CHAIN_KEYS)) {
-      const { feed, id, oldest: number = 0 } = format.decodeChain(key, value);
+      const { feed, id, oldest: number = 0, inherited = 0 } = format.decodeChain(key, value);
       const oldestKey = format.entryKey(feed, number);
       const oldest = format.decodeEntry(oldestKey, await storage.get(oldestKey));
       let [last, endBytes]: [number, number | undefined] = [0, undefined];
@@ -84,7 +86,7 @@ export class NoteLog implements Derivation {
         endBytes = format.decodeEntry(entry.key, entry.value)?.endBytes;
       }
       if (id !== undefined && oldest !== undefined && endBytes !== undefined)
-        log.#chains.set(feed, { id, oldest, last, written: last, endBytes, damaged: 0 });
+        log.#chains.set(feed, { id, oldest, last, written: last, endBytes, inherited, damaged: 0 });
       // What is left of the old chain counts as damaged, so that it is trimmed.
       else Object.assign(log.#begin(feed, Math.min(number, last), true), { last, damaged: last });
     }
@@ -182,12 +184,21 @@ export class NoteLog implements Derivation {
     return { entries, until: { chain: after.chain, number, run }, isLost: false };
   }
 
+  /** Whether it still has notes of a node that left. */
+  hasInherited(feed: number): boolean {
+    const { inherited, oldest } = this.#chainOf(feed);
+    return inherited > oldest.number;
+  }
+
   /** Durably adds the notes of a leaving node. @throws KvError */
   async inherit(
     feed: number,
     entries: readonly Pick<NoteEntry, 'origin' | 'notes'>[],
   ): Promise<void> {
     for (const { origin, notes } of entries) this.#append(feed, readNotes(notes), origin);
+    const chain = this.#chainOf(feed);
+    chain.inherited = chain.last;
+    this.#moveOldest(feed, chain, chain.oldest);
     await this.#flush();
   }
 
@@ -262,7 +273,15 @@ export class NoteLog implements Derivation {
   #begin(feed: number, number: number, isAfterLoss: boolean): Chain {
     const id = isAfterLoss ? Math.max(1, this.#env.random.nextU32()) : 0;
     const oldest = { number, run: 0, endBytes: 0 };
-    const chain = { id, oldest, last: number, written: number, endBytes: 0, damaged: 0 };
+    const chain = {
+      id,
+      oldest,
+      last: number,
+      written: number,
+      endBytes: 0,
+      inherited: 0,
+      damaged: 0,
+    };
     this.#chains.set(feed, chain);
     this.#moveOldest(feed, chain, oldest);
     return chain;
@@ -272,7 +291,7 @@ export class NoteLog implements Derivation {
     chain.oldest = { number, run, endBytes };
     const key = format.entryKey(feed, number);
     this.#pending.push(format.putEntry(key, format.beginEntry({ run, atMs: 0, endBytes })));
-    this.#pending.push(format.putChain(feed, chain.id, number));
+    this.#pending.push(format.putChain(feed, { ...chain, oldest: number }));
   }
 
   #noteDamage(feed: number, number: number): KvError {

@@ -168,6 +168,14 @@ it('prints what Redis clients change, and exits with 65 at a gap', async () => {
   ]);
 
   await kv('namespace alter redis --changes off');
+  const mirror = `mirror -n redis --to ${other} --to-namespace copy --cursor-file redis.cursor`;
+  const refused = await stage.command(`${mirror} -e ${source.endpoints()}`.split(' '), {
+    cwd: stage.dir,
+  });
+  expect(refused).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('only printed') as string,
+  });
   const end = await stage.command(`${changes} -e ${source.endpoints()}`.split(' '), {
     cwd: stage.dir,
   });

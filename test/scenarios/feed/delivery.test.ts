@@ -83,6 +83,35 @@ describe('a feed', () => {
     expect((await cluster.run(cluster.kv.get('k', SHOP))).text()).toBe('v');
   });
 
+  it('has a write in its snapshot that only a local quorum has, if that is the default level', async () => {
+    const spec = { defaultLevel: 'local-quorum', replication: { dc1: 3, dc2: 3 } } as const;
+    const cluster = await FeedCluster.withFeed(6, spec, (one) => {
+      one.locationOf = (host) => ({ host, rack: host, dc: host < 'n4' ? 'dc1' : 'dc2' });
+    });
+    const writers = ['n5', 'n6'];
+    for (const from of writers)
+      for (const to of ['n1', 'n2', 'n3', 'n4']) cluster.network.cut(from, to);
+    const keys = Array.from({ length: 8 }, (_, i) => `k${i}`);
+    for (const name of writers) cluster.at(name).node.hints.stop();
+    await cluster.run(
+      cluster.via('n5').putMany(
+        keys.map((key) => [key, 'v']),
+        SHOP,
+      ),
+    );
+    // The writes that wait on the links must fail before these heal.
+    for (const name of ['n1', 'n2', 'n3', 'n4']) cluster.kill(name);
+    cluster.network.healAll();
+    await cluster.run(
+      Promise.all(['n1', 'n2', 'n3', 'n4'].map((name) => cluster.launch(name).up())),
+    );
+    await cluster.scheduler.advance(1_000);
+    const feed = cluster.via('n1').changes({ snapshot: true, follow: false, ...SHOP });
+    expect(new Set((await cluster.run(collect(feed))).map((one) => one.keyText()))).toEqual(
+      new Set(keys),
+    );
+  });
+
   it('repeats nothing in a backlog of many pages, and merges the changes of one key', async () => {
     const cluster = await FeedCluster.withFeed(4);
     const cursor = await cluster.mark();

@@ -69,6 +69,42 @@ describe('a consumer that was away misses nothing', () => {
     expect((await cluster.read({ cursor: await live.stop() })).keys).toEqual([]);
   });
 
+  it('after a join was cancelled', async () => {
+    const cluster = await FeedCluster.withFeed(2, { replication: { dc1: 1 } });
+    const cursor = await cluster.mark();
+    const keys = await cluster.write('k', 30);
+    await cluster.join('n3');
+    await cluster.change('n1', { action: 'commit' }, { checks: 'skip' });
+    await cluster.change('n1', {
+      action: 'cancel',
+      plan: cluster.view('n1').metadata.plan?.id ?? 0,
+    });
+    await cluster.until(() => cluster.members('n1').includes('n3 removed'), 120_000);
+    const feed = cluster.via('n1').changes({ cursor, follow: false, ...SHOP });
+    expect((await cluster.run(collect(feed))).map((one) => one.keyText()).sort()).toEqual(keys);
+  });
+
+  it('after a node left whose notes, like those of its heirs, nearly filled their space', async () => {
+    const cluster = await FeedCluster.withFeed(4, { changesBytes: 8192 });
+    const cursor = await cluster.mark();
+    const keys = await cluster.write('k', 300, 'all');
+    await cluster.takeOut('n4', 'leave');
+    await cluster.scheduler.advance(3_000);
+    expect(distinct((await cluster.read({ cursor })).keys)).toEqual(keys);
+  });
+
+  it('when the history that it began with is trimmed, until later changes are too', async () => {
+    const cluster = await FeedCluster.withFeed(3, { changesMs: 10_000 });
+    await cluster.write('old', 5, 'all');
+    await cluster.scheduler.advance(8_000);
+    const cursor = await cluster.mark({ history: true });
+    const keys = await cluster.write('k', 5, 'all');
+    await cluster.scheduler.advance(5_000);
+    expect((await cluster.read({ cursor })).keys).toEqual(keys);
+    await cluster.scheduler.advance(10_000);
+    await expectGap(cluster, cursor);
+  });
+
   it('after a whole rack died and was removed', async () => {
     const cluster = await FeedCluster.withFeed(7, {}, (one) => {
       one.locationOf = (name) => ({ host: name, dc: 'dc1', rack: `r${Number(name.slice(1)) % 3}` });
