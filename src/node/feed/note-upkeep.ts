@@ -44,6 +44,8 @@ export class NoteUpkeep {
   readonly #parts: NoteUpkeepParts;
   readonly #handovers = new Map<string, Handover>();
   #isRunning = false;
+  /** The wall time at monotonic 0, and the monotonic times of the first look and the last jump. */
+  #clock: { baseMs: number; readonly startMs: number; jumpedMs: number } | undefined;
 
   constructor(parts: NoteUpkeepParts) {
     const { metrics, metadata, notes } = parts;
@@ -81,10 +83,10 @@ export class NoteUpkeep {
   }
 
   async #trimAll(): Promise<void> {
-    const { notes, metadata, disk, clock, liveness, tasks } = this.#parts;
+    const { notes, metadata, disk, clock, tasks } = this.#parts;
     const freeBytes = (await disk.freeBytes()) ?? Infinity;
     const { epoch, namespaces, settings } = joinedView(metadata).metadata;
-    const isClockRight = Math.abs(liveness.clockOffsetMs() ?? 0) <= settings.clockSkewMaxMs;
+    const isAged = this.#ageRule(settings.clockSkewMaxMs);
     for (const [feed, ownBytes] of notes.sizes()) {
       // A higher id belongs to an epoch that this node has yet to apply.
       if (feed > epoch) continue;
@@ -94,12 +96,8 @@ export class NoteUpkeep {
       // Otherwise inherited notes would push out the node's own, which are as new.
       const allowedBytes = changesBytes * (notes.hasInherited(feed) ? 2 : 1);
       const maxBytes = Math.min(allowedBytes, Math.max(roomBytes, FEED_LIMITS.smallBytes));
-      const nowMs = clock.wallMs();
-      // An entry from the far future would otherwise keep all later ones.
       const isDue = (atMs: number, sizeBytes: number): boolean =>
-        sizeBytes > maxBytes ||
-        namespace === undefined ||
-        (isClockRight && Math.abs(nowMs - atMs) >= changesMs);
+        sizeBytes > maxBytes || namespace === undefined || isAged(atMs, changesMs);
       // One busy feed must not keep the others waiting for good.
       const endMs = clock.monotonicMs() + 10 * FEED_LIMITS.trimEveryMs;
       let trimmed: number;
@@ -111,6 +109,21 @@ export class NoteUpkeep {
       );
       if (namespace === undefined && trimmed === 0) await notes.remove(feed);
     }
+  }
+
+  /** A clock that is wrong, or has jumped within the time to keep, says nothing about an entry's age. */
+  #ageRule(skewMs: number): (atMs: number, keepMs: number) => boolean {
+    const { clock, liveness } = this.#parts;
+    const [wallMs, nowMs] = [clock.wallMs(), clock.monotonicMs()];
+    const seen = (this.#clock ??= { baseMs: wallMs - nowMs, startMs: nowMs, jumpedMs: -Infinity });
+    if (Math.abs(wallMs - nowMs - seen.baseMs) > skewMs) seen.jumpedMs = nowMs;
+    seen.baseMs = wallMs - nowMs;
+    const isRight = Math.abs(liveness.clockOffsetMs() ?? 0) <= skewMs;
+    return (atMs, keepMs) => {
+      if (!isRight || nowMs - seen.jumpedMs < keepMs) return false;
+      // An entry from the far future would otherwise keep all later ones.
+      return wallMs - atMs >= keepMs || Math.min(atMs - wallMs, nowMs - seen.startMs) >= keepMs;
+    };
   }
 
   async #handOverAll(): Promise<void> {

@@ -161,6 +161,9 @@ export class FeedWatch {
     const struck = schedule.flatMap(({ fault }) =>
       LOSSES.includes(fault.kind) && 'node' in fault ? fault.node : [],
     );
+    // A node that starts with a wrong clock cannot know that its notes are young.
+    if (schedule.some(({ fault }) => fault.kind === 'crash' || fault.kind === 'restart'))
+      for (const { fault } of schedule) if (fault.kind === 'clock-jump') struck.push(fault.machine);
     // A member that was down when the feed began has notes that nobody can place.
     const unplaced = decodeFeedCursor(cursor).members.filter(
       (one) => one.isLost || one.position === undefined,

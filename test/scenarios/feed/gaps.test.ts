@@ -69,6 +69,18 @@ describe('a consumer that was away misses nothing', () => {
     expect((await cluster.read({ cursor: await live.stop() })).keys).toEqual([]);
   });
 
+  it('after all clocks jumped beyond the time to keep, and back', async () => {
+    const cluster = await FeedCluster.withFeed(3, { changesMs: 60_000 });
+    const cursor = await cluster.mark();
+    const keys = await cluster.write('k', 5, 'all');
+    for (const byMs of [3_600_000, -3_600_000]) {
+      await cluster.scheduler.advance(3_000);
+      for (const name of ['n1', 'n2', 'n3']) cluster.machine(name).clock.jump(byMs);
+    }
+    await cluster.scheduler.advance(3_000);
+    expect((await cluster.read({ cursor })).keys).toEqual(keys);
+  });
+
   it('after a join was cancelled', async () => {
     const cluster = await FeedCluster.withFeed(2, { replication: { dc1: 1 } });
     const cursor = await cluster.mark();
@@ -85,9 +97,9 @@ describe('a consumer that was away misses nothing', () => {
   });
 
   it('after a node left whose notes, like those of its heirs, nearly filled their space', async () => {
-    const cluster = await FeedCluster.withFeed(4, { changesBytes: 8192 });
+    const cluster = await FeedCluster.withFeed(4, { changesBytes: 26_000 });
     const cursor = await cluster.mark();
-    const keys = await cluster.write('k', 300, 'all');
+    const keys = await cluster.write('k'.repeat(200), 100, 'all');
     await cluster.takeOut('n4', 'leave');
     await cluster.scheduler.advance(3_000);
     expect(distinct((await cluster.read({ cursor })).keys)).toEqual(keys);
