@@ -1,5 +1,6 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
+import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -10,18 +11,29 @@ import type { ScanOptions } from '../src/client/scan.js';
 import { eachAtOnce } from '../src/stdx/at-once.js';
 import { medianOf } from '../src/stdx/median.js';
 import { DataSet } from './data-set.js';
-import { numberOf, sizeOf } from './flags.js';
+import { numberOf, positiveOf, sizeOf } from './flags.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
+import { scanCosts } from './scan/cost.js';
 import { SteadyLoad } from './steady-load.js';
 
 /**
- * Measures the rate of a scan on three idle nodes, then the latency of a steady load with and
+ * Has two parts, of which `--only cost` or `--only load` runs one.
+ *
+ * `cost` compares the CPU time of a scan and an export of 10 KB values with that of the floor of
+ * `refill`. It takes `--data`, `--nodes` and `--rounds`, and `--before DIR` adds another build.
+ *
+ * `load` measures the rate of a scan on three idle nodes, then the latency of a steady load with and
  * without a scan, in alternating rounds. `--tombstones 1000000` adds a scan over deleted keys, and
  * `--one-tag` puts those in a single slot.
  */
 const { values: flags } = parseArgs({
   options: {
+    only: { type: 'string' },
+    data: { type: 'string', default: '1GiB' },
+    nodes: { type: 'string', default: '3' },
+    rounds: { type: 'string', default: '3' },
+    before: { type: 'string' },
     keys: { type: 'string', default: '100000' },
     value: { type: 'string', default: '200B' },
     rate: { type: 'string', default: '2000' },
@@ -118,7 +130,21 @@ async function overTombstones(client: KvClient, count: number): Promise<object> 
   return await timeScan(client, `${count} tombstones`, { prefix });
 }
 
-async function measure(): Promise<void> {
+async function measureCosts(): Promise<void> {
+  const options = {
+    dataBytes: sizeOf('--data', flags.data),
+    nodes: positiveOf('--nodes', flags.nodes),
+    rounds: positiveOf('--rounds', flags.rounds),
+  };
+  for (const build of flags.before === undefined ? ['.'] : ['.', flags.before])
+    printReport(
+      `10 KB values at quorum on ${resolve(build)}`,
+      await scanCosts(build, options),
+      flags,
+    );
+}
+
+async function measureLoad(): Promise<void> {
   const data = new DataSet('user', numberOf('--keys', flags.keys), sizeOf('--value', flags.value));
   const tombstones = numberOf('--tombstones', flags.tombstones);
   const cluster = await startRealCluster(3);
@@ -148,4 +174,10 @@ async function measure(): Promise<void> {
   }
 }
 
-await (flags.scanner === undefined ? measure() : serveAsScanner(flags.scanner));
+if (flags.scanner !== undefined) await serveAsScanner(flags.scanner);
+else if (![undefined, 'cost', 'load'].includes(flags.only))
+  throw new Error('--only takes cost or load');
+else {
+  if (flags.only !== 'load') await measureCosts();
+  if (flags.only !== 'cost') await measureLoad();
+}

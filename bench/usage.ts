@@ -12,6 +12,12 @@ export function cpuSeconds(pids: readonly number[]): number {
   }, 0);
 }
 
+/** Total CPU seconds of the child processes that have ended. */
+export function endedChildrenCpuSeconds(): number {
+  const fields = readFileSync('/proc/self/stat', 'utf8').split(') ')[1]?.split(' ') ?? [];
+  return (Number(fields[13]) + Number(fields[14])) / 100;
+}
+
 /** Total seconds for which the main threads of the processes could run, but waited for a core. */
 export function coreWaitSeconds(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => {
