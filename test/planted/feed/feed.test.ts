@@ -22,14 +22,20 @@ describe('the simulator catches a change feed', () => {
     await expectCaught({ plant, rule: 'feed-differs', ...RUN });
   });
 
-  it('that hides a gap, and goes on with the oldest notes', async () => {
+  it('that hides a gap, and goes on from now', async () => {
     const plant = inMethod(
-      NoteLog.prototype,
-      'read',
+      NoteReplica.prototype,
+      'handle',
       (right) =>
-        async function (this: NoteLog, ...[feed, after, upTo]) {
-          const page = await right.call(this, feed, after, upTo);
-          return page.isLost ? await right.call(this, feed, page.until, upTo) : page;
+        async function (this: NoteReplica, request, remainingMs) {
+          const reply = await right.call(this, request, remainingMs);
+          const { body } = request;
+          if (reply.kind !== 'noted' || !reply.isLost || body.kind !== 'notes') return reply;
+          return await right.call(
+            this,
+            { ...request, body: { ...body, after: undefined } },
+            remainingMs,
+          );
         },
     );
     // The feeds of these seeds keep their notes for 15 s.
