@@ -15,7 +15,8 @@ const runs = [
   { from: 1_048_575, to: 1_048_576 },
 ];
 const position = { chain: 0xffff_ffff, number: 2 ** 40, run: 7 };
-const inherited = { origin: { member: 3, chain: 0, number: 2 ** 40 }, notes: record };
+const unplaced = { number: 0, run: 0, atMs: 0 };
+const inherited = { ...unplaced, origin: { member: 3, chain: 0, number: 2 ** 40 }, notes: record };
 
 /** Every kind of repair request, each with a reply. */
 export const REPAIR_EXAMPLES: readonly (readonly [RepairRequestBody, RepairReply])[] = [
@@ -128,7 +129,7 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairRequestBody, RepairReply
       ...{ fromToken: 0, toToken: 2 ** 32, limit: 16, waitMs: 1, listsOpen: true },
     },
     {
-      ...{ kind: 'noted', entries: [{ number: 1, run: 7, atMs: version.ms, ...inherited }] },
+      ...{ kind: 'noted', entries: [{ ...inherited, number: 1, run: 7, atMs: version.ms }] },
       ...{ until: position, untilMs: version.ms, head: 2 ** 40, open: record },
       ...{ isLost: true, isRecovering: true, epoch: 12 },
     },
