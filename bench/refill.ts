@@ -133,6 +133,9 @@ async function measure(name: string, build: string, dir: string): Promise<Moved>
     const clients = phase && { p99Ms: phase.all().percentile(99).toFixed(1), failed: phase.failed };
     const { cpu, ...facts } = used.total();
     const records = (3 * data.keys * bytes) / allBytes;
+    process.stderr.write(
+      `  ${build}: ${bytes} bytes in ${seconds.toFixed(1)} s, ${cpu.toFixed(1)} s of CPU\n`,
+    );
     return { bytes, records, seconds, cpuSeconds: cpu, facts: { ...facts, ...clients } };
   } finally {
     await load?.stop();

@@ -3,7 +3,7 @@ import type * as SuspicionModule from '../../../src/node/membership/suspicion.js
 import { LogPuller } from '../../../src/node/metadata/log-puller.js';
 import { RepairCycle } from '../../../src/node/repair/repair-cycle.js';
 import { Store } from '../../../src/store/store.js';
-import { expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
+import { both, expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 import { keepNoHints } from '../keep-no-hints.js';
 
 type Mistake = 'down is for ever';
@@ -42,15 +42,22 @@ describe('the simulator detects a failure to converge when', { timeout: 120_000 
   it('replicas confirm repairs that they do not store', async () => {
     keepNoHints();
     await expectCaught({
-      plant: inMethod(
-        Store.prototype,
-        'apply',
-        (apply) =>
-          function (this: Store, mutation, done) {
-            const isRepair = mutation.repair || mutation.priority === 'background';
-            if (isRepair) done({ kind: 'written' });
-            else apply.call(this, mutation, done);
-          },
+      plant: both(
+        inMethod(
+          Store.prototype,
+          'apply',
+          (apply) =>
+            function (this: Store, mutation, done) {
+              const isRepair = mutation.repair || mutation.priority === 'background';
+              if (isRepair) done({ kind: 'written' });
+              else apply.call(this, mutation, done);
+            },
+        ),
+        inMethod(
+          Store.prototype,
+          'applyRun',
+          () => async (records) => records.map(() => ({ kind: 'written' })),
+        ),
       ),
       rule: 'not-converged',
       seeds: 10,
