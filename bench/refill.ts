@@ -102,7 +102,9 @@ function readAll(dir: string): void {
 
 /** Waits until no plan runs and no node recovers, and returns the bytes of each node. */
 async function settled(client: KvClient, each?: () => void): Promise<ReadonlyMap<string, number>> {
-  for (const endMs = performance.now() + MAX_MS; performance.now() < endMs; await sleep(POLL_MS)) {
+  const endMs = performance.now() + MAX_MS;
+  for (let isFirst = true; performance.now() < endMs; isFirst = false) {
+    if (!isFirst) await sleep(POLL_MS);
     each?.();
     if (!(await hasNoPlan(client))) continue;
     const nodes = (await client.status()).nodes.filter(({ state }) => state !== 'removed');

@@ -155,7 +155,8 @@ async function duringPlans(stage: Stage, kind: 'join' | 'decommission'): Promise
     if ((fourth === undefined) !== (next === 'join')) {
       await begin(next === 'join' ? 'decommission' : 'join');
       await finish();
-      return await begin(next);
+      await begin(next);
+      return;
     }
     await until('the cleanup', async () => (await totalBytes()) < 1.02 * loadedBytes);
     if (fourth === undefined) await cluster.add(`x${randomInt(1e6)}`);
@@ -177,7 +178,9 @@ async function duringPlans(stage: Stage, kind: 'join' | 'decommission'): Promise
       [bytes, lastTotal] = [bytes + Math.max(0, total - lastTotal), total];
       return bytes;
     },
-    stop: async () => void (await steer('pause')),
+    async stop() {
+      await steer('pause');
+    },
   });
 }
 
@@ -185,10 +188,10 @@ async function duringPlans(stage: Stage, kind: 'join' | 'decommission'): Promise
 export function backup(stage: Stage): Promise<Result> {
   const { admin, cluster, options } = stage;
   const root = resolve(SCRATCH, 'backups');
-  const ask = (request: BackupCall) => async (node: AdminCalls, ms: number) =>
-    await node.backup?.(request, ms);
-  const call = async (request: BackupCall) => {
-    const job = (await admin.askNode(cluster.endpoints[0]!, ask(request)))?.job;
+  const ask = (backupCall: BackupCall) => async (node: AdminCalls, ms: number) =>
+    await node.backup?.(backupCall, ms);
+  const call = async (backupCall: BackupCall) => {
+    const job = (await admin.askNode(cluster.endpoints[0]!, ask(backupCall)))?.job;
     assert(job !== undefined, 'the driver returns its backup');
     return job;
   };

@@ -1,5 +1,5 @@
 /** What one node uses at one moment. */
-export interface NodeSample {
+interface NodeSample {
   readonly name: string;
   readonly memoryMiB: number;
   readonly descriptors: number;

@@ -36,7 +36,7 @@ export class FreshKeys {
       // The second seek is free, because a run may skip a range that the store already holds.
       for (let seeks = 0; this.#searched < keys.length; seeks++) {
         if (this.#searched < (seeks - 1) * this.#keysPerSeek) return;
-        const range = { gte: keys[this.#searched]!, lt: keyAfter(keys.at(-1)!) };
+        const range = { gte: keys[this.#searched]!, lt: keyAfter(keys[keys.length - 1]!) };
         const stored: Uint8Array[] = [];
         for await (const { key } of storage.iterateHeads({ limit: this.#keysPerSeek, ...range }))
           stored.push(key);

@@ -101,7 +101,7 @@ export interface Namespace extends NamespaceSpec {
 }
 
 /** What a consumer that was away must know to tell whether it has missed a change. */
-export interface NamespaceFeed {
+interface NamespaceFeed {
   /** The epoch that turned the feed on. */
   readonly id: number;
   /** The earlier layouts, oldest first, each with the epoch that ended it. */

@@ -163,8 +163,8 @@ export class BulkCopy {
     // A gainer has a leading part of a slot, so it is asked ever more rarely in a large one.
     const pages =
       pagesInSlot === 0 || slotOf(tokenOfData(after)) + 1 < nextSlot ? 1 : pagesInSlot + 1;
-    const isAsked = Number.isInteger(Math.log2(pages));
-    if (!isAsked || !(await this.#areHeld(copies.slice(-PROBE.keys), at)))
+    const isPowerOfTwo = (pages & (pages - 1)) === 0;
+    if (!isPowerOfTwo || !(await this.#areHeld(copies.slice(-PROBE.keys), at)))
       return { runs, after: until, pagesInSlot: pages };
     const left = runs
       .filter(({ to }) => to > nextSlot)

@@ -147,21 +147,8 @@ export function repairBodyOf(body: RequestMessage['body']): RepairRequestBody {
         after: body.value.after,
         pageBytes: body.value.pageBytes,
       };
-    case 'apply': {
-      const copies = body.value.copies.map(sentOf);
-      const drops = body.value.drops.map(({ dataKey, version, checksum }) => ({
-        dataKey: dataKeyOf(dataKey),
-        digest: { version: required(versionFromBytes(version)), checksum },
-      }));
-      const { forwardTo, restores } = body.value;
-      return {
-        kind: 'apply',
-        copies,
-        drops,
-        forwardTo: forwardTo.length > 0 ? forwardTo : undefined,
-        restores,
-      };
-    }
+    case 'apply':
+      return applyOf(body.value);
     case 'complete': {
       const { runs, floorMs, boot, agoMs } = body.value;
       return { kind: 'complete', runs: runs.map(runOf), watermarkMs: floorMs, boot, agoMs };
@@ -181,6 +168,24 @@ export function repairBodyOf(body: RequestMessage['body']): RepairRequestBody {
     default:
       return unreachable(body);
   }
+}
+
+function applyOf({
+  copies,
+  drops,
+  forwardTo,
+  restores,
+}: Extract<RequestMessage['body'], { $case: 'apply' }>['value']): RepairRequestBody {
+  return {
+    kind: 'apply',
+    copies: copies.map(sentOf),
+    drops: drops.map(({ dataKey, version, checksum }) => ({
+      dataKey: dataKeyOf(dataKey),
+      digest: { version: required(versionFromBytes(version)), checksum },
+    })),
+    forwardTo: forwardTo.length > 0 ? forwardTo : undefined,
+    restores,
+  };
 }
 
 /** Builds the body of a RepairResponse. */

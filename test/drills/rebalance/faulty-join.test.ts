@@ -125,6 +125,7 @@ it('the node of 0.4.0 gets its share of a decommission, and no write is lost', a
   await load.stop();
   expect(await load.lost()).toEqual([]);
   await eachAtOnce(KEYS, 32, async (key) => {
-    expect(valueOf(key).equals((await client.get(key)).value!)).toBe(true);
+    const { value } = await client.get(key);
+    expect(value !== undefined && valueOf(key).equals(value)).toBe(true);
   });
 });

@@ -136,7 +136,8 @@ it('a page ends at its size, and takes one read for values that lie together', a
   );
   expect(new Set(first.entries.map(({ value }) => value.buffer)).size).toBe(1);
   expect(reads).toBeLessThan(5);
-  const gte = keyAfter(first.until!);
+  const gte = keyAfter(dataKeyOf(NAMES[95]));
+  expect(first.until).toEqual(dataKeyOf(NAMES[95]));
   const one = await under.store.readPage({ gte, lt: DATA_KEYS.lt, maxBytes: 1 });
   expect(one).toMatchObject({ entries: [{ key: one.until }], until: dataKeyOf(NAMES[96]) });
   const rest = await under.store.readPage({ gte, lt: DATA_KEYS.lt, maxBytes: Infinity });

@@ -6,6 +6,7 @@ import { Hello, RepairResponse } from '../../../../src/generated/kv/peer/v1/peer
 import { BadFrame } from '../../../../src/rpc/wire/bad-frame.js';
 import { repairBodyOf, repairRequestBody } from '../../../../src/rpc/wire/repair-message.js';
 import { joinRun, REPAIR_METHOD, splitRun } from '../../../../src/rpc/wire/repair-run.js';
+import { assert } from '../../../../src/stdx/assert.js';
 import { compress } from '../../../../src/stdx/snappy.js';
 import { seal } from '../../../../src/store/system-keys.js';
 import { dataKeyOf } from '../../../support/store/store-harness.js';
@@ -25,7 +26,8 @@ function sentTo(wireMax: number): ReturnType<typeof REPAIR_METHOD.requestDeseria
 it('records travel as they are stored, as views of one message', () => {
   const { body, run } = sentTo(RUNS_SINCE);
   expect(joinRun(repairBodyOf(body), run)).toEqual(apply);
-  expect(decodeRun(run!)?.[1]?.record.buffer).toBe(run!.buffer);
+  assert(run !== undefined, 'the request carries a run');
+  expect(decodeRun(run)?.[1]?.record.buffer).toBe(run.buffer);
 });
 
 it('an older peer gets uncompressed records in the field that it knows', () => {
