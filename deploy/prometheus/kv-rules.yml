@@ -529,7 +529,7 @@ groups:
         annotations:
           summary: Operations are slow in {{ $labels.cluster }}
           description: The 99th percentile is {{ $value | humanizeDuration }}.
-          runbook_url: docs/incidents.md#a-node-is-slow
+          runbook_url: docs/incidents.md#latency-is-high
 
       # Any other alert of `kv status` that lasts, such as a node that was left in maintenance.
       - alert: KvOtherAlert
