@@ -12,6 +12,7 @@ const GENERATED = new URL('../../../../src/generated/kv/v1/', import.meta.url);
 const UNRECORDED = [
   // Audited as data, or as the method that they carry.
   ...['Session', 'Get', 'Exists', 'Put', 'Delete', 'Transact', 'Scan', 'Owners', 'Forward'],
+  'Changes',
   ...['Describe', 'Tick', 'Watch', 'Audit', 'ChangeAudit', 'WhoAmI', 'ListUsers'],
   // A router's own calls. A failed login is audited as one.
   ...['CheckLogin', 'RecheckLogins', 'ReportRouter'],
