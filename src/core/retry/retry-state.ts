@@ -159,15 +159,16 @@ export class RetryState {
     // replicas tells the caller more.
     const isAbsent = error.code === 'KV_UNREACHABLE' || error.code === 'KV_NOT_READY';
     const last = (isAbsent ? this.#explanation : undefined) ?? error;
+    // So it does if the deadline cut off the last attempt of a read.
+    if (
+      last.code === 'KV_READ_TIMEOUT' &&
+      last.replicas.length === 0 &&
+      this.#explanation !== undefined
+    )
+      return inSequence(this.#explanation, last, last);
     const earlier = this.#unknown ?? this.#leftBehind;
     if (earlier === undefined || last.outcome === 'unknown') return last;
-    return new KvError('KV_WRITE_TIMEOUT', `${earlier.message}; then ${last.message}`, {
-      outcome: 'unknown',
-      brief: earlier.brief && `${earlier.brief}; then ${last.brief ?? last.message}`,
-      replicas: earlier.replicas,
-      hints: earlier.hints,
-      cause: last,
-    });
+    return inSequence(earlier, last, { code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
   }
 
   #explainNoRestamp(error: KvError, nowMs: number): string | undefined {
@@ -186,6 +187,21 @@ export class RetryState {
       cause,
     });
   }
+}
+
+/** Joins the errors of two attempts, and keeps what the earlier one says about the replicas. */
+function inSequence(
+  earlier: KvError,
+  last: KvError,
+  { code, outcome }: Pick<KvError, 'code' | 'outcome'>,
+): KvError {
+  return new KvError(code, `${earlier.message}; then ${last.message}`, {
+    outcome,
+    brief: earlier.brief && `${earlier.brief}; then ${last.brief ?? last.message}`,
+    replicas: earlier.replicas,
+    hints: earlier.hints,
+    cause: last,
+  });
 }
 
 /**

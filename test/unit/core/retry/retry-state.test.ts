@@ -111,3 +111,19 @@ it('one failed store does not end a call by being asked twice', () => {
   const failed = new KvError('KV_STORE_FAILED', '');
   expect([failed, SILENCE, failed].map((error) => fail(error).kind)).not.toContain('give-up');
 });
+
+it('a read whose last attempt gets no reply still names the replicas that failed before', () => {
+  const rules = { patience: 'patient', budget: new RetryBudget(), modeOf: () => 'lww' } as const;
+  const read = { kind: 'exists', namespace: '', key: BYTES, level: '', trace: false } as const;
+  const state = new RetryState({ random: new SeededRandom(1), ...rules }, read, 5_000);
+  const replicas = [{ node: 'n2', state: 'corrupt' }];
+  const cutOff = new KvError('KV_READ_TIMEOUT', 'no reply');
+  state.record(new KvError('KV_UNAVAILABLE', 'n2 is corrupt', { replicas }));
+  state.record(cutOff);
+  expect(state.finalError(cutOff)).toMatchObject({
+    code: 'KV_READ_TIMEOUT',
+    outcome: 'not_applied',
+    message: 'n2 is corrupt; then no reply',
+    replicas,
+  });
+});
