@@ -55,7 +55,7 @@ describe('a rolling upgrade from the first release under load', () => {
     await upgrade.stop('n1');
     await upgrade.start('n1');
     for (const view of await Promise.all([upgrade.progress('n1'), upgrade.progress('n2')])) {
-      expect(formats(view)).toEqual(['8/2', '4/1', '4/1']);
+      expect(formats(view)).toEqual(['9/2', '4/1', '4/1']);
       const waits = view.features.map(({ waitsFor }) => waitsFor.join());
       expect(new Set(waits)).toEqual(new Set(['n2,n3']));
       expect(view.downgrades.map(({ possible }) => possible)).toEqual([
@@ -101,14 +101,14 @@ describe('a rolling upgrade from the first release under load', () => {
     await upgrade.stop('n2');
     const view = await upgrade.progress('n3');
     await upgrade.start('n2');
-    expect(formats(view)).toEqual(['8/2', '?/?', '4/1']);
+    expect(formats(view)).toEqual(['9/2', '?/?', '4/1']);
     expect(view.features[0]).toMatchObject({ waitsFor: ['n3'], unconfirmed: ['n2'] });
   });
 
   it('lets a node go back to metadata format 5 while no newer entry exists', async () => {
     await upgrade.stop('n2');
     await upgrade.start('n2', PREVIOUS);
-    expect(formats(await upgrade.progress('n2'))).toEqual(['8/2', '5/2', '4/1']);
+    expect(formats(await upgrade.progress('n2'))).toEqual(['9/2', '5/2', '4/1']);
     await upgrade.stop('n2');
     await upgrade.start('n2');
   });

@@ -55,7 +55,7 @@ describe.each(FORMATS)('a rolling upgrade from release %s under load', (release,
   it('shows the same progress through a new and an old node', async () => {
     await restart('n1');
     for (const view of await Promise.all([upgrade.progress('n1'), upgrade.progress('n2')])) {
-      expect(formats(view)).toEqual(['8/2', format, format]);
+      expect(formats(view)).toEqual(['9/2', format, format]);
       expect(view.code).toBe(5);
     }
     expect(await old('status', 'n1')).toContain('3 up');
