@@ -4,7 +4,6 @@ import type { AdminCalls } from '../core/admin-calls.js';
 import { canonicalLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { userNamespaces } from '../core/metadata/restart-lease.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { RepairResult } from '../core/repair/repair-views.js';
 import type { DescribeView, EndpointCluster } from '../core/views/describe-views.js';
@@ -337,8 +336,7 @@ export class KvClient {
   }
 
   async namespaces(): Promise<NamespacesView> {
-    const view = await this.askAny((node, ms) => node.namespaces(ms));
-    return { ...view, namespaces: userNamespaces(view.namespaces) };
+    return await this.askAny((node, ms) => node.namespaces(ms));
   }
 
   async events(options: { readonly limit: number }): Promise<readonly EventView[]> {

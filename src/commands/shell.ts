@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { isatty } from 'node:tty';
 import { Args, Flags, run } from '@oclif/core';
 import { normalizeArgv } from '@oclif/core/help';
+import { userNamespaces } from '../core/metadata/restart-lease.js';
 import { stateDir } from '../host/dev-state.js';
 import { ClientCommand, untilInterrupted } from '../cli/client-command.js';
 import { Input } from '../cli/data/input.js';
@@ -194,8 +195,10 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
   async #use(name: string | undefined): Promise<void> {
     await this.checkShared(this.#connection);
     const client = this.#connection.client(this.clusterOptions());
-    const view = await untilInterrupted(() => client.namespaces());
-    this.#levels = new Map(view.namespaces.map((one) => [one.name, one.defaultLevel]));
+    const view = await untilInterrupted(() => client.askAny((node, ms) => node.namespaces(ms)));
+    this.#levels = new Map(
+      userNamespaces(view.namespaces).map((one) => [one.name, one.defaultLevel]),
+    );
     if (name === undefined) return;
     if (!this.#levels.has(name))
       throw new KvError('KV_NAMESPACE_UNKNOWN', `namespace ${quoted(name)} does not exist`, {

@@ -11,7 +11,7 @@ export interface SizedNamespaces extends NamespacesView {
 
 /** Fetches the namespaces, and their sizes from the cluster's status. @throws KvError */
 export async function sizedNamespaces(client: KvClient): Promise<SizedNamespaces> {
-  const view = await client.askAny((node, ms) => node.namespaces(ms));
+  const view = await client.namespaces();
   const { usage } = await client.status();
   const sizes = new Map(usage?.namespaces.map((one) => [one.name, one]));
   return {

@@ -1,5 +1,6 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { dcViews, renderDcs } from '../../cli/dc/dc-list.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 
 /** Lists the cluster's data centres. */
 export default class DcList extends ClientCommand {
@@ -18,9 +19,13 @@ An empty data centre has no nodes, but a namespace still names it. \`kv dc retir
     const { flags } = await this.parse(DcList);
     const [{ cluster, viewedFrom, nodes }, { epoch, namespaces }] = await this.withClient(
       flags,
-      (client) => Promise.all([client.status({ complete: false }), client.namespaces()]),
+      (client) =>
+        Promise.all([
+          client.status({ complete: false }),
+          client.askAny((node, ms) => node.namespaces(ms)),
+        ]),
     );
-    const dcs = dcViews(nodes, namespaces);
+    const dcs = dcViews(nodes, userNamespaces(namespaces));
     await this.print({
       cluster,
       viewedFrom,

@@ -32,9 +32,7 @@ export default class NamespaceDrop extends ClientCommand {
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NamespaceDrop);
     const { name } = args;
-    const { namespaces } = await this.withClient(flags, (client) =>
-      client.askAny((node, ms) => node.namespaces(ms)),
-    );
+    const { namespaces } = await this.withClient(flags, (client) => client.namespaces());
     if (namespaces.every((one) => one.name !== name))
       throw unknownNamespace(
         namespaces.map((one) => one.name),

@@ -19,6 +19,7 @@ import {
 } from '../../cli/security/user-flags.js';
 import { badUsage, KvError } from '../../core/errors.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { defaultLevelOf } from '../../core/mode-rules.js';
 import { checkUserName } from '../../core/security/security-changes.js';
 import { userExists } from '../../core/security/user-entry.js';
@@ -87,7 +88,7 @@ export default class UserCreate extends ClientCommand {
   ): Promise<readonly string[]> {
     if (wanted.length === 0) return [];
     const { namespaces } = await this.withClient(flags, (client) => client.namespaces());
-    const names = namespaces.map(({ name }) => name);
+    const names = userNamespaces(namespaces).map(({ name }) => name);
     const missing = [...new Set(wanted)].filter((name) => !names.includes(name));
     const interactive = this.mayPrompt(flags);
     for (const name of missing) {

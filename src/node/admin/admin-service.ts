@@ -7,7 +7,6 @@ import {
 } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
-import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
@@ -379,7 +378,7 @@ export class AdminService {
 }
 
 const describedNamespaces = memoize((metadata: ClusterMetadata) =>
-  userNamespaces(metadata.namespaces).map((one) => ({
+  metadata.namespaces.map((one) => ({
     name: one.name,
     copies: effectiveReplication(metadata, one),
     ...modeView(one),

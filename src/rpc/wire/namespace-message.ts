@@ -2,7 +2,6 @@ import { canonicalLevel } from '../../core/consistency-level.js';
 import { badUsage } from '../../core/errors.js';
 import { NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
 import { parseCompression } from '../../core/metadata/namespaces.js';
-import { isLockName } from '../../core/metadata/restart-lease.js';
 import { defaultLevelOf } from '../../core/mode-rules.js';
 import { hasLimits, type RateLimit } from '../../core/rate-limit.js';
 import type { Need } from '../../core/security/authorize.js';
@@ -28,14 +27,12 @@ const OFF = { count: 0, periodMs: 0 };
 
 const modeOf = wordOf(...NAMESPACE_MODES);
 
-/** Builds a `Namespaces` response. Only `allModes`, which the CLI sets, lists other modes and locks. */
+/** Builds a `Namespaces` response. Without `allModes`, it lists only mode `lww`. */
 export function namespacesToMessage(
   listing: NamespacesView,
   allModes: boolean,
 ): NamespacesResponse {
-  const listed = listing.namespaces.filter(
-    ({ mode, name }) => allModes || (mode === 'lww' && !isLockName(name)),
-  );
+  const listed = listing.namespaces.filter(({ mode }) => allModes || mode === 'lww');
   return { ...listing, namespaces: listed.map(namespaceToMessage) };
 }
 

@@ -9,7 +9,6 @@ import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.
 import type { NodeReport } from '../../../src/core/views/node-views.js';
 import { pause } from '../../../src/env/pause.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
-import { namespacesToMessage } from '../../../src/rpc/wire/namespace-message.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { defined } from '../../support/defined.js';
@@ -455,13 +454,7 @@ describe('a rolling restart as a job', () => {
       const events = await operator.cluster.run(
         client.use((one) => one.askAny((node, ms) => node.events({ limit: 200 }, ms))),
       );
-      const listed = await operator.cluster.run(
-        client.use(async (one) => {
-          const all = await one.askAny((node, ms) => node.namespaces(ms));
-          return [await one.namespaces(), await one.describe(), namespacesToMessage(all, false)];
-        }),
-      );
-      expect(JSON.stringify([status, events, listed])).not.toContain('kv-restart');
+      expect(JSON.stringify([status, events])).not.toContain('kv-restart');
       const told = events.flatMap(
         ({ message }) => /restart-\w{4} ([a-z ]*[a-z])/.exec(message)?.[1] ?? [],
       );

@@ -1424,10 +1424,7 @@ export interface GridVerdict {
 }
 
 export interface NamespacesRequest {
-  /**
-   * Include namespaces of every mode. Otherwise only lww ones are listed, because older clients reject other modes.
-   * This also lists the lock of a rolling restart, whose name starts with "kv-restart.".
-   */
+  /** Include namespaces of every mode. Otherwise only lww ones are listed, because older clients reject other modes. */
   readonly allModes: boolean;
 }
 
