@@ -20,6 +20,7 @@ import {
   type Effect,
   type Fallback,
 } from './draft.js';
+import { isUserId } from './receipts.js';
 import { failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failure.js';
 import { Round, type ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
@@ -406,9 +407,11 @@ export class Proposer {
     // `#fail` adds the outcome.
     if (effect.kind === 'refused' && effect.error.code === 'KV_SUPERSEDED')
       this.#fail(waiting, effect.error);
-    // A rival may have finished this command's own proposal. Its receipt is then no repeat.
+    // A rival may have finished this command's own proposal. Its receipt is then no repeat. The
+    // receipt of a user's id names its call instead, because two calls can propose one version.
     else if (
       effect.kind === 'written' &&
+      !hasUserId(waiting) &&
       waiting.proposed.some((own) => isSame(own, effect.version))
     )
       this.#end(waiting, { effect: { ...effect, isRepeat: false }, round });
@@ -444,6 +447,10 @@ export class Proposer {
 
 function fallbackOf({ submission: { command } }: QueuedCommand): Fallback | undefined {
   return command.kind === 'settle' ? command.fallback : undefined;
+}
+
+function hasUserId({ submission: { command } }: QueuedCommand): boolean {
+  return command.kind === 'write' && isUserId(command.id);
 }
 
 function keepsOrigin({ submission: { command } }: QueuedCommand): boolean {
