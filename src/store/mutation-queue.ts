@@ -1,6 +1,6 @@
 import { STORE_LIMITS } from '../core/store-limits.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
-import type { Mutation, PendingMutation } from './mutation.js';
+import type { CheckedRecord, Mutation, PendingMutation } from './mutation.js';
 
 /** The current size of a batch. */
 export interface BatchLoad {
@@ -111,4 +111,12 @@ function take(lane: Lane, room: number): PendingMutation | undefined {
   lane.items.shift();
   lane.sizeBytes -= head.sizeBytes;
   return head;
+}
+
+/** Bytes charged per queued record, in addition to its size. */
+export const QUEUE_OVERHEAD = 64;
+
+/** The bytes that a record counts for while it is queued. */
+export function queuedBytesOf({ dataKey, record }: CheckedRecord): number {
+  return dataKey.length + record.encodedBytes + QUEUE_OVERHEAD;
 }

@@ -1,8 +1,7 @@
 import type { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
 import { slotOf } from '../core/ring/token.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
-import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../core/version/data-key.js';
+import { decodeDataKey, encodeDataKey } from '../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../core/version/record-codec.js';
 import type { RecordHead } from '../core/version/record.js';
 import type { NodeEnv } from '../env/env.js';
@@ -26,6 +25,7 @@ import { KeyCounts } from './key-counts.js';
 import { DroppedFrames } from './loss/dropped-frames.js';
 import { advised, openShard, type ShardParts } from './loss/open-shard.js';
 import { noteRun } from './loss/run-note.js';
+import { MeasuredSize } from './measured-size.js';
 import type {
   ApplyOutcome,
   CheckedRecord,
@@ -36,6 +36,7 @@ import type {
   SystemWrite,
   Update,
 } from './mutation.js';
+import { QUEUE_OVERHEAD, queuedBytesOf } from './mutation-queue.js';
 import { PurgeWatermarks } from './purge-watermarks.js';
 import { readMany, type Raw } from './read-many.js';
 import { RecordBytes } from './record-bytes.js';
@@ -89,9 +90,6 @@ interface OpenedShard {
   readonly droppedFrames: DroppedFrames;
 }
 
-/** Bytes charged per queued record, in addition to its size. */
-const QUEUE_OVERHEAD = 64;
-
 /**
  * Stores the records of one shard. An acknowledged write is durable and stays visible until a newer
  * one replaces it. The store rejects writes when it cannot guarantee this: after a failed write, it
@@ -112,13 +110,13 @@ export class Store {
   readonly #reader: StoreReader;
   readonly #options: StorageOptions;
   readonly #size: RecordBytes;
+  readonly #measured: MeasuredSize;
   readonly #runs = new OpenRuns();
   #runBytes = 0;
   #openedSequence = 0;
   #closing = false;
   #indexDamage: KvError | undefined;
   #damageNoted: Promise<void> | undefined;
-  #load = { diskBytes: 0, atWritten: 0, atMs: 0, isRefreshing: false };
 
   private constructor(parts: StoreParts, storage: RecordStorage, opened: OpenedShard) {
     const { recovered, derivations, watermarks, size } = opened;
@@ -129,6 +127,7 @@ export class Store {
     this.#options = parts.options ?? STORE_OPTIONS;
     this.watermarks = watermarks;
     this.#size = size;
+    this.#measured = new MeasuredSize(parts.env, storage, () => this.#writer.writtenBytes);
     this.counts = opened.counts;
     this.droppedFrames = opened.droppedFrames;
     this.corruptRecords = new CorruptRecords(clock);
@@ -209,7 +208,7 @@ export class Store {
       const store = new Store(parts, storage, opened);
       await droppedFrames.replaceBatch(() => store.reserveCeiling(recovered.ceilingMs));
       store.#openedSequence = store.sequence();
-      await store.#measureLoad();
+      await store.#measured.measure();
       return store;
     } catch (error) {
       await storage.close();
@@ -512,9 +511,8 @@ export class Store {
    * still be in memory.
    */
   diskBytes(): number {
-    const { diskBytes, atWritten, atMs, isRefreshing } = this.#load;
-    const stale = this.#parts.env.clock.monotonicMs() - atMs >= LIMITS.loadRefreshMs;
-    if (stale && !isRefreshing && !this.#closing) this.#refreshLoad();
+    const { diskBytes, atWritten } = this.#measured.last;
+    if (!this.#closing) this.#measured.refreshIfStale();
     const unmeasured = this.#writer.writtenBytes - atWritten;
     const recent = unmeasured + (atWritten % this.#options.writeBufferBytes);
     return diskBytes + Math.round(recent * this.compressionRatio());
@@ -590,30 +588,11 @@ export class Store {
     });
   }
 
-  #refreshLoad(): void {
-    this.#load.isRefreshing = true;
-    this.#measureLoad().catch((error: unknown) => {
-      this.#load.isRefreshing = false;
-      this.#parts.env.log.warn('could not measure the size of the store', { error });
-    });
-  }
-
-  async #measureLoad(): Promise<void> {
-    const atWritten = this.#writer.writtenBytes;
-    const diskBytes = await this.#storage.approximateSize(DATA_KEYS);
-    const atMs = this.#parts.env.clock.monotonicMs();
-    this.#load = { diskBytes, atWritten, atMs, isRefreshing: false };
-  }
-
   #reportFailure(error: KvError): void {
     if (this.#indexDamage !== undefined) return;
     this.#parts.env.log.error('the store failed and no longer acknowledges writes', { error });
     this.#parts.readiness.fail(error);
   }
-}
-
-function queuedBytesOf({ dataKey, record }: CheckedRecord): number {
-  return dataKey.length + record.encodedBytes + QUEUE_OVERHEAD;
 }
 
 function useOf({ isMoving }: Pick<Mutation, 'isMoving'>): SpaceUse {
