@@ -9,7 +9,7 @@ import {
 import type { Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
 import type { Random } from '../env/random.js';
-import { toHex, utf8Encode } from '../stdx/bytes.js';
+import { copyBytes, toHex, utf8Encode } from '../stdx/bytes.js';
 import { getResult, type GetResult } from './get-result.js';
 import { bytesOf, checkOptions, NUMBER, type BytesLike } from './input/arguments.js';
 import { writeOf } from './input/transaction-input.js';
@@ -210,7 +210,7 @@ function combined(first: TransactionWrite | undefined, second: TransactionWrite)
 
 function valueAfter(write: TransactionWrite, before?: Uint8Array): Uint8Array | undefined {
   if (write.kind === 'add') return added(write, before);
-  return write.kind === 'put' ? write.value.slice() : undefined;
+  return write.kind === 'put' ? copyBytes(write.value) : undefined;
 }
 
 function added(

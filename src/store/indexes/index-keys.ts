@@ -1,6 +1,13 @@
 import { DATA_KEY_HEADER, DATA_PREFIX } from '../../core/version/data-key.js';
 import type { Stamp } from '../../core/version/version.js';
-import { concatBytes, readU16be, readU48be, writeU16be, writeU48be } from '../../stdx/bytes.js';
+import {
+  concatBytes,
+  copyBytes,
+  readU16be,
+  readU48be,
+  writeU16be,
+  writeU48be,
+} from '../../stdx/bytes.js';
 
 /** Key prefixes of the expiry index and the tombstone index. */
 const EXPIRY_PREFIX = 0x78;
@@ -73,7 +80,7 @@ export function readStampValue(value: Uint8Array): Stamp | undefined {
 }
 
 function withPrefix(key: Uint8Array, prefix: number): Uint8Array {
-  const changed = key.slice();
+  const changed = copyBytes(key);
   if (changed.length > 0) changed[0] = prefix;
   return changed;
 }

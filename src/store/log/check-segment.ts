@@ -1,5 +1,6 @@
 import { DATA_KEYS } from '../../core/version/data-key.js';
 import type { CheckedPart, KeyRange, LogFolder, Storage } from '../../env/storage.js';
+import { copyBytes } from '../../stdx/bytes.js';
 import { keyAfter } from '../background-store.js';
 import { frameEntries } from './frame.js';
 import { decodeIndexEntry } from './index-entry.js';
@@ -56,7 +57,7 @@ export async function* checkSegment(
       const { position, length } = place;
       const value = await reader.bytes(position, length);
       if (!isLive()) return;
-      if (isDataKey(key) && !isWholeValue(key, value, length)) suspects.push(key.slice());
+      if (isDataKey(key) && !isWholeValue(key, value, length)) suspects.push(copyBytes(key));
       if (position + length - from >= PART.bytes) yield partUpTo(position + length);
     }
     if (frame.end - from >= PART.bytes) yield partUpTo(frame.end);

@@ -1,6 +1,7 @@
 import type { Pacer } from '../../env/pacer.js';
 import type { LogFolder, Storage } from '../../env/storage.js';
 import { cacheHash } from '../../stdx/byte-cache.js';
+import { copyBytes } from '../../stdx/bytes.js';
 import type { SpareBuffer } from '../../stdx/spare-buffer.js';
 import type { Compression } from './compression.js';
 import {
@@ -274,7 +275,7 @@ export class Evacuation {
       const stored = value && this.#formOf(key, value, place);
       if (stored !== undefined)
         moves.push({ key, from: place, isUnchanged: this.#isUnchanged, ...stored });
-      else if (this.corruptKeys.length < STEP_ENTRIES) this.corruptKeys.push(key.slice());
+      else if (this.corruptKeys.length < STEP_ENTRIES) this.corruptKeys.push(copyBytes(key));
       movedBytes += stored?.value.length ?? 0;
       if (stored?.original === undefined) this.headBytes += place.head?.length ?? 0;
     }

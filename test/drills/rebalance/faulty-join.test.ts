@@ -12,6 +12,7 @@ import { FAST_GOSSIP } from '../../support/processes/real-node.js';
 import { Stage } from '../../support/processes/stage.js';
 
 const KEYS = Array.from({ length: 1_200 }, (_, i) => `key${i}`);
+const DELETED = Array.from({ length: 100 }, (_, i) => `deleted${i}`);
 const MB = 1_000_000;
 const WAIT = { timeout: 90_000, interval: 200 };
 
@@ -65,11 +66,12 @@ function damage(name: string, keys: readonly string[]): void {
 
 /** Checks each owner's own copy, with no help from read repair. */
 async function expectWholeCopies(owners: RegExp): Promise<void> {
-  await eachAtOnce(KEYS, 16, async (key) => {
+  await eachAtOnce([...KEYS, ...DELETED], 16, async (key) => {
     const query = { offline: false };
     const view = await client.askAny((node, ms) => node.owners(Buffer.from(key), query, ms));
     const checked = view.replicas.filter(({ node }) => owners.test(node));
-    expect(checked.filter(({ copy }) => copy !== 'present')).toEqual([]);
+    const wanted = DELETED.includes(key) ? 'tombstone' : 'present';
+    expect(checked.filter(({ copy }) => copy !== wanted)).toEqual([]);
   });
 }
 
@@ -85,6 +87,7 @@ beforeAll(async () => {
   await eachAtOnce(KEYS, 32, async (key) => {
     await client.put(key, valueOf(key), { level: 'all' });
   });
+  await client.deleteMany(DELETED, { level: 'all' });
   load = new QuorumLoad(client, 1);
   await cluster.startNode('n4', seed);
 });
