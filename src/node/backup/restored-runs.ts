@@ -118,7 +118,7 @@ async function sendRun(
   const untilMs = clock.monotonicMs() + Math.min(LATE_MS, timeoutMs);
   const copies = run.map(({ dataKey, record }): SentCopy => ({ dataKey, record: record.encoded }));
   const live = replicas.flatMap(({ nodeId }, replica) => {
-    const partner = partnerOf(nodeId, namespace);
+    const partner = route.alive[replica] === true ? partnerOf(nodeId, namespace) : undefined;
     return partner === undefined ? [] : [{ partner: restoring(partner), replica }];
   });
   const quorum = new WriteQuorum(route.requirement, replicas.length);
