@@ -1,7 +1,7 @@
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import { realTime } from './real-time.js';
 import { SENT_AT_BYTES, writeSentAt } from './frame-delay.js';
-import { cutIntoChunks } from './wire/chunk.js';
+import { cutBetweenFields, cutIntoChunks } from './wire/chunk.js';
 import { giveSlab, takeSlab } from './wire/frame-slabs.js';
 import { ProtoWriter } from './wire/proto-writer.js';
 
@@ -18,6 +18,8 @@ const ENOUGH = { items: 16, bytes: 64 * 1024 };
 export interface FrameFormat<T> {
   /** The frame's field number for a Chunk. */
   readonly chunkField: number;
+  /** Whether an item has several fields, which may travel in separate messages. */
+  readonly isDivisible?: boolean;
   /** Returns the current maximum message size. */
   messageBytes(): number;
   /** Estimates the encoded size, which is never below the payload size. */
@@ -172,12 +174,23 @@ export class FrameSender<T> {
   }
 
   #cut(frame: Buffer, messageBytes: number): void {
-    const { chunkField } = this.#format;
-    const sizes = { chunkField, messageBytes };
-    for (const chunk of cutIntoChunks(frame, ++this.#chunkedFrames, sizes)) {
-      this.#waitingBytes += chunk.length;
-      this.#chunks.push(chunk);
+    const { chunkField, isDivisible = false } = this.#format;
+    for (const part of isDivisible ? cutBetweenFields(frame, messageBytes) : [frame]) {
+      const messages =
+        part.length > messageBytes
+          ? cutIntoChunks(part, ++this.#chunkedFrames, { chunkField, messageBytes })
+          : [inSlab(part)];
+      for (const message of messages) {
+        this.#waitingBytes += message.length;
+        this.#chunks.push(message);
+      }
     }
     giveSlab(frame.buffer);
   }
+}
+
+function inSlab(bytes: Uint8Array): Buffer {
+  const slab = takeSlab(bytes.length);
+  slab.set(bytes);
+  return slab.subarray(0, bytes.length);
 }

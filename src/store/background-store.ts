@@ -3,7 +3,7 @@ import type { SentCopy } from '../core/repair/repair-messages.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
 import { DATA_PREFIX, decodeDataKey, type DataKey } from '../core/version/data-key.js';
 import { decodeRecord } from '../core/version/record-codec.js';
-import { plainRecord } from '../core/version/record-run.js';
+import { plainRecord } from '../core/version/plain-record.js';
 import { type Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
 import type { BatchOperation, HeadEntry, StorageEntry, KeyRange } from '../env/storage.js';

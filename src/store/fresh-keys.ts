@@ -77,9 +77,20 @@ export class FreshKeys {
 }
 
 /** Shows each batch's changes to the runs that are being merged. */
-export class OpenRuns extends Set<FreshKeys> implements Derivation {
+export class OpenRuns implements Derivation {
+  /** A long-lived Set would keep finished runs, and their buffers, until a full garbage collection. */
+  #runs: readonly FreshKeys[] = [];
+
+  add(run: FreshKeys): void {
+    this.#runs = [...this.#runs, run];
+  }
+
+  delete(run: FreshKeys): void {
+    this.#runs = this.#runs.filter((other) => other !== run);
+  }
+
   derive(changes: readonly RecordChange[]): readonly BatchOperation[] {
-    for (const run of this) for (const { dataKey } of changes) run.markStored(dataKey);
+    for (const run of this.#runs) for (const { dataKey } of changes) run.markStored(dataKey);
     return [];
   }
 }

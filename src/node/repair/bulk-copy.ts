@@ -28,6 +28,14 @@ interface Cursor {
   readonly pagesInSlot: number;
 }
 
+/** What follows a page. It does not refer to the page, whose memory is free once that is written. */
+interface Step {
+  readonly cursor: Cursor | undefined;
+  /** Resolves when the limits allow the next page. */
+  readonly paced: Promise<void>;
+  readonly written: Promise<void>;
+}
+
 /** The size of a probe, and the keys at the end of each page that the gainers are asked for. */
 const PROBE = { bytes: 64 * 1024, keys: 8 };
 
@@ -102,34 +110,29 @@ export class BulkCopy {
   }
 
   async #copy({ runs, at }: LackedPiece): Promise<void> {
-    let cursor: Cursor | undefined = {
-      runs: neighboursJoined(runs),
-      after: NO_KEY,
-      pagesInSlot: 0,
-    };
-    let page = await this.#pageAt(cursor);
-    while (page !== undefined && cursor !== undefined) {
-      cursor = await this.#cursorAfter(page, cursor, at);
-      // Write each page at once, so that a crash loses little, and fetch the next one meanwhile.
-      const next: Promise<Page | undefined> = this.#paceThenFetch(page, at, cursor);
-      [page] = await Promise.all([next, this.#write(page, at)]);
-    }
+    const cursor = { runs: neighboursJoined(runs), after: NO_KEY, pagesInSlot: 0 };
+    let step: Step = { cursor, paced: Promise.resolve(), written: Promise.resolve() };
+    while (step.cursor !== undefined) step = await this.#nextStep(step, step.cursor, at);
+    await Promise.all([step.paced, step.written]);
   }
 
-  /** Waits until the limits allow a page, then fetches the next one. */
-  async #paceThenFetch(
-    page: Page,
-    at: readonly number[],
-    next?: Cursor,
-  ): Promise<Page | undefined> {
+  /** Fetches a page while the last one is written, and writes it at once, so that a crash loses little. */
+  async #nextStep({ paced, written }: Step, cursor: Cursor, at: readonly number[]): Promise<Step> {
+    const [page] = await Promise.all([paced.then(() => this.#pageAt(cursor)), written]);
+    return {
+      cursor: await this.#cursorAfter(page, cursor, at),
+      paced: this.#pace(page, at),
+      written: this.#write(page, at),
+    };
+  }
+
+  #pace(page: Page, at: readonly number[]): Promise<void> {
     const { pace, sources, minRecordBytes } = this.#parts;
     const bytes = Math.max(bytesOf(page), page.copies.length * (minRecordBytes?.() ?? 0));
-    if (bytes > 0) await (sources?.pass(bytes, page.from, at) ?? pace(bytes));
-    return await this.#pageAt(next);
+    return bytes === 0 ? Promise.resolve() : (sources?.pass(bytes, page.from, at) ?? pace(bytes));
   }
 
-  async #pageAt(cursor: Cursor | undefined): Promise<Page | undefined> {
-    if (cursor === undefined) return undefined;
+  async #pageAt(cursor: Cursor): Promise<Page> {
     const { partners, sources, checkpoint } = this.#parts;
     checkpoint();
     // A cursor is a key, so any source can continue. They take turns, unless one is throttled.

@@ -52,6 +52,7 @@ export class StreamPace {
   readonly #own: Pacer;
   readonly #peers = new Map<NodeId, Pacer>();
   readonly #writes = new Map<NodeId, Semaphore>();
+  readonly #backlog = new PageBacklog();
 
   constructor(parts: StreamPaceParts) {
     const { ownId, limit, isJoining } = parts;
@@ -112,11 +113,11 @@ export class StreamPace {
         delayMs: (partnerIndex) =>
           this.#pacerOf(partners[partnerIndex]!).delayMs(REPAIR_LIMITS.batchBytes),
         pageBytes,
-        pass: (bytes, from, to) =>
-          pass(
-            bytes,
-            [from, ...to].map((partnerIndex) => partners[partnerIndex]!),
-          ),
+        pass: async (bytes, from, to) => {
+          const nodeIds = [from, ...to].map((partnerIndex) => partners[partnerIndex]!);
+          await pass(bytes, nodeIds);
+          await this.#backlog.shortened();
+        },
       },
     };
   }
@@ -125,10 +126,11 @@ export class StreamPace {
   queueWrites(nodeId: NodeId, partner: RepairPartner): RepairPartner {
     const turns = this.#writes.get(nodeId) ?? new Semaphore(REPAIR_LIMITS.streamWrites);
     this.#writes.set(nodeId, turns);
-    const call = (request: RepairRequestBody): Promise<RepairReply> =>
-      request.kind === 'apply'
-        ? turns.run(() => partner.call(request), full)
-        : partner.call(request);
+    const call = (request: RepairRequestBody): Promise<RepairReply> => {
+      if (request.kind !== 'apply') return partner.call(request);
+      const written = turns.run(() => partner.call(request), full);
+      return nodeId === this.#parts.ownId ? this.#backlog.hold(written) : written;
+    };
     return { ...partner, call };
   }
 
@@ -162,6 +164,36 @@ export class StreamPace {
     const { min, max } = PACE.repair;
     const rate = this.#parts.pace.slowest(nodeIds)?.bytesPerSecond ?? max;
     return Math.min(1, Math.max(0, (max - rate) / (max - min)));
+  }
+}
+
+/**
+ * Delays further pages while this node has not stored the earlier ones. Pages that wait in memory
+ * outlive two scavenges, and every 64 MiB of them then cause a full garbage collection.
+ */
+class PageBacklog {
+  #pages = 0;
+  readonly #waiting: (() => void)[] = [];
+
+  /** Counts a page until its write has ended. Each write has a deadline, which bounds the waits. */
+  async hold<T>(written: Promise<T>): Promise<T> {
+    this.#pages += 1;
+    try {
+      return await written;
+    } finally {
+      this.#pages -= 1;
+      // A store without work is not the limit, so all streams go on.
+      const count = this.#pages === 0 ? Infinity : Number(this.#isShort());
+      for (const resume of this.#waiting.splice(0, count)) resume();
+    }
+  }
+
+  async shortened(): Promise<void> {
+    if (!this.#isShort()) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+  }
+
+  #isShort(): boolean {
+    return this.#pages <= REPAIR_LIMITS.streamWrites.permits;
   }
 }
 

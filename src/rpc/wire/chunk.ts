@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { BadFrame } from './bad-frame.js';
 import { takeSlab } from './frame-slabs.js';
-import type { ProtoReader } from './proto-reader.js';
+import { ProtoReader } from './proto-reader.js';
 import { ProtoWriter } from './proto-writer.js';
 
 /** A piece of a frame that exceeds the message size limit. */
@@ -55,11 +55,32 @@ export function cutIntoChunks(
   return frames;
 }
 
-/** Reassembles a stream's chunks, one frame at a time, buffering at most CHUNKED_BYTES. */
+/** Divides a frame between its fields. Only a part with a single field exceeds `messageBytes`. */
+export function cutBetweenFields(frame: Uint8Array, messageBytes: number): Uint8Array[] {
+  const reader = new ProtoReader(frame);
+  const parts: Uint8Array[] = [];
+  let [from, to] = [0, 0];
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    reader.skip(tag);
+    if (reader.position - from > messageBytes && to > from) {
+      parts.push(frame.subarray(from, to));
+      from = to;
+    }
+    to = reader.position;
+  }
+  return [...parts, frame.subarray(from)];
+}
+
+/** Reassembles a stream's chunks, one frame at a time, buffering at most `maxBytes`. */
 export class ChunkAssembly {
+  readonly #maxBytes: number;
   #id = 0;
   #parts: Uint8Array[] = [];
   #bytes = 0;
+
+  constructor(maxBytes = CHUNKED_BYTES) {
+    this.#maxBytes = maxBytes;
+  }
 
   /**
    * Returns the whole frame after its last chunk, otherwise undefined.
@@ -72,7 +93,7 @@ export class ChunkAssembly {
     if (chunk.part.length === 0) throw new BadFrame('an empty chunk');
     this.#id = chunk.id;
     this.#bytes += chunk.part.length;
-    if (this.#bytes > CHUNKED_BYTES) throw new BadFrame('a chunked frame over the limit');
+    if (this.#bytes > this.#maxBytes) throw new BadFrame('a chunked frame over the limit');
     this.#parts.push(chunk.part);
     if (!chunk.last) return undefined;
     const whole = Buffer.concat(this.#parts, this.#bytes);

@@ -7,9 +7,9 @@ const SLACK_BYTES = 1024;
 /** Maximum free bytes of each size. More are needed only when many streams write at once. */
 const KEPT_BYTES = 4 * 1024 * 1024;
 
-/** The sizes double up to a full frame, so a slab is at least about half full. */
-const pools = [32, 16, 8, 4, 2, 1].map((divisor) => ({
-  sizeBytes: LIMITS.streamMessageBytes / divisor + SLACK_BYTES,
+/** The sizes double up to a full frame. The last one holds a page of records before it is cut. */
+const pools = [1 / 32, 1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 5].map((frames) => ({
+  sizeBytes: LIMITS.streamMessageBytes * frames + SLACK_BYTES,
   free: [] as Buffer[],
 }));
 

@@ -29,7 +29,7 @@ export interface NumberedReply<R> {
   readonly reply: R;
 }
 
-/** A decoded peer stream message. DataFrame and ControlFrame share this shape. */
+/** A decoded peer stream message. The frames of all peer streams share this shape. */
 export interface PeerFrame<Q, R> {
   readonly hello: Hello | undefined;
   readonly refused: KvError | undefined;
@@ -40,6 +40,8 @@ export interface PeerFrame<Q, R> {
 
 /** Encodes and decodes the requests and replies of one kind of stream. */
 export interface PeerCodec<Q, R> {
+  /** The largest frame that may arrive in chunks. Default: one with the largest value. */
+  readonly chunkedBytes?: number;
   /** Estimates the encoded request size, which is never below the payload size. */
   requestBytes(request: Q): number;
   /** Appends field 3 of a frame. */
@@ -51,6 +53,8 @@ export interface PeerCodec<Q, R> {
   /** Reads the nested message that the reader has entered. @throws BadFrame */
   readRequest(reader: ProtoReader): NumberedRequest<Q>;
   readReply(reader: ProtoReader): NumberedReply<R>;
+  /** Reads field 6. A codec that has it writes several fields for one request or reply. */
+  readRecord?(reader: ProtoReader): void;
 }
 
 /** The field number for a Chunk in peer frames. */
@@ -85,6 +89,10 @@ export function decodePeerFrame<Q, R>(bytes: Uint8Array, codec: PeerCodec<Q, R>)
       if (tag === 26) addRequest(requests, codec.readRequest(reader));
       else if (tag === 34) replies.push(codec.readReply(reader));
       else chunk = readChunk(reader);
+      reader.leave(outer);
+    } else if (tag === 50 && codec.readRecord !== undefined) {
+      const outer = reader.enter();
+      codec.readRecord(reader);
       reader.leave(outer);
     } else if (tag === 10) {
       hello = generated(reader.bytes(), (part) => HelloMessage.decode(part));

@@ -37,6 +37,11 @@ export class ProtoReader {
     this.#limit = bytes.length;
   }
 
+  /** The bytes read so far. */
+  get position(): number {
+    return this.#position;
+  }
+
   /**
    * Returns the next field's tag (number * 8 + wire type), or 0 at the end of the current message.
    */

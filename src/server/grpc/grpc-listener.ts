@@ -166,7 +166,7 @@ export class GrpcListener {
 }
 
 /** The streams that stay open while their caller is idle. */
-const STANDING = /\.(Kv\/Session|Peer\/Data|Peer\/Control|Health\/Watch)$/;
+const STANDING = /\.(Kv\/Session|Peer\/Data|Peer\/Control|Peer\/Repairs|Health\/Watch)$/;
 
 /** A connection is busy during its handshake or a call, and while its replies are stuck. */
 function paceKeepalive(session: ServerHttp2Session): void {

@@ -1,5 +1,5 @@
 import { namespaceOfData } from '../../core/version/data-key.js';
-import { plainRecord } from '../../core/version/record-run.js';
+import { plainRecord } from '../../core/version/plain-record.js';
 import type { BatchOperation, Disk, StorageOptions } from '../../env/storage.js';
 import { compress } from '../../stdx/snappy.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';

@@ -28,12 +28,13 @@ import { controlCodec } from '../../../rpc/wire/control-codec.js';
 import { dataCodec } from '../../../rpc/wire/data-codec.js';
 import { errorFromMessage } from '../../../rpc/wire/error-message.js';
 import { metaReplyOf, metaRequestBody } from '../../../rpc/wire/meta-message.js';
+import { decompressed } from '../../../rpc/wire/repair-codec.js';
 import { repairReplyOf, repairRequestBody } from '../../../rpc/wire/repair-message.js';
-import { joinRun, REPAIR_METHOD, splitRun } from '../../../rpc/wire/repair-run.js';
 import { required } from '../../../rpc/wire/required.js';
 import { formatAddress } from '../../../stdx/address.js';
 import type { PeerDial } from '../../security/io/peer-gate.js';
 import { PeerStream, type PeerStreamEnv, type PeerStreamKind } from './peer-stream.js';
+import { RepairStreams } from './repair-streams.js';
 
 export interface PeerLinkEnv extends PeerStreamEnv {
   /** Returns the identity checks for one connection. */
@@ -80,6 +81,7 @@ export class GrpcPeerLink implements ReplaceableLink {
   readonly #adminConnection: Connection;
   readonly #data: PeerStream<DataRequest, DataReply, DataReply>;
   readonly #control: PeerStream<ControlRequest, ControlReply | KvError, LocalFailure>;
+  readonly #repairs: RepairStreams;
   readonly #closed: () => void;
   readonly #closing = new AbortController();
   readonly #watches = new Set<StaleWatch>();
@@ -98,6 +100,11 @@ export class GrpcPeerLink implements ReplaceableLink {
     this.#adminConnection = this.#createConnection(LIMITS.adminReceiveBytes);
     this.#data = this.#createStream(this.#createConnection(), DATA, address);
     this.#control = this.#createStream(this.#controlConnection, CONTROL);
+    this.#repairs = new RepairStreams(this.#repairConnection, {
+      ...env,
+      admit: (remote) =>
+        this.#admit(this.#repairConnection, remote) ?? refuseOtherNode(address, remote),
+    });
   }
 
   connect(): void {
@@ -106,7 +113,8 @@ export class GrpcPeerLink implements ReplaceableLink {
   }
 
   isBusy(): boolean {
-    return this.#calling.length > 0 || this.#data.isBusy() || this.#control.isBusy();
+    const streams = [this.#data, this.#control, this.#repairs];
+    return this.#calling.length > 0 || streams.some((stream) => stream.isBusy());
   }
 
   isTrusted(): boolean {
@@ -191,28 +199,24 @@ export class GrpcPeerLink implements ReplaceableLink {
   }
 
   async repair(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
-    const { epoch, namespace, body: query } = request;
-    const { rest, runOf } = splitRun(query, this.remote()?.wireMax ?? 0);
-    const body = repairRequestBody(rest);
-    const message = { epoch, namespace, body, runOf, ...this.#commonFields(remainingMs) };
+    if ((this.remote()?.wireMax ?? 0) >= RUNS_SINCE)
+      return await this.#repairs.send(request, remainingMs);
+    const { epoch, namespace } = request;
+    const body = repairRequestBody(decompressed(request.body));
+    const message = { epoch, namespace, body, ...this.#commonFields(remainingMs) };
     const connection = this.#repairConnection;
     const response = await this.#trackCall(
       connection,
-      connection.unary(REPAIR_METHOD, message, remainingMs),
+      connection.unary(PeerService.repair, message, remainingMs),
     );
-    return this.#parseReply(connection, () => {
-      const reply = repairReplyOf(this.#bodyOf(connection, response));
-      // A peer that was rolled back since its last hello has ignored the records.
-      if (runOf !== undefined && required(response.hello).wireMax < RUNS_SINCE)
-        throw new KvError('KV_UNREACHABLE', `${formatAddress(this.address)}: it has restarted`);
-      return joinRun(reply, response.run);
-    });
+    return this.#parseReply(connection, () => repairReplyOf(this.#bodyOf(connection, response)));
   }
 
   close(): void {
     this.#closing.abort();
     this.#data.close();
     this.#control.close();
+    this.#repairs.close();
     this.#repairConnection.discard();
     this.#adminConnection.discard();
     this.#closed();

@@ -8,6 +8,7 @@ import type {
   DataRequest,
   Hello,
 } from '../../../core/messages.js';
+import type { RepairReply, RepairRequest } from '../../../core/repair/repair-messages.js';
 import type { Timer } from '../../../env/clock.js';
 import { staleInput } from '../../../env/pause-watch.js';
 import type { PeerHandler } from '../../../env/transport.js';
@@ -34,8 +35,8 @@ import {
   type NumberedRequest,
   type PeerCodec,
 } from '../../../rpc/wire/peer-frame.js';
+import { decompressed, RepairCodec } from '../../../rpc/wire/repair-codec.js';
 import { repairBodyOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
-import { joinRun, REPAIR_METHOD, splitRun, type WithRun } from '../../../rpc/wire/repair-run.js';
 import { required } from '../../../rpc/wire/required.js';
 import { failure } from '../../../server/grpc/failure.js';
 import type { Call } from '../../../server/grpc/grpc-listener.js';
@@ -90,7 +91,7 @@ export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined
       ...PeerService,
       data: rawMethod(PeerService.data),
       control: rawMethod(PeerService.control),
-      repair: REPAIR_METHOD,
+      repairs: rawMethod(PeerService.repairs),
     },
     {
       data: stream(dataProtocol),
@@ -99,6 +100,7 @@ export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined
         serveMeta(withoutPause(message, env.listener.pausedMsOf(call)), present, call),
       ),
       repair: unary(serveRepair),
+      repairs: stream(repairProtocol),
     },
   );
 }
@@ -127,6 +129,19 @@ function controlProtocol({
         done(asKvError(error));
       });
     },
+  };
+}
+
+function repairProtocol({ handler }: PeerNode): PeerProtocol<RepairRequest, RepairReply | KvError> {
+  return {
+    codec: new RepairCodec(),
+    serve: (from, { request, remainingMs }, done) => {
+      handler.repair(from, request, remainingMs).then(done, (error: unknown) => {
+        done(asKvError(error));
+      });
+    },
+    // A request for notes waits for a change, and must not keep later ones from starting.
+    hasOwnLimit: ({ body }) => body.kind === 'notes',
   };
 }
 
@@ -163,10 +178,10 @@ async function serveMeta(
 }
 
 async function serveRepair(
-  { hello, remainingMs, epoch, namespace, body, run }: RepairRequestMessage,
+  { hello, remainingMs, epoch, namespace, body }: RepairRequestMessage,
   node: PeerNode,
   call: Call,
-): Promise<WithRun<RepairResponseMessage>> {
+): Promise<RepairResponseMessage> {
   const remote = required(hello);
   const refusal = refuseHello(node, call, remote);
   if (refusal !== undefined)
@@ -174,10 +189,9 @@ async function serveRepair(
       hello: refusal.hello,
       body: { $case: 'refused', value: errorToMessage(refusal.error) },
     };
-  const request = { epoch, namespace, body: joinRun(repairBodyOf(body), run) };
+  const request = { epoch, namespace, body: repairBodyOf(body) };
   const reply = await node.handler.repair(remote, request, remainingMs);
-  const { rest, runOf } = splitRun(reply, remote.wireMax);
-  return { hello: node.hello(), body: repairReplyBody(rest), runOf };
+  return { hello: node.hello(), body: repairReplyBody(decompressed(reply)) };
 }
 
 function notReady(): KvError {
@@ -202,6 +216,8 @@ interface PeerProtocol<Q, R> {
   serve(from: Hello, request: NumberedRequest<Q>, done: (reply: R) => void): void;
   /** Returns the refusal for a request that must not run after its sender has given up. */
   lateReply?(request: Q): R | undefined;
+  /** Whether the handler itself bounds such requests. */
+  hasOwnLimit?(request: Q): boolean;
 }
 
 /** Serves an inbound peer stream: a hello, then requests that get one reply each. */
@@ -212,7 +228,7 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedRep
   readonly #call: FrameServerCall;
   readonly #protocol: PeerProtocol<Q, R>;
   readonly #stream: ServingStream<NumberedRequest<Q>, NumberedReply<R>>;
-  readonly #chunks = new ChunkAssembly();
+  readonly #chunks: ChunkAssembly;
   readonly #helloTimer: Timer;
   #from: Hello | undefined;
 
@@ -225,8 +241,10 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedRep
     this.#call = env.call;
     this.#protocol = protocol;
     const { codec } = protocol;
+    this.#chunks = new ChunkAssembly(codec.chunkedBytes);
     this.format = {
       chunkField: PEER_CHUNK_FIELD,
+      isDivisible: codec.readRecord !== undefined,
       messageBytes: () => LIMITS.streamMessageBytes,
       bytesOf: ({ reply }) => codec.replyBytes(reply),
       write: (writer, item) => {
@@ -260,8 +278,8 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedRep
   }
 
   /** A replica that is slow behind this node must not stop the stream for the others. */
-  hasOwnLimit({ forwardTo }: NumberedRequest<Q>): boolean {
-    return forwardTo !== undefined;
+  hasOwnLimit({ forwardTo, request }: NumberedRequest<Q>): boolean {
+    return forwardTo !== undefined || this.#protocol.hasOwnLimit?.(request) === true;
   }
 
   isUnsafeLate({ request }: NumberedRequest<Q>): boolean {

@@ -111,6 +111,7 @@ export class PeerStream<Q, R, F> {
     this.#pending = new PendingTable(env.clock);
     this.#sender = new FrameSender({
       chunkField: PEER_CHUNK_FIELD,
+      isDivisible: kind.codec.readRecord !== undefined,
       messageBytes: () => LIMITS.streamMessageBytes,
       sentAtMs: () => env.clock.monotonicMs(),
       bytesOf: (pending) => pending.bytes,
@@ -184,6 +185,11 @@ export class PeerStream<Q, R, F> {
     this.#link.close();
   }
 
+  /** Like `close`, but keeps the connection. */
+  end(): void {
+    this.#link.end();
+  }
+
   /** Gives a request its id, or fails it and returns false. */
   #register(pending: PendingRequest<Q, R, F>): boolean {
     const kind = this.#kind;
@@ -224,7 +230,7 @@ export class PeerStream<Q, R, F> {
       path: this.#kind.path,
       opened: (call: FrameCall) => {
         this.#remote = undefined;
-        this.#chunks = new ChunkAssembly();
+        this.#chunks = new ChunkAssembly(this.#kind.codec.chunkedBytes);
         call.write(encodeHello(this.#env.hello()));
       },
       onHeaders: () => undefined,

@@ -644,8 +644,6 @@ export interface RepairRequest {
     | { readonly $case: "notes"; readonly value: FeedNotes }
     | { readonly $case: "inherit"; readonly value: FeedInherit }
     | undefined;
-  /** The copies of `apply`, as a run of stored records. Requires wire version 6. */
-  readonly run?: Uint8Array | undefined;
 }
 
 export interface RepairResponse {
@@ -667,8 +665,44 @@ export interface RepairResponse {
     | { readonly $case: "spans"; readonly value: SlotSpans }
     | { readonly $case: "noted"; readonly value: FeedNoted }
     | undefined;
-  /** The copies of `scanned`, as a run of stored records, if the request's hello has wire version 6. */
-  readonly run?: Uint8Array | undefined;
+}
+
+/** A message of a `Repairs` stream. The other fields are those of ControlFrame. */
+export interface RepairFrame {
+  readonly hello?: Hello | undefined;
+  readonly refused?: Error | undefined;
+  readonly requests: readonly RepairCall[];
+  readonly replies: readonly RepairResult[];
+  readonly chunk?:
+    | Chunk
+    | undefined;
+  /** The `copies` of the next request or reply on the stream, which may be in a later frame. */
+  readonly records: readonly RunRecord[];
+  readonly sentAt?: Uint8Array | undefined;
+}
+
+/** A record of `apply`, `scanned` or `paged`, as the store holds it. */
+export interface RunRecord {
+  readonly dataKey: Uint8Array;
+  readonly record: Uint8Array;
+  /** Above 0 if the record is compressed, and that much longer when it is decompressed. */
+  readonly savedBytes: number;
+  /** As in PagedCopy. */
+  readonly length: number;
+}
+
+export interface RepairCall {
+  readonly id: number;
+  /** Without a hello. */
+  readonly request: RepairRequest | undefined;
+}
+
+/** Has either a response or an error. */
+export interface RepairResult {
+  readonly id: number;
+  /** Without a hello. */
+  readonly response?: RepairResponse | undefined;
+  readonly error?: Error | undefined;
 }
 
 /**
@@ -5241,7 +5275,7 @@ export const ReportedLinks: MessageFns<ReportedLinks> = {
 };
 
 function createBaseRepairRequest(): RepairRequest {
-  return { hello: undefined, remainingMs: 0, epoch: 0, namespace: 0, body: undefined, run: undefined };
+  return { hello: undefined, remainingMs: 0, epoch: 0, namespace: 0, body: undefined };
 }
 
 export const RepairRequest: MessageFns<RepairRequest> = {
@@ -5298,9 +5332,6 @@ export const RepairRequest: MessageFns<RepairRequest> = {
       case "inherit":
         FeedInherit.encode(message.body.value, writer.uint32(330).fork()).join();
         break;
-    }
-    if (message.run !== undefined) {
-      writer.uint32(242).bytes(message.run);
     }
     return writer;
   },
@@ -5454,14 +5485,6 @@ export const RepairRequest: MessageFns<RepairRequest> = {
             message.body = { $case: "inherit", value: FeedInherit.decode(reader, reader.uint32()) };
             continue;
           }
-          case 30: {
-            if (tag !== 242) {
-              break;
-            }
-
-            message.run = reader.bytes();
-            continue;
-          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5476,7 +5499,7 @@ export const RepairRequest: MessageFns<RepairRequest> = {
 };
 
 function createBaseRepairResponse(): RepairResponse {
-  return { hello: undefined, body: undefined, run: undefined };
+  return { hello: undefined, body: undefined };
 }
 
 export const RepairResponse: MessageFns<RepairResponse> = {
@@ -5524,9 +5547,6 @@ export const RepairResponse: MessageFns<RepairResponse> = {
       case "noted":
         FeedNoted.encode(message.body.value, writer.uint32(322).fork()).join();
         break;
-    }
-    if (message.run !== undefined) {
-      writer.uint32(242).bytes(message.run);
     }
     return writer;
   },
@@ -5656,12 +5676,328 @@ export const RepairResponse: MessageFns<RepairResponse> = {
             message.body = { $case: "noted", value: FeedNoted.decode(reader, reader.uint32()) };
             continue;
           }
-          case 30: {
-            if (tag !== 242) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRepairFrame(): RepairFrame {
+  return {
+    hello: undefined,
+    refused: undefined,
+    requests: [],
+    replies: [],
+    chunk: undefined,
+    records: [],
+    sentAt: undefined,
+  };
+}
+
+export const RepairFrame: MessageFns<RepairFrame> = {
+  encode(message: RepairFrame, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.hello !== undefined) {
+      Hello.encode(message.hello, writer.uint32(10).fork()).join();
+    }
+    if (message.refused !== undefined) {
+      Error.encode(message.refused, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.requests) {
+      RepairCall.encode(v!, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.replies) {
+      RepairResult.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.chunk !== undefined) {
+      Chunk.encode(message.chunk, writer.uint32(42).fork()).join();
+    }
+    for (const v of message.records) {
+      RunRecord.encode(v!, writer.uint32(50).fork()).join();
+    }
+    if (message.sentAt !== undefined) {
+      writer.uint32(122).bytes(message.sentAt);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RepairFrame {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRepairFrame() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
               break;
             }
 
-            message.run = reader.bytes();
+            message.hello = Hello.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.refused = Error.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.requests.push(RepairCall.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.replies.push(RepairResult.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.chunk = Chunk.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.records.push(RunRecord.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.sentAt = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRunRecord(): RunRecord {
+  return { dataKey: new Uint8Array(0), record: new Uint8Array(0), savedBytes: 0, length: 0 };
+}
+
+export const RunRecord: MessageFns<RunRecord> = {
+  encode(message: RunRecord, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.dataKey.length !== 0) {
+      writer.uint32(10).bytes(message.dataKey);
+    }
+    if (message.record.length !== 0) {
+      writer.uint32(18).bytes(message.record);
+    }
+    if (message.savedBytes !== 0) {
+      writer.uint32(24).uint32(message.savedBytes);
+    }
+    if (message.length !== 0) {
+      writer.uint32(32).uint32(message.length);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RunRecord {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRunRecord() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.dataKey = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.record = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.savedBytes = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.length = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRepairCall(): RepairCall {
+  return { id: 0, request: undefined };
+}
+
+export const RepairCall: MessageFns<RepairCall> = {
+  encode(message: RepairCall, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint64(message.id);
+    }
+    if (message.request !== undefined) {
+      RepairRequest.encode(message.request, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RepairCall {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRepairCall() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.request = RepairRequest.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRepairResult(): RepairResult {
+  return { id: 0, response: undefined, error: undefined };
+}
+
+export const RepairResult: MessageFns<RepairResult> = {
+  encode(message: RepairResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint64(message.id);
+    }
+    if (message.response !== undefined) {
+      RepairResponse.encode(message.response, writer.uint32(18).fork()).join();
+    }
+    if (message.error !== undefined) {
+      Error.encode(message.error, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RepairResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRepairResult() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.response = RepairResponse.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.error = Error.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -8625,6 +8961,16 @@ export const PeerService = {
     responseSerialize: (value: RepairResponse): Buffer => Buffer.from(RepairResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RepairResponse => RepairResponse.decode(value),
   },
+  /** The same requests on a long-lived stream of that connection. Requires wire version 6. */
+  repairs: {
+    path: "/kv.peer.v1.Peer/Repairs" as const,
+    requestStream: true as const,
+    responseStream: true as const,
+    requestSerialize: (value: RepairFrame): Buffer => Buffer.from(RepairFrame.encode(value).finish()),
+    requestDeserialize: (value: Buffer): RepairFrame => RepairFrame.decode(value),
+    responseSerialize: (value: RepairFrame): Buffer => Buffer.from(RepairFrame.encode(value).finish()),
+    responseDeserialize: (value: Buffer): RepairFrame => RepairFrame.decode(value),
+  },
 } as const;
 
 export interface PeerServer extends UntypedServiceImplementation {
@@ -8649,6 +8995,8 @@ export interface PeerServer extends UntypedServiceImplementation {
    * from delaying data or gossip.
    */
   repair: handleUnaryCall<RepairRequest, RepairResponse>;
+  /** The same requests on a long-lived stream of that connection. Requires wire version 6. */
+  repairs: handleBidiStreamingCall<RepairFrame, RepairFrame>;
 }
 
 export interface PeerClient extends Client {
@@ -8702,6 +9050,10 @@ export interface PeerClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RepairResponse) => void,
   ): ClientUnaryCall;
+  /** The same requests on a long-lived stream of that connection. Requires wire version 6. */
+  repairs(): ClientDuplexStream<RepairFrame, RepairFrame>;
+  repairs(options: Partial<CallOptions>): ClientDuplexStream<RepairFrame, RepairFrame>;
+  repairs(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<RepairFrame, RepairFrame>;
 }
 
 export const PeerClient = makeGenericClientConstructor(PeerService, "kv.peer.v1.Peer") as unknown as {
