@@ -17,6 +17,8 @@ export interface InjectorParts {
   /** What the operator does on schedule. Each returns whether a node was running. */
   readonly join: () => boolean;
   readonly status: () => boolean;
+  /** Called when a fault has taken effect. */
+  readonly onInjected: (fault: Fault) => void;
 }
 
 /** Injects scheduled faults into a simulated world and reverts them when they end. */
@@ -87,9 +89,10 @@ export class FaultInjector {
       `FAULT ${formatFault(fault)}`,
       hasDuration(fault) ? fault.forMs : undefined,
     );
-    if (this.#applyFault(fault, scheduled))
+    if (this.#applyFault(fault, scheduled)) {
       this.#injected.set(fault.kind, (this.#injected.get(fault.kind) ?? 0) + 1);
-    else this.#record(who, `is unaffected: ${fault.kind} had no target`);
+      this.#parts.onInjected(fault);
+    } else this.#record(who, `is unaffected: ${fault.kind} had no target`);
   }
 
   /** Returns whether the fault had a target. */

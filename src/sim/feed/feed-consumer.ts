@@ -6,6 +6,7 @@ import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import type { Findings } from '../run/findings.js';
 import type { SimProcess } from '../sim-process.js';
+import { lifeAfter, type CursorLife } from './gap-causes.js';
 
 export interface ConsumerParts {
   readonly client: KvClient;
@@ -13,8 +14,10 @@ export interface ConsumerParts {
   readonly random: Random;
   readonly findings: Findings;
   readonly options: Pick<ChangesOptions, 'namespace' | 'worker'>;
-  /** Called with the cursor that had the gap. */
-  readonly onGap: (error: KvError, cursor: string) => void;
+  /** The scheduler's time, which no fault changes. */
+  readonly nowMs: () => number;
+  /** Called with the life of the cursor that had the gap. */
+  readonly onGap: (error: KvError, life: CursorLife | undefined) => void;
 }
 
 const RETRY_MS = 1_000;
@@ -27,6 +30,7 @@ export class FeedConsumer {
   readonly #parts: ConsumerParts;
   readonly #stopping = new AbortController();
   #cursor: string | undefined;
+  #life: CursorLife | undefined;
 
   constructor(parts: ConsumerParts) {
     this.#parts = parts;
@@ -64,30 +68,40 @@ export class FeedConsumer {
   }
 
   async #read(how: ChangesOptions, untilMs: number): Promise<KvError | undefined> {
-    const { client, process, options, onGap } = this.#parts;
+    const { client, process, options, nowMs, onGap } = this.#parts;
     const feed = client.changes({ cursor: this.#cursor, snapshot: true, ...options, ...how });
     const stream = new StreamOrder();
+    const visitMs = nowMs();
     try {
-      for await (const change of feed) {
-        const key = change.keyText();
-        const problem = stream.add(key, change);
-        if (problem !== undefined)
-          this.#parts.findings.add('feed-went-back', `${this.name} got ${key} ${problem}`, { key });
-        if (change.deleted) this.copy.delete(key);
-        else this.copy.set(key, change);
-        this.delivered += 1;
+      for await (const page of feed.pages()) {
+        for (const change of page.changes) {
+          this.#apply(change, stream);
+          if (process.monotonicMs() >= untilMs && change !== page.changes.at(-1)) return undefined;
+        }
+        this.#cursor = page.cursor;
+        this.#life = lifeAfter(this.#life, page, visitMs);
         if (process.monotonicMs() >= untilMs) break;
       }
-      this.#cursor = feed.cursor;
       return undefined;
     } catch (thrown) {
       const error = expected(thrown);
-      const hasGap = error.code === 'KV_CHANGES_GAP';
-      this.#cursor = hasGap ? undefined : feed.cursor;
-      if (hasGap) this.copy.clear();
-      if (hasGap) onGap(error, feed.cursor ?? '');
+      if (error.code !== 'KV_CHANGES_GAP') return error;
+      onGap(error, this.#life);
+      this.#cursor = this.#life = undefined;
+      this.copy.clear();
       return error;
     }
+  }
+
+  #apply(change: Change, stream: StreamOrder): void {
+    const key = change.keyText();
+    const problem = stream.add(key, change);
+    if (problem !== undefined)
+      this.#parts.findings.add('feed-went-back', `${this.name} got ${key} ${problem}`, { key });
+    if (change.deleted) this.copy.delete(key);
+    else this.copy.set(key, change);
+    this.delivered += 1;
+    this.#cursor = change.cursor;
   }
 }
 

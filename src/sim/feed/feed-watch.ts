@@ -2,22 +2,20 @@ import type { KvClient } from '../../client/client.js';
 import type { Change } from '../../client/feed.js';
 import type { ScanEntry } from '../../client/scan-entry.js';
 import { expected, KvError } from '../../core/errors.js';
-import { decodeFeedCursor } from '../../core/feed/feed-cursor.js';
 import { formatVersion } from '../../core/version/version.js';
 import type { Random } from '../../env/random.js';
 import { crc32c } from '../../stdx/crc32c.js';
-import type { Fault, ScheduledFault } from '../faults/fault.js';
 import { newestViewOf } from '../newest-view.js';
 import type { Findings } from '../run/findings.js';
 import type { World } from '../run/world.js';
 import { FeedConsumer } from './feed-consumer.js';
+import { GapCauses } from './gap-causes.js';
 
 interface FeedWatchParts {
   readonly world: World;
   readonly findings: Findings;
   readonly random: Random;
   readonly namespace: string;
-  readonly schedule: readonly ScheduledFault[];
 }
 
 /** What the consumers of a run received. */
@@ -32,8 +30,6 @@ const CALL_MS = 120_000;
 /** The time for the last expiries to be swept and delivered. */
 const SETTLE_MS = 120_000;
 const POLL_MS = 5_000;
-/** The faults that can take notes from a node. */
-const LOSSES: readonly Fault['kind'][] = ['lose-store', 'rot-tail', 'restore', 'copy'];
 
 /**
  * Checks that a copy built from the change feed ends equal to a scan at `all`, and that each gap
@@ -41,6 +37,7 @@ const LOSSES: readonly Fault['kind'][] = ['lose-store', 'rot-tail', 'restore', '
  * third copy, start late, and come and go.
  */
 export class FeedWatch {
+  readonly causes: GapCauses;
   readonly #parts: FeedWatchParts;
   readonly #copies: (readonly FeedConsumer[])[] = [];
   readonly #running: Promise<void>[] = [];
@@ -49,6 +46,7 @@ export class FeedWatch {
 
   constructor(parts: FeedWatchParts) {
     this.#parts = parts;
+    this.causes = new GapCauses(parts.world.cluster, parts.namespace);
     this.#isShort = parts.random.nextFloat() < SHORT_SHARE;
   }
 
@@ -72,7 +70,8 @@ export class FeedWatch {
     const workers = [1, 2].map((index) => this.#consumer(2 + index, { index, count: 2 }));
     this.#copies.push([live], [absent], workers);
     await scheduler.settle(absent.catchUp(), CALL_MS);
-    this.#running.push(live.run({ awayMs: 0, visitMs: 1e9 }));
+    // Only a new visit shows that a consumer has caught up, which rules out age as a gap's cause.
+    this.#running.push(live.run({ awayMs: 0, visitMs: this.#isShort ? 5_000 : 1e9 }));
     for (const one of workers) this.#running.push(one.run({ awayMs: 40_000, visitMs: 10_000 }));
   }
 
@@ -141,41 +140,13 @@ export class FeedWatch {
       random,
       findings,
       options: { namespace, worker },
-      onGap: (error, cursor) => {
+      nowMs: () => world.cluster.scheduler.nowMs(),
+      onGap: (error, life) => {
         this.#gaps += 1;
-        if (!this.#isShort && this.#countLosses(cursor) < 2)
-          findings.add(
-            'feed-false-gap',
-            `f${number} got a gap, though no two nodes lost their notes: ${error.message}`,
-          );
+        if (life === undefined || !this.causes.explains(life))
+          findings.add('feed-false-gap', `f${number} got a gap without a cause: ${error.message}`);
       },
     });
-  }
-
-  /** Counts the nodes that may have lost notes by now. Every simulated quorum has at least two. */
-  #countLosses(cursor: string): number {
-    const { world, schedule, namespace } = this.#parts;
-    const { members = [], namespaces = [] } = newestViewOf(world.cluster)?.metadata ?? {};
-    const { feed } = namespaces.find(({ name }) => name === namespace) ?? {};
-    const { handovers = [], cancelled = [] } = feed ?? {};
-    const struck = schedule.flatMap(({ fault }) =>
-      LOSSES.includes(fault.kind) && 'node' in fault ? fault.node : [],
-    );
-    // A node that starts with a wrong clock cannot know that its notes are young.
-    if (schedule.some(({ fault }) => fault.kind === 'crash' || fault.kind === 'restart'))
-      for (const { fault } of schedule) if (fault.kind === 'clock-jump') struck.push(fault.machine);
-    // A member that was down when the feed began has notes that nobody can place.
-    const unplaced = decodeFeedCursor(cursor).members.filter(
-      (one) => one.isLost || one.position === undefined,
-    );
-    return members
-      .filter((one) => !cancelled.includes(one.joinedEpoch))
-      .filter(
-        ({ name, state, joinedEpoch }) =>
-          struck.includes(name) ||
-          unplaced.some(({ member }) => member === joinedEpoch) ||
-          (state === 'removed' && handovers.every(({ member }) => member !== joinedEpoch)),
-      ).length;
   }
 }
 

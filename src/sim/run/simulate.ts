@@ -265,7 +265,6 @@ class Simulation {
       findings: this.#findings,
       random: chanceOf(this.#options.seed, 'feed'),
       namespace: this.#options.mode ?? 'default',
-      schedule: this.#schedule,
     });
     await this.#feed.start();
   }
@@ -301,6 +300,7 @@ class Simulation {
       diskMs: (step) => diskMs(disk, step),
       join: () => this.#ring.joinNow(),
       status: () => this.#views.read(),
+      onInjected: (fault) => this.#feed?.causes.add(fault),
     });
   }
 

@@ -5,6 +5,10 @@ import { NoteLog } from '../../../src/store/feed/note-log.js';
 import { expectCaught, inMethod } from '../../support/sim/find-violation.js';
 
 const RUN = { feed: true, nodes: 3, clients: 2, minutes: 0.2, faults: [], seeds: 3 } as const;
+const LATE_LOSSES = ['n1', 'n2'].map((node, at) => ({
+  atMs: 6_000 + 5_000 * at,
+  fault: { kind: 'restore', node, ageMs: 100 } as const,
+}));
 
 describe('the simulator catches a change feed', () => {
   it('that notes no deletions', async () => {
@@ -42,19 +46,21 @@ describe('the simulator catches a change feed', () => {
     await expectCaught({ plant, rule: 'feed-differs', ...RUN, minutes: 0.5, seeds: [4, 8] });
   });
 
-  it('that reports a gap though it has every note', async () => {
-    const plant = inMethod(
-      NoteReplica.prototype,
-      'handle',
-      (right) =>
-        async function (this: NoteReplica, request, remainingMs) {
-          const reply = await right.call(this, request, remainingMs);
-          return reply.kind === 'noted' && reply.entries.length > 4
-            ? { ...reply, isLost: true }
-            : reply;
-        },
-    );
-    await expectCaught({ plant, rule: 'feed-false-gap', ...RUN });
+  it.each([
+    ['', {}],
+    // The feed of this seed keeps its notes for 15 s.
+    [', in a run with a short history', { seeds: [4], minutes: 0.1 }],
+    [', before two nodes lose theirs', { seeds: [1], faults: LATE_LOSSES }],
+  ])('that reports a gap though it has every note%s', async (_when, run) => {
+    const plant = inMethod(NoteReplica.prototype, 'handle', (right) => {
+      let count = 0;
+      return async function (this: NoteReplica, request, remainingMs) {
+        const reply = await right.call(this, request, remainingMs);
+        const isWrong = reply.kind === 'noted' && reply.entries.length > 0 && ++count <= 20;
+        return isWrong ? { ...reply, isLost: true } : reply;
+      };
+    });
+    await expectCaught({ plant, rule: 'feed-false-gap', ...RUN, ...run });
   });
 
   it('that delivers a state which it read earlier', async () => {
