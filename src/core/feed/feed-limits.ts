@@ -26,8 +26,9 @@ export const FEED_LIMITS = {
   gatherMs: 20,
   /** The longest that a page waits for a change. */
   pageWaitMs: 5_000,
-  /** Keys that one consumer reads at a time. */
+  /** Keys that one consumer reads at a time, and how many such full waves a node runs at a time. */
   reads: 256,
+  waves: 8,
   /** Consumers that a node coordinates, and how long it keeps the state of a silent one. */
   streams: 256,
   streamIdleMs: 30_000,

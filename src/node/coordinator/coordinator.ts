@@ -110,6 +110,7 @@ export class Coordinator {
   readonly #writeFlights: WriteFlights;
   readonly #sketch: HotSketch;
   #plans: ReplicaPlanCache | undefined;
+  #clientReads = 0;
 
   constructor(parts: CoordinatorParts) {
     this.#parts = parts;
@@ -255,6 +256,11 @@ export class Coordinator {
         done: (result) => done(result instanceof KvError ? result : undefined),
       }).start();
     });
+  }
+
+  /** Reads that clients have sent to this node since startup. */
+  clientReads(): number {
+    return this.#clientReads;
   }
 
   /** Rates and latencies of client reads and writes over the last 5 seconds. */
@@ -450,6 +456,7 @@ export class Coordinator {
     const outcome = error?.code ?? 'ok';
     this.#metrics.ended(request, outcome, tookMs);
     if (!running.isForwarded) {
+      if (!isWrite(request)) this.#clientReads += 1;
       this.#metrics.byNamespace.count(request.kind, request, outcome);
       this.#metrics.errorBudget.count(error, running.startMs, running.startMs + tookMs);
     }

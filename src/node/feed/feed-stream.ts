@@ -13,6 +13,7 @@ import { byteText } from '../../stdx/byte-text.js';
 import { Deferred } from '../../stdx/deferred.js';
 import type { ScanCoordinator } from '../scan/scan-coordinator.js';
 import type { ContextParts } from '../services.js';
+import type { FeedPace } from './feed-pace.js';
 import {
   coveringLevel,
   readKeys,
@@ -31,6 +32,7 @@ import { RecentKeys } from './recent-keys.js';
 
 export interface FeedStreamParts extends NoteSourcesParts, KeyReaderParts, ContextParts<'tasks'> {
   readonly scans: Pick<ScanCoordinator, 'page'>;
+  readonly pace: FeedPace;
 }
 
 export interface PageTask {
@@ -138,7 +140,7 @@ export class FeedStream {
       .map(({ key }) => ({ key, token: tokenOf(key), reporter: undefined }))
       .filter(({ token }) => token < toToken);
     for (let at = 0; at < keys.length;) {
-      const states = await this.#read(namespace, keys.slice(at, at + this.#waveKeys));
+      const states = await this.#read(namespace, keys.slice(at, at + this.#waveKeys), deadlineMs);
       for (const state of states) {
         if (state instanceof KvError && at === 0) throw state;
         if (state instanceof KvError || !this.#hasRoom(state)) return;
@@ -200,7 +202,7 @@ export class FeedStream {
       const named = new Map<QueuedEntry, readonly string[]>();
       for (let at = from; at < due.length && wave.size < this.#waveKeys; at++)
         named.set(due[at]!, this.#addToWave(wave, due[at]!));
-      const read = await this.#readWave(namespace, wave);
+      const read = await this.#readWave(namespace, wave, deadlineMs);
       for (const [entry, names] of named)
         // The read began after this source had sent these notes, so it has seen their records.
         entry.notes = entry.notes.filter(
@@ -232,8 +234,9 @@ export class FeedStream {
   async #readWave(
     namespace: Namespace,
     wave: ReadonlyMap<string, NotedKey>,
+    deadlineMs: number,
   ): Promise<ReadonlyMap<string, NoteSource>> {
-    const states = await this.#read(namespace, [...wave.values()]);
+    const states = await this.#read(namespace, [...wave.values()], deadlineMs);
     const read = new Map<string, NoteSource>();
     const retryAtMs = this.#parts.clock.monotonicMs() + FEED_LIMITS.retryMs;
     let at = 0;
@@ -248,15 +251,23 @@ export class FeedStream {
     return read;
   }
 
-  async #read(namespace: Namespace, keys: readonly WantedKey[]): ReturnType<typeof readKeys> {
-    const states = await readKeys(this.#parts, namespace, keys);
+  async #read(
+    namespace: Namespace,
+    keys: readonly WantedKey[],
+    deadlineMs: number,
+  ): ReturnType<typeof readKeys> {
+    const { pace } = this.#parts;
+    const read = (): ReturnType<typeof readKeys> => readKeys(this.#parts, namespace, keys);
+    // A consumer that keeps up does not fill its waves, and so does not wait.
+    const states = await (keys.length < this.#waveKeys ? read() : pace.run(read, deadlineMs));
     let largest = 1;
     for (const one of states)
       if (!(one instanceof KvError)) largest = Math.max(largest, one.sizeBytes);
     const fitting = Math.ceil(SCAN_LIMITS.pageBytes / largest);
     // Reads that time out may be large ones.
     const growth = states.some((one) => one instanceof KvError) ? 1 / 4 : 2;
-    this.#waveKeys = Math.min(fitting, Math.ceil(growth * this.#waveKeys), FEED_LIMITS.reads);
+    const max = pace.step(Math.min(fitting, FEED_LIMITS.reads));
+    this.#waveKeys = Math.min(max, Math.ceil(growth * this.#waveKeys));
     return states;
   }
 

@@ -83,6 +83,7 @@ interface AdmittedRequest {
 export class Replica implements ReplicaService {
   readonly #parts: ReplicaParts;
   #served = 0;
+  #written = 0;
   #hintReceivedMs = -Infinity;
   #namespaces: { readonly view: ClusterView; readonly byId: Map<number, Namespace> } | undefined;
 
@@ -93,6 +94,11 @@ export class Replica implements ReplicaService {
   /** Foreground requests served since startup. A large value counts as several, and a hint as none. */
   served(): number {
     return this.#served;
+  }
+
+  /** The part of `served` that clients' writes caused. */
+  written(): number {
+    return this.#written;
   }
 
   /** The monotonic time at which this replica last accepted a hint. */
@@ -130,6 +136,7 @@ export class Replica implements ReplicaService {
   #serveSerial(request: SerialRequest, deadlineMs: number, done: Done): void {
     const { serial } = this.#parts;
     if (request.key.length > 0) this.#served += 1;
+    if (request.body.kind === 'accept') this.#written += 1;
     if (serial !== undefined) serial(request, deadlineMs, done);
     else done(failure(new KvError('KV_WRONG_MODE', 'this replica serves no serial namespaces')));
   }
@@ -199,6 +206,8 @@ export class Replica implements ReplicaService {
     const { namespace, key, record, repair, reportsNew } = request;
     const priority = request.background === true ? 'background' : 'live';
     if (priority === 'live') this.#countBytes(record);
+    if (priority === 'live' && !repair)
+      this.#written += 1 + Math.floor(record.length / LIMITS.clientRequestBytes);
     // A replica that lost data cannot show that it had no newer version, and says so in its reply.
     // That matters only for a client's write of a plain record: sibling sets merge.
     const isRecovering =

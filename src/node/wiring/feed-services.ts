@@ -1,4 +1,5 @@
 import { FeedCoordinator } from '../feed/feed-coordinator.js';
+import { FeedPace } from '../feed/feed-pace.js';
 import { NoteReplica } from '../feed/note-replica.js';
 import { NoteUpkeep } from '../feed/note-upkeep.js';
 import type { Recovery } from '../repair/recovery.js';
@@ -30,6 +31,9 @@ export function wireFeed(
   const { context } = data.coordinator;
   const replica = new NoteReplica({ ...node, notes, recovery, serial });
   notes.start(store, replica);
+  // A replica cannot tell a feed's read from a client's, so count those where they arrive. Each
+  // takes about two replicas.
+  const served = (): number => data.replica.written() + 2 * data.coordinator.clientReads();
   return {
     replica,
     upkeep: new NoteUpkeep({ ...node, log: node.log.child('feed'), notes }),
@@ -41,6 +45,7 @@ export function wireFeed(
       serial,
       scans,
       local: replica,
+      pace: new FeedPace({ ...node, served }),
     }),
   };
 }

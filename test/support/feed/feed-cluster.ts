@@ -94,6 +94,25 @@ export class FeedCluster extends ScanCluster {
     return { changes, stop };
   }
 
+  /** Reads or writes some keys every 20 ms, from shortly before `work` until it ends. */
+  async beside<T>(
+    { kind, keys = 10, namespace = 'default' }: Load,
+    work: () => Promise<T>,
+  ): Promise<T> {
+    const { kv, scheduler } = this;
+    const names = Array.from({ length: keys }, (_, i) => `load${i}`);
+    const pairs = names.map((key): [string, string] => [key, 'v']);
+    let isOver = false;
+    const send = (): void => {
+      if (isOver) return;
+      void (kind === 'reads' ? kv.getMany(names, { namespace }) : kv.putMany(pairs, { namespace }));
+      scheduler.after(20, send);
+    };
+    send();
+    await scheduler.advance(500);
+    return await work().finally(() => (isOver = true));
+  }
+
   /** Runs a plan that takes a node out, and waits for its end. */
   async takeOut(name: string, action: 'leave' | 'remove'): Promise<void> {
     if (action === 'remove') await this.lose(name);
@@ -111,6 +130,12 @@ export class FeedCluster extends ScanCluster {
     await this.until(() => this.members(name).includes(`${name} normal`), 120_000);
     await this.planEnds();
   }
+}
+
+interface Load {
+  readonly kind: 'reads' | 'writes';
+  readonly keys?: number;
+  readonly namespace?: string;
 }
 
 export interface FeedRead {
