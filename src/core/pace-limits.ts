@@ -43,6 +43,8 @@ export const PACE = {
   collector: { smaller: 4, urgent: 0.75, duty: { min: 0.05, reclaim: 0.5 } },
   /** The reads of a change feed's consumers that are behind. A longer pause would risk a gap. */
   feed: { smaller: 4, busyIdleRatio: 2 },
+  /** A leaving node's handover of its notes. */
+  noteHandover: { smaller: 16, busyIdleRatio: 2 },
   /** Replay to one target. Senders converge on sharing its capacity without coordinating. */
   hints: { smaller: 4, busyIdleRatio: 2, batch: { perSecond: 8, min: 4 * KIB, max: 256 * KIB } },
   hintRate: { first: 256 * KIB, min: 16 * KIB, max: 32 * MIB, step: 128 * KIB },

@@ -7,8 +7,10 @@ import { LIMITS } from '../../core/limits.js';
 import type { Member, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { majority } from '../../core/metadata/voters.js';
+import { PACE } from '../../core/pace-limits.js';
 import { byCentre } from '../../core/rebalance/fencing.js';
 import { nextTurn } from '../../env/incremental.js';
+import { Pacer } from '../../env/pacer.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { getOrAdd } from '../../stdx/maps.js';
 import type { NoteLog } from '../../store/api/access.js';
@@ -17,7 +19,16 @@ import type { ContextParts } from '../services.js';
 import { encoded } from './note-replica.js';
 
 export interface NoteUpkeepParts extends ContextParts<
-  'ownId' | 'clock' | 'disk' | 'log' | 'metrics' | 'metadata' | 'liveness' | 'peers' | 'tasks'
+  | 'ownId'
+  | 'clock'
+  | 'clients'
+  | 'disk'
+  | 'log'
+  | 'metrics'
+  | 'metadata'
+  | 'liveness'
+  | 'peers'
+  | 'tasks'
 > {
   readonly notes: NoteLog;
 }
@@ -27,6 +38,8 @@ type Parcel = { number: number; readonly notes: Note[] }[];
 
 /** How far a handover has come, so that another attempt does not fill the heirs with repeats. */
 interface Handover {
+  /** The feed and the placement that it is for. */
+  readonly name: string;
   readonly member: number;
   /** The notes between these are distributed. */
   from: NotePosition;
@@ -42,7 +55,9 @@ const PARCEL_ENTRIES = 32;
 /** Keeps this node's notes within their bounds, and hands them over before the node leaves. */
 export class NoteUpkeep {
   readonly #parts: NoteUpkeepParts;
-  readonly #handovers = new Map<string, Handover>();
+  readonly #pacer: Pacer;
+  /** Feeds are handed over one after another, so only the latest can be unfinished. */
+  #handover: Handover | undefined;
   #isRunning = false;
   /** The wall time at monotonic 0, and the monotonic times of the first look and the last jump. */
   #clock: { baseMs: number; readonly startMs: number; jumpedMs: number } | undefined;
@@ -50,6 +65,7 @@ export class NoteUpkeep {
   constructor(parts: NoteUpkeepParts) {
     const { metrics, metadata, notes } = parts;
     this.#parts = parts;
+    this.#pacer = new Pacer(parts, PACE.noteHandover);
     const help = 'Bytes that the change feed takes on this node.';
     metrics.gaugesFrom({ name: 'kv_changes_bytes', help, label: 'namespace' }, () => {
       const sizes = notes.sizes();
@@ -135,32 +151,30 @@ export class NoteUpkeep {
 
   /** In step `read-new`, every later write is noted on a quorum of the next owners anyway. */
   async #handOver(namespace: Namespace, { joinedEpoch: member }: Member): Promise<void> {
-    const { notes, metadata, tasks } = this.#parts;
+    const { notes, metadata, clock, tasks } = this.#parts;
     const feed = namespace.feed?.id ?? 0;
     const head = await notes.head(feed);
     const oldest = notes.oldest(feed);
     const name = `${feed} ${joinedView(metadata).metadata.placementEpoch}`;
-    const handover = getOrAdd(this.#handovers, name, () => ({
-      member,
-      from: oldest,
-      done: oldest,
-      sent: new Map(),
-    }));
+    if (this.#handover?.name !== name)
+      this.#handover = { name, member, from: oldest, done: oldest, sent: new Map() };
+    const handover = this.#handover;
     let entries: NoteEntry[] = [];
-    let count = 0;
+    let [count, startMs] = [0, clock.monotonicMs()];
     for (let at = handover.done; at.number < head;) {
       if (tasks.isStopping()) return;
-      const page = await notes.read(feed, at, Math.min(head, at.number + FEED_LIMITS.pageEntries));
+      const upTo = Math.min(head, at.number + this.#pacer.step(FEED_LIMITS.pageEntries));
+      const page = await notes.read(feed, at, upTo);
       at = page.until;
       // Trimming has overtaken the handover, which is complete only from here.
       if (page.isLost) handover.from = at;
       entries.push(...page.entries);
       for (const entry of page.entries) count += readNotes(entry.notes).length;
-      if (count < FEED_LIMITS.handoverNotes && at.number < head) continue;
+      if (count < this.#pacer.step(FEED_LIMITS.handoverNotes) && at.number < head) continue;
       await this.#distribute(namespace, entries, handover);
       handover.done = at;
-      handover.sent.clear();
-      [entries, count] = [[], 0];
+      await this.#pacer.rest({ sizeBytes: 0, startMs }, tasks.signal);
+      [entries, count, startMs] = [[], 0, clock.monotonicMs()];
     }
     const { chain, number } = handover.from;
     await metadata.change(({ metadata: state }) => {
