@@ -26,7 +26,7 @@ describe('the keys of a restore', () => {
     await load(cluster);
     await cluster.scheduler.advance(500);
     await live.stop();
-    expect(live.changes.map((one) => one.text()).sort()).toEqual(KEYS);
+    expect(live.changes.map((one) => one.text() ?? '').sort()).toEqual(KEYS);
     await cluster.lose('n1');
     expect((await cluster.read({ cursor })).keys).toEqual(KEYS);
   });
