@@ -26,6 +26,8 @@ export const FEED_LIMITS = {
   gatherMs: 20,
   /** The longest that a page waits for a change. */
   pageWaitMs: 5_000,
+  /** How often a snapshot checks that the changes since its start are still there. */
+  probeEveryMs: 10_000,
   /** Keys that one consumer reads at a time, and how many such full waves a node runs at a time. */
   reads: 256,
   waves: 8,

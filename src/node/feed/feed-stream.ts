@@ -63,6 +63,9 @@ export class FeedStream {
   readonly #sources: NoteSources;
   readonly #recent: RecentKeys;
   #scan: string | undefined;
+  /** During a snapshot: a copy of the positions, and when to make the next. */
+  #probe: NoteSources | undefined;
+  #probeAtMs = 0;
   #replied = new Deferred<void>();
   #changes: KeyChange[] = [];
   #pageBytes = 0;
@@ -130,12 +133,14 @@ export class FeedStream {
     const { scans, clock } = this.#parts;
     const { prefix, fromToken, toToken } = this.#filter;
     const { namespace } = scope();
+    this.#sendProbe(scope());
     const bounds = { prefix, tag: NO_BYTES, from: NO_BYTES, to: NO_BYTES, cursor, fromToken };
     const level = namespace.mode === 'serial' ? '' : coveringLevel(namespace);
     const page = await scans.page(
       { namespace: namespace.name, level, keysOnly: true, pageSize: 4 * this.#waveKeys, ...bounds },
       (deadlineMs - clock.monotonicMs()) / 2,
     );
+    this.#probe?.review(scope());
     const keys = page.entries
       .map(({ key }) => ({ key, token: tokenOf(key), reporter: undefined }))
       .filter(({ token }) => token < toToken);
@@ -151,7 +156,24 @@ export class FeedStream {
     }
     const isOver = page.cursor === '' || decodeCursor(page.cursor).token >= toToken;
     this.#scan = isOver ? undefined : page.cursor;
-    if (isOver) this.#sources.restart();
+    if (!isOver) return;
+    this.#probe = undefined;
+    this.#sources.restart();
+  }
+
+  /**
+   * Requests the first notes after the snapshot's start, so that a gap shows when it arises and
+   * not after the last key. No page waits for the replies.
+   */
+  #sendProbe(scope: FeedScope): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (nowMs >= this.#probeAtMs) {
+      this.#probeAtMs = nowMs + FEED_LIMITS.probeEveryMs;
+      const task = { scope, filter: this.#filter, onReply: () => undefined };
+      // It keeps the marks of the last probe, because one round may show only one loss.
+      this.#probe = new NoteSources(this.#parts, task, (this.#probe ?? this.#sources).positions());
+    }
+    this.#probe?.request();
   }
 
   async #readNotes({ scope, follow, deadlineMs }: PageTask): Promise<void> {

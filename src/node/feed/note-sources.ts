@@ -123,7 +123,7 @@ export class NoteSources {
     const lost = all.filter(({ isLost }) => isLost);
     if (this.#mayFormQuorum(lost))
       throw changesGap(
-        `${namesOf(lost)} no longer ${lost.length === 1 ? 'has' : 'have'} the changes after this cursor: it is too old, or their history is lost`,
+        `${namesOf(lost)} no longer ${lost.length === 1 ? 'has' : 'have'} the changes after this cursor: it is too old, or their history is lost (--changes and --changes-size must cover a whole snapshot, and a consumer's longest pause)`,
       );
     const isAwaited = (one: NoteSource): boolean =>
       !one.isGone && !one.hasFinishedRound && one.error === undefined;

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { expected } from '../../../src/core/errors.js';
 import { loseStore } from '../../../src/sim/faults/data-loss.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
@@ -181,6 +182,26 @@ describe('a feed reports a gap', () => {
     await cluster.scheduler.advance(15_000);
     await expectGap(cluster, old);
     expect((await cluster.read({ cursor })).keys).toEqual([]);
+  });
+
+  it.each([
+    ['during a snapshot that has outlasted the history', 10_000, 'KV_CHANGES_GAP'],
+    ['during no snapshot that the history covers', 600_000, 'the last key'],
+  ])('%s', async (_name, changesMs, end) => {
+    const cluster = await FeedCluster.withFeed(3, { changesMs });
+    await cluster.write('k', 600, 'all');
+    const feed = cluster.kv.changes({ snapshot: true, ...SHOP });
+    await cluster.run(feed.ready());
+    await cluster.write('k', 5, 'all');
+    const changes = feed[Symbol.asyncIterator]();
+    const readSlowly = async (): Promise<string> => {
+      for (let count = 0; count < 600; count++) {
+        await cluster.run(changes.next());
+        if (count === 0) await cluster.scheduler.advance(15_000);
+      }
+      return 'the last key';
+    };
+    expect(await readSlowly().catch((error: unknown) => expected(error).code)).toBe(end);
   });
 
   it('when the history has outgrown its bytes, which stay bounded', async () => {
