@@ -34,6 +34,7 @@ describe('a consumer that catches up', () => {
 
   it('does not take the reads of feeds for those of clients', async () => {
     const { cluster, cursor } = await withBacklog();
+    await cluster.scheduler.advance(20_000);
     const firstMs = await catchUpMs(cluster, cursor);
     for (let times = 0; times < 3; times++) {
       await cluster.scheduler.advance(250);
