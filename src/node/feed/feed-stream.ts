@@ -110,7 +110,8 @@ export class FeedStream {
     if (!this.#sources.hasStarted) await this.#begin(task);
     else if (this.#scan !== undefined) await this.#readSnapshot(this.#scan, task);
     else await this.#readNotes(task);
-    return this.#changes;
+    // A parked stream must not keep the page in memory.
+    return this.#changes.splice(0);
   }
 
   async #begin({ scope, deadlineMs }: PageTask): Promise<void> {
