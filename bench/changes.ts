@@ -31,6 +31,8 @@ const { values: flags } = parseArgs({
 });
 const roundMs = numberOf('--seconds', flags.seconds) * 1000;
 const pairs = numberOf('--pairs', flags.pairs);
+/** As in `mission`. */
+const WARM_UP_MS = 30_000;
 const LAUNCHER = fileURLToPath(new URL('../bin/run.js', import.meta.url));
 
 /** Follows the feed from one message to the next, and replies with the delays since each write's version. */
@@ -137,7 +139,7 @@ async function delay(cluster: RealCluster, client: KvClient): Promise<readonly o
     p99s.push(tally.failed > 0 ? Infinity : tally.all().percentile(99));
   };
   try {
-    for (let i = 0; i < 4; i++) await consumer.during(() => phase([]));
+    await consumer.during(() => sleep(WARM_UP_MS));
     for (let i = 0; i < pairs; i++) {
       await phase(alone);
       delays.push(...(await consumer.during(() => phase(beside))));

@@ -22,8 +22,14 @@ export const FEED_LIMITS = {
   replyMs: 1_000,
   /** The pause before a node that failed is asked again. */
   retryMs: 250,
-  /** How long changes gather between the pages of a consumer that keeps up. */
-  gatherMs: 20,
+  /**
+   * How long changes gather between the pages of a consumer that keeps up, and how long the page
+   * then waits for the members' notes. A page costs more than the few changes in it.
+   */
+  gatherMs: 50,
+  collectMs: 4,
+  /** The pause before a node looks again for notes that match a request. */
+  rereadMs: 20,
   /** The longest that a page waits for a change. */
   pageWaitMs: 5_000,
   /** How often a snapshot checks that the changes since its start are still there. */

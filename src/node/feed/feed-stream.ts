@@ -183,7 +183,11 @@ export class FeedStream {
     const startMs = clock.monotonicMs();
     const endMs = startMs + Math.min(FEED_LIMITS.pageWaitMs, (deadlineMs - startMs) / 2);
     const wasCaughtUp = sources.isCaughtUp;
-    if (startMs < this.#gatherUntilMs) await tasks.pause(this.#gatherUntilMs - startMs);
+    if (startMs < this.#gatherUntilMs) {
+      await tasks.pause(this.#gatherUntilMs - startMs);
+      sources.request({ wantsAll: true });
+      await tasks.pause(FEED_LIMITS.collectMs);
+    }
     for (;;) {
       const current = scope();
       sources.review(current);
@@ -202,8 +206,8 @@ export class FeedStream {
     }
     const gathers = follow && !this.#isFull() && !sources.hasBacklog();
     this.#gatherUntilMs = gathers ? clock.monotonicMs() + FEED_LIMITS.gatherMs : 0;
-    // Replies arrive while the page travels and the next one gathers.
-    sources.request();
+    // Replies arrive while the page travels.
+    if (!gathers) sources.request();
   }
 
   async #awaitReply(endMs: number): Promise<void> {

@@ -109,7 +109,7 @@ export class NoteReplica implements NoteRules {
       const isOver = clock.monotonicMs() >= endMs || tasks.isStopping();
       if (entries.length > 0 || isLost || until.number < head || isOver) return found;
       // Notes that do not match must not cost a read for each batch.
-      if (turn > 0) await tasks.pause(FEED_LIMITS.gatherMs);
+      if (turn > 0) await tasks.pause(FEED_LIMITS.rereadMs);
       await this.#arrival(body.feed, head, endMs - clock.monotonicMs());
       found = await this.#read(body, until);
     }

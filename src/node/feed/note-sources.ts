@@ -161,8 +161,11 @@ export class NoteSources {
     return new KvError('KV_UNAVAILABLE', message, { hints: ['kv status'] });
   }
 
-  /** Asks each member that has nothing queued, or more to send. An idle one holds the request. */
-  request(): void {
+  /**
+   * Asks each member that has nothing queued, or more to send. With `wantsAll`, it also asks those
+   * that may have new notes behind the queued ones. An idle member holds the request.
+   */
+  request({ wantsAll = false } = {}): void {
     const nowMs = this.#parts.clock.monotonicMs();
     const { total, min, max } = FEED_LIMITS.requestedNotes;
     const limit = Math.min(max, Math.max(min, Math.floor(total / this.#sources.size)));
@@ -172,7 +175,7 @@ export class NoteSources {
         continue;
       const queued = source.queue.reduce((sum, { notes }) => sum + notes.length, 0);
       const isOwed = this.#roundEpoch !== undefined && source.roundHead === undefined;
-      const wantsMore = source.behindAtMs !== undefined || isOwed;
+      const wantsMore = wantsAll || source.behindAtMs !== undefined || isOwed;
       if (queued === 0 || (wantsMore && queued < limit)) void this.#poll(source, limit);
     }
   }
