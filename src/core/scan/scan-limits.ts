@@ -48,9 +48,11 @@ export interface PageBudget {
 
 /** The busier the node, the smaller the page, which keeps each turn of the event loop short. */
 export function pageBudget({ state, pressure }: ClientLoad): PageBudget {
+  // Pressure grows with the square of the load, but a full page delays even a few clients.
+  const load = Math.sqrt(pressure);
   return {
-    records: Math.round(2_000 / slowdown(pressure, 20)),
-    bytes: Math.round(SCAN_LIMITS.pageBytes / slowdown(pressure, 16)),
-    idleRatio: pressure * (state === 'late' ? 32 : 16),
+    records: Math.round(2_000 / slowdown(load, 20)),
+    bytes: Math.round(SCAN_LIMITS.pageBytes / slowdown(load, 16)),
+    idleRatio: load * (state === 'late' ? 32 : 16),
   };
 }
