@@ -10,17 +10,20 @@ const WAITING: Options = { ...SHARED, maxWorkers: 3, sequence: { groupOrder: 1 }
 /** One file at a time: they measure time, or run `kv dev`, whose clusters prefer the same ports. */
 const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 /** Short tests end before V8 has earned back the time that it spends on inlining and on a small heap. */
+const SHORT_RUN_FLAGS = [
+  '--no-turbo-inlining',
+  '--no-flush-bytecode',
+  '--min-semi-space-size=64',
+  '--initial-old-space-size=768',
+];
 const SHORT: Options = {
   ...WAITING,
   // Ink reads the environment when it loads, and test files import components in any order.
   setupFiles: ['test/support/production-react.ts'],
-  execArgv: [
-    '--no-turbo-inlining',
-    '--no-flush-bytecode',
-    '--min-semi-space-size=64',
-    '--initial-old-space-size=768',
-  ],
+  execArgv: SHORT_RUN_FLAGS,
 };
+/** These run in virtual time. CI gives them only the CPU time that other tests leave. */
+const COMPUTING: Options = { testTimeout: 1_200_000, hookTimeout: 1_200_000 };
 
 /**
  * The folder under `test/` decides the project, and a project's name starts with its tier: `npm test`
@@ -30,8 +33,8 @@ const PROJECTS: readonly (readonly [name: string, options: Options, folders: str
   // Each project starts new workers, which load and compile the same code again.
   ['main', SHORT, '{unit,property,scenarios,size,conformance,integration,e2e}'],
   // Planted bugs replace modules, so each file needs its own.
-  ['full-planted', {}, 'planted'],
-  ['full-seeds', { ...SHARED, testTimeout: 300_000 }, '{sim,long}'],
+  ['full-planted', { ...COMPUTING, execArgv: SHORT_RUN_FLAGS }, 'planted'],
+  ['full-seeds', { ...SHARED, ...COMPUTING }, '{sim,long}'],
   ['full-drills', WAITING, 'drills/!(dev|timed)'],
   ['full-dev', EXCLUSIVE, 'drills/dev'],
   ['full-timed', EXCLUSIVE, 'drills/timed'],

@@ -22,18 +22,14 @@ it('the scenario with 300 nodes is valid', () => {
   expect(faults.filter(({ fault }) => fault.kind === 'crash')).toHaveLength(100);
 });
 
-it(
-  'a cluster loses a rack, gains a node and reports its status',
-  { timeout: 600_000 },
-  async () => {
-    const report = await runSeed(1, parseScenario(SCENARIO));
+it('a cluster loses a rack, gains a node and reports its status', async () => {
+  const report = await runSeed(1, parseScenario(SCENARIO));
 
-    expect(brokenRules(report)).toEqual([]);
-    expect(report.faults).toEqual({ crash: NODES / 3, join: 1, status: 4 });
-    expect(report.operations.acknowledged).toBeGreaterThan(0.8 * report.operations.total);
-    const statuses = report.timeline.filter(({ what }) => what.startsWith('reports status'));
-    expect(statuses.at(-1)?.what).toContain(`${NODES + 1} nodes`);
-    // A status of 300 nodes must stay below 1 MB.
-    expect(report.viewBytes.status / NODES).toBeLessThan(1e6 / 300);
-  },
-);
+  expect(brokenRules(report)).toEqual([]);
+  expect(report.faults).toEqual({ crash: NODES / 3, join: 1, status: 4 });
+  expect(report.operations.acknowledged).toBeGreaterThan(0.8 * report.operations.total);
+  const statuses = report.timeline.filter(({ what }) => what.startsWith('reports status'));
+  expect(statuses.at(-1)?.what).toContain(`${NODES + 1} nodes`);
+  // A status of 300 nodes must stay below 1 MB.
+  expect(report.viewBytes.status / NODES).toBeLessThan(1e6 / 300);
+});

@@ -77,4 +77,4 @@ it('a copy of many hours with a restart every hour restores the moment at which 
   expect(await dir.content()).toEqual(
     Object.fromEntries(KEYS.map((key) => [`default/${key}`, 'before'])),
   );
-}, 600_000);
+});

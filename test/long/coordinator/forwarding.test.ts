@@ -19,7 +19,6 @@ import {
 import { olderNodes } from '../../support/cluster/older-node.js';
 
 const KEYS = keysOf(100);
-const SLOW = { timeout: 60_000 };
 const RESENDS = 'kv_coordinator_forward_resends_total';
 
 /** Returns a key and its replicas in the west. The first of them forwards. */
@@ -39,7 +38,7 @@ async function timeOf(cluster: LinkedCentres, key: string, level: string): Promi
   return cluster.scheduler.nowMs() - startMs;
 }
 
-describe('a write to three replicas in another data centre', SLOW, () => {
+describe('a write to three replicas in another data centre', () => {
   it.each([
     ['lww', { mode: 'lww' }, 'local-quorum'],
     ['lww at level all', { mode: 'lww' }, 'all'],
@@ -150,7 +149,7 @@ describe('a write to three replicas in another data centre', SLOW, () => {
   });
 });
 
-describe('a write whose forwarder', SLOW, () => {
+describe('a write whose forwarder', () => {
   it('is silent goes through another, and later writes avoid it', async () => {
     const cluster = await LinkedCentres.open(6);
     const [key, forwarder, ...others] = routeOf(cluster);
@@ -250,7 +249,7 @@ describe('a write whose forwarder', SLOW, () => {
   );
 });
 
-describe('a forwarder', SLOW, () => {
+describe('a forwarder', () => {
   /** Opens a cluster, and returns a function that sends n1's last write to n4 for one target. */
   async function opened(): Promise<{
     cluster: LinkedCentres;

@@ -4,7 +4,7 @@ import { LinkedCentres } from '../../support/cluster/linked-centres.js';
 import { written } from '../../support/coordinator/requests.js';
 import { behindEarlier, HotLoad } from '../../support/sim/hot-load.js';
 
-describe('10,000 writes a second to one key', { timeout: 60_000 }, () => {
+describe('10,000 writes a second to one key', () => {
   it('take at most 1.5 attempts each, and none fails or goes behind an earlier one', async () => {
     const cluster = await BootedCluster.of(3);
     cluster.diskDelayMs = () => 0.3;
@@ -16,7 +16,7 @@ describe('10,000 writes a second to one key', { timeout: 60_000 }, () => {
   });
 });
 
-describe('64 clients that write one key in loops', { timeout: 60_000 }, () => {
+describe('64 clients that write one key in loops', () => {
   it('meet on one coordinator, so that uneven delays cause few restamps', async () => {
     const cluster = await BootedCluster.of(3);
     const load = await HotLoad.start(cluster, 64);
@@ -34,7 +34,7 @@ describe('64 clients that write one key in loops', { timeout: 60_000 }, () => {
   });
 });
 
-describe('writes of a hot key to two data centres', { timeout: 60_000 }, () => {
+describe('writes of a hot key to two data centres', () => {
   it('are merged although a forwarder returns the replies', async () => {
     const cluster = await LinkedCentres.open(6);
     const burst = Array.from({ length: 400 }, () => cluster.write('k', { level: 'all' }));

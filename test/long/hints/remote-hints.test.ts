@@ -21,7 +21,7 @@ async function drained(cluster: LinkedCentres, left = 0): Promise<void> {
   await cluster.until(() => cluster.total('kv_node_hints') === left);
 }
 
-describe('the hints for three replicas in another data centre', { timeout: 60_000 }, () => {
+describe('the hints for three replicas in another data centre', () => {
   it.each(['lww', 'siblings', 'serial'] as const)('cross the link once in %s', async (mode) => {
     const cluster = await partitioned(mode);
     const copies = await cluster.copiesDuring(KEYS, async () => {

@@ -25,7 +25,7 @@ async function withData(
   return cluster;
 }
 
-describe('the data for three new replicas in another data centre', { timeout: 60_000 }, () => {
+describe('the data for three new replicas in another data centre', () => {
   it('crosses the link once when the data centre joins', async () => {
     const cluster = await LinkedCentres.open(3);
     await cluster.writeAll(KEYS, { level: 'all' });

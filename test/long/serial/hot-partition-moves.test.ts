@@ -37,7 +37,7 @@ async function slowestDuringPlan(seed: number): Promise<number> {
 }
 
 // Without a plan, a call that waits for one ballot and runs in the next takes five round trips.
-it('a plan costs a hot partition only a few ballots', { timeout: 120_000 }, async () => {
+it('a plan costs a hot partition only a few ballots', async () => {
   let sum = 0;
   for (const seed of SEEDS) sum += await slowestDuringPlan(seed);
 

@@ -49,7 +49,7 @@ describe('a seed that breaks a rule', () => {
     };
     campaign = await withSimHost((host) => runSeeds(plan, watch, inThisThread(host)));
     verdict.mockRestore();
-  }, 120_000);
+  });
 
   it('is reported immediately, and at the end with a timeline, minimal scenario and replay command', () => {
     expect(messages.length).toBe(campaign.totals.found);

@@ -37,7 +37,7 @@ const REFUSED_HEDGES: readonly ScheduledFault[] = [
   })),
 ];
 
-describe('the simulator detects a hedged write that appears', { timeout: 120_000 }, () => {
+describe('the simulator detects a hedged write that appears', () => {
   it.each([
     [undefined, 'value-never-written'],
     ['serial', 'not-linearizable'],

@@ -85,7 +85,7 @@ async function afterLateCopies(cluster: BootedCluster): Promise<readonly HotOper
   return history;
 }
 
-describe('the simulator detects, for a hot key,', { timeout: 120_000 }, () => {
+describe('the simulator detects, for a hot key,', () => {
   it('a write that is merged into one that had finished before it started', async () => {
     const cluster = await BootedCluster.of(3);
     const load = await HotLoad.start(cluster, 8);

@@ -38,7 +38,7 @@ vi.mock('../../../src/client/operations/operation.js', async (importOriginal) =>
   return { ...original, runOperation };
 });
 
-describe('the simulator detects a non-linearizable history when', { timeout: 120_000 }, () => {
+describe('the simulator detects a non-linearizable history when', () => {
   it('a read waits for only one replica, whatever its level', async () => {
     await expectCaught({
       plant: named(planted, 'one answer is enough'),

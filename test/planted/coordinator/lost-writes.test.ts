@@ -50,7 +50,7 @@ const POWER_CUTS = [15_000, 25_000, 35_000].flatMap((atMs) =>
   ]),
 );
 
-describe('the simulator detects a lost acknowledged write when', { timeout: 120_000 }, () => {
+describe('the simulator detects a lost acknowledged write when', () => {
   it('a write is acknowledged after one replica, whatever its level', async () => {
     await expectCaught({
       plant: inMethod(

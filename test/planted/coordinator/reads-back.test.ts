@@ -29,7 +29,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-describe('the simulator detects non-monotonic quorum reads when', { timeout: 120_000 }, () => {
+describe('the simulator detects non-monotonic quorum reads when', () => {
   it('a read returns the newest version without writing it back to stale replicas', async () => {
     keepNoHints();
     await expectCaught({

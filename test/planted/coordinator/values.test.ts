@@ -71,7 +71,7 @@ const TORN: readonly ScheduledFault[] = [
   ).flat(),
 ];
 
-describe('the simulator detects an incorrect value when', { timeout: 120_000 }, () => {
+describe('the simulator detects an incorrect value when', () => {
   it('replicas drop tombstones immediately', async () => {
     await expectCaught({
       plant: inMethod(

@@ -9,7 +9,7 @@ const CRASH: readonly ScheduledFault[] = [
 ];
 const HUNT = { seeds: 5, nodes: 3, minutes: 0.4, faults: CRASH } as const;
 
-describe('the simulator detects broken hinted handoff when', { timeout: 120_000 }, () => {
+describe('the simulator detects broken hinted handoff when', () => {
   it('a hint is deleted without being sent', async () => {
     await expectCaught({
       ...HUNT,

@@ -46,7 +46,7 @@ const RESTARTS = [16_000, 20_000, 24_000].map((atMs): ScheduledFault => ({
   fault: { kind: 'restart', node: 'n3', forMs: 1_000 },
 }));
 
-describe('the simulator detects a vote from a copied disk when', { timeout: 120_000 }, () => {
+describe('the simulator detects a vote from a copied disk when', () => {
   it.each(FAULTS)('peers do not check the boot record of a node: $kind', async (fault) => {
     await expectCaught({
       plant: both(
@@ -63,7 +63,7 @@ describe('the simulator detects a vote from a copied disk when', { timeout: 120_
   });
 });
 
-describe('the simulator detects a stale read when', { timeout: 120_000 }, () => {
+describe('the simulator detects a stale read when', () => {
   it('a node forgets that its disk image was refused', async () => {
     const plan = new SchedulePlan({
       seed: 1,

@@ -13,7 +13,7 @@ function scenario(name: string): Omit<Scenario, 'graceMs'> {
   return rest;
 }
 
-describe('the simulator detects it when', { timeout: 120_000 }, () => {
+describe('the simulator detects it when', () => {
   it('the nodes of one host confirm their clock to each other', async () => {
     await expectCaught({
       ...scenario('host-boots-with-wrong-clock'),

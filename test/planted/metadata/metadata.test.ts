@@ -65,7 +65,7 @@ const FLICKER = Array.from({ length: 35 }, (_, i): ScheduledFault => ({
   fault: { kind: 'partition', sides: [['n3'], ['n1', 'n2']], direction: 'both', forMs: 500 },
 }));
 
-describe('the simulator detects diverged metadata when', { timeout: 120_000 }, () => {
+describe('the simulator detects diverged metadata when', () => {
   it('a voter immediately forgets its promises', async () => {
     await expectCaught({
       plant: named(planted, 'promises nothing'),

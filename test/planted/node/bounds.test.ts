@@ -24,7 +24,7 @@ vi.mock('../../../src/node/admission/byte-budget.js', async (importOriginal) => 
   return { ...original, ByteBudget };
 });
 
-describe('the simulator detects a queue over its limit when', { timeout: 120_000 }, () => {
+describe('the simulator detects a queue over its limit when', () => {
   it('a limit in bytes is treated as kilobytes', async () => {
     await expectCaught({
       plant: named(planted, 'a bound in kilobytes'),

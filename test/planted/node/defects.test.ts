@@ -16,7 +16,7 @@ const RUN: Omit<Hunt, 'plant'> = {
 
 const defect = (): Error => new TypeError("Cannot read properties of undefined (reading 'id')");
 
-describe('the simulator detects an unexpected exception when', { timeout: 120_000 }, () => {
+describe('the simulator detects an unexpected exception when', () => {
   let listeners: NodeJS.UnhandledRejectionListener[] = [];
 
   // Vitest would report the unhandled rejections as test failures.

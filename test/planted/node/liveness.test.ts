@@ -58,7 +58,7 @@ const TWO_OF_THREE: readonly ScheduledFault[] = [
   { atMs: 3_000, fault: { kind: 'crash', node: 'n2', forMs: 10_000, underWay: 'lost' } },
 ];
 
-describe('the simulator detects a liveness bug or a leak when', { timeout: 120_000 }, () => {
+describe('the simulator detects a liveness bug or a leak when', () => {
   it('phi uses the wrong logarithm and a suspect is marked down without a probe', async () => {
     await expectCaught({
       plant: named(planted, 'silence is death'),

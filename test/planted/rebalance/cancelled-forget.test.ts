@@ -25,12 +25,8 @@ vi.mock('../../../src/node/rebalance/forget-requests.js', async (importOriginal)
   return { ...original, refuseLossyCancel };
 });
 
-it(
-  'the simulator detects a cancelled plan that had forgotten nodes',
-  { timeout: 240_000 },
-  async () => {
-    const run = { mode: 'serial', ringChanges: true, faults: 'none', minutes: 1 } as const;
-    const plant = named(planted, 'cancels');
-    await expectCaught({ ...run, seeds: [12, 16, 20, 24], plant, rule: 'not-linearizable' });
-  },
-);
+it('the simulator detects a cancelled plan that had forgotten nodes', async () => {
+  const run = { mode: 'serial', ringChanges: true, faults: 'none', minutes: 1 } as const;
+  const plant = named(planted, 'cancels');
+  await expectCaught({ ...run, seeds: [12, 16, 20, 24], plant, rule: 'not-linearizable' });
+});

@@ -14,7 +14,7 @@ vi.mock('../../../src/node/rebalance/heal-decision.js', async (importOriginal) =
   return { ...original, decideHealing };
 });
 
-it('the simulator detects healing that does not wait', { timeout: 120_000 }, async () => {
+it('the simulator detects healing that does not wait', async () => {
   const run = { heal: true, faults: 'none', minutes: 0.2 } as const;
   const plant = named(planted, 'early');
   await expectCaught({ ...run, seeds: [1, 2], plant, rule: 'healed-wrongly' });

@@ -33,9 +33,6 @@ function movingOwners({ isEnough }: GroupRepairOptions): Owners | undefined {
   return requested.owners;
 }
 
-/** Each scenario runs twice. */
-const SLOW = { timeout: 120_000 };
-
 /** The id of n3: the old owner that missed writes, and that a buggy move streams from. */
 let closest = '';
 
@@ -62,7 +59,7 @@ async function expectCaught(
   expect(await scenario()).toEqual([]);
 }
 
-describe('a move loses a write that one of three old owners missed when', SLOW, () => {
+describe('a move loses a write that one of three old owners missed when', () => {
   // Disable hints and repair in both runs. They would deliver the write before the plan starts.
   beforeEach(() => {
     keepNoHints();
@@ -168,7 +165,7 @@ describe('a move loses a write that one of three old owners missed when', SLOW, 
   });
 });
 
-describe('a move resurrects deleted keys when', SLOW, () => {
+describe('a move resurrects deleted keys when', () => {
   // Disable the cleaner in both runs. It would remove most unowned data before the node regains the
   // range.
   beforeEach(() => {

@@ -23,7 +23,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-describe('the simulator detects a failure to converge when', { timeout: 120_000 }, () => {
+describe('the simulator detects a failure to converge when', () => {
   it('a node does not pull the metadata log entries it missed', async () => {
     const sides = [['n3'], ['n1', 'n2']];
     await expectCaught({

@@ -70,7 +70,7 @@ const AWAY: readonly ScheduledFault[] = [
 
 const HUNT = { seeds: 5, minutes: 1.6, graceMs: GRACE_MS, rule: 'floor-broken' } as const;
 
-describe('the simulator detects unsafe purging of tombstones when', { timeout: 240_000 }, () => {
+describe('the simulator detects unsafe purging of tombstones when', () => {
   it('tombstones are purged by age although an owner was down', async () => {
     await expectCaught({ ...HUNT, plant: named(planted, 'purged by age'), faults: AWAY });
   });

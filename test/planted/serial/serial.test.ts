@@ -145,7 +145,7 @@ const BUGS: readonly (readonly [bug: string, story: keyof typeof SCENARIOS, plan
   ],
 ];
 
-it.each(BUGS)('the checker catches it when %s', { timeout: 60_000 }, async (_, scenario, plant) => {
+it.each(BUGS)('the checker catches it when %s', async (_, scenario, plant) => {
   expect(await SCENARIOS[scenario]()).toBeUndefined();
   const takeOut = plant();
   expect(await SCENARIOS[scenario]().finally(takeOut)).toMatch(

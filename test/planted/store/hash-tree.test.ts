@@ -17,7 +17,7 @@ const RUN: Omit<Hunt, 'plant' | 'faults'> = {
   minutes: 0.4,
 };
 
-describe('the simulator detects an incorrect hash tree when', { timeout: 120_000 }, () => {
+describe('the simulator detects an incorrect hash tree when', () => {
   it('changes are applied to a page twice', async () => {
     await expectCaught({
       ...RUN,

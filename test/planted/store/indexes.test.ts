@@ -4,7 +4,7 @@ import { expectCaught, inMethod, type Hunt } from '../../support/sim/find-violat
 
 const RUN: Omit<Hunt, 'plant'> = { rule: 'index-differs', seeds: 5, nodes: 3, minutes: 0.4 };
 
-describe('the simulator detects an incorrect index when', { timeout: 120_000 }, () => {
+describe('the simulator detects an incorrect index when', () => {
   it('an expiring value is not indexed', async () => {
     await expectCaught({
       ...RUN,

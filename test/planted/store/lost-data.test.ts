@@ -6,7 +6,7 @@ import { expectCaught, inMethod } from '../../support/sim/find-violation.js';
 
 const HUNT = { rule: 'acknowledged-write-lost', seeds: 24, nodes: 3, minutes: 0.6 } as const;
 
-describe('the simulator detects a lost write when', { timeout: 300_000 }, () => {
+describe('the simulator detects a lost write when', () => {
   it('a node that lost its store confirms writes', async () => {
     const { faults } = parseScenario(`
       at 1s crash n3 for 9s

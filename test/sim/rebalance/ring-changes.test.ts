@@ -5,13 +5,13 @@ describe('two virtual minutes of heavy faults while nodes join and leave', () =>
   let moved = 0;
 
   // Seed 4 begins by forgetting two nodes.
-  it.each([1, 2, 4])('break no rule with seed %i', { timeout: 180_000 }, async (seed) => {
+  it.each([1, 2, 4])('break no rule with seed %i', async (seed) => {
     const report = await runSeed(seed, { ringChanges: true });
     expect(brokenRules(report)).toEqual([]);
     moved += report.ringChanges['commit'] ?? 0;
   });
 
-  it('break no rule while a dead machine heals', { timeout: 180_000 }, async () => {
+  it('break no rule while a dead machine heals', async () => {
     const report = await runSeed(1, { ringChanges: true, heal: true });
     expect(brokenRules(report)).toEqual([]);
     expect(report.ringChanges['healed']).toBe(1);

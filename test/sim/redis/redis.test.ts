@@ -6,7 +6,6 @@ it.each([
   ['ring changes and purges', 2, { nodes: 4, ringChanges: true, graceMs: 20_000 }],
 ] as const)(
   'Redis commands through several listeners are linearizable with %s',
-  { timeout: 120_000 },
   async (_, seed, options) => {
     const report = await runSeed(seed, { mode: 'redis', clients: 3, minutes: 0.75, ...options });
     expect(brokenRules(report)).toEqual([]);

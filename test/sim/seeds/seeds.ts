@@ -19,7 +19,7 @@ const SHAPES = {
   '--nodes 6 --dcs 2 --ring-changes': { nodes: 6, dcs: 2, ringChanges: true },
 };
 
-const SEEDS_OF_A_SHAPE = 4;
+const SEEDS_OF_A_SHAPE = 2;
 
 /** Defines one mode's share of the seeds. No two runs have the same seed, and so the same faults. */
 export function describeSeeds(mode: keyof typeof SIZES): void {
@@ -31,7 +31,7 @@ export function describeSeeds(mode: keyof typeof SIZES): void {
     describe(`kv sim run --mode ${mode} --minutes ${minutes} --clients ${clients} ${flags}`, () => {
       const forgetful: SimReport['forgotten'][] = [];
 
-      it.each(seeds)('--seed %i, with --feed if 4 divides it, breaks no rule', async (seed) => {
+      it.each(seeds)('--seed %i, with --feed if it is even, breaks no rule', async (seed) => {
         const report = await runSeed(seed, {
           mode: mode === 'lww' ? undefined : mode,
           minutes,

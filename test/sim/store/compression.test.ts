@@ -15,7 +15,7 @@ at 80s rot-tail n1 for 3s
 at 100s lose-store n1 for 3s
 `);
 
-it('disk faults break no rule while values convert both ways', { timeout: 180_000 }, async () => {
+it('disk faults break no rule while values convert both ways', async () => {
   const { mock } = vi.spyOn(Compression.prototype, 'converted');
   expect(brokenRules(await runSeed(1, { faults, compression: true }))).toEqual([]);
   const forms = mock.results.flatMap((one) => (one.type === 'return' ? (one.value ?? []) : []));
