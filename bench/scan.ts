@@ -18,10 +18,10 @@ import { scanCosts } from './scan/cost.js';
 import { SteadyLoad } from './steady-load.js';
 
 /**
- * Has two parts, of which `--only cost` or `--only load` runs one.
+ * Has two parts, of which `--only cost` or `--only load` runs one. `--before DIR` adds another build.
  *
  * `cost` compares the CPU time of a scan and an export of 10 KB values with that of the floor of
- * `refill`. It takes `--data`, `--nodes` and `--rounds`, and `--before DIR` adds another build.
+ * `refill`. It takes `--data`, `--nodes` and `--rounds`.
  *
  * `load` measures the rate of a scan on three idle nodes, then the latency of a steady load with and
  * without a scan, in alternating rounds. `--tombstones 1000000` adds a scan over deleted keys, and
@@ -45,6 +45,7 @@ const { values: flags } = parseArgs({
     scanner: { type: 'string' },
   },
 });
+const BUILDS = flags.before === undefined ? ['.'] : ['.', flags.before];
 const roundMs = numberOf('--seconds', flags.seconds) * 1000;
 
 /** Scans for one round per message. In the process of the load, it would delay that load itself. */
@@ -136,7 +137,7 @@ async function measureCosts(): Promise<void> {
     nodes: positiveOf('--nodes', flags.nodes),
     rounds: positiveOf('--rounds', flags.rounds),
   };
-  for (const build of flags.before === undefined ? ['.'] : ['.', flags.before])
+  for (const build of BUILDS)
     printReport(
       `10 KB values at quorum on ${resolve(build)}`,
       await scanCosts(build, options),
@@ -144,10 +145,10 @@ async function measureCosts(): Promise<void> {
     );
 }
 
-async function measureLoad(): Promise<void> {
+async function measureLoad(build: string): Promise<void> {
   const data = new DataSet('user', numberOf('--keys', flags.keys), sizeOf('--value', flags.value));
   const tombstones = numberOf('--tombstones', flags.tombstones);
-  const cluster = await startRealCluster(3);
+  const cluster = await startRealCluster(3, resolve(build, 'bin/run.js'));
   const client = cluster.client();
   try {
     await data.load(client);
@@ -159,7 +160,7 @@ async function measureLoad(): Promise<void> {
       await timeScan(client, 'keys only', { keysOnly: true }),
       await timeScan(client, 'values, level one', { level: 'one' }),
     ];
-    printReport('scans of an idle cluster', rows, flags);
+    printReport(`scans of an idle cluster on ${resolve(build)}`, rows, flags);
     const { host, port } = cluster.endpoints[0]!;
     printReport(
       `${flags.rate} quorum reads and writes a second, with and without a scan`,
@@ -179,5 +180,5 @@ else if (![undefined, 'cost', 'load'].includes(flags.only))
   throw new Error('--only takes cost or load');
 else {
   if (flags.only !== 'load') await measureCosts();
-  if (flags.only !== 'cost') await measureLoad();
+  if (flags.only !== 'cost') for (const build of BUILDS) await measureLoad(build);
 }

@@ -1,7 +1,8 @@
 import type { KvClient } from '../../client/client.js';
 import type { Change, ChangesOptions } from '../../client/feed.js';
 import { expected, type KvError } from '../../core/errors.js';
-import { compareVersions, formatVersion } from '../../core/version/version.js';
+import { expiredFormerly } from '../../core/version/expiry.js';
+import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import type { Findings } from '../run/findings.js';
@@ -105,6 +106,11 @@ export class FeedConsumer {
   }
 }
 
+/** Such a value's TTL counts from the corrected clocks, but its version follows the former ones. */
+function isAfterSetBack({ expiresAtMs }: Change, version: Version): boolean {
+  return expiresAtMs !== undefined && !expiredFormerly(version, expiresAtMs, Infinity);
+}
+
 /** What one stream has delivered of each key. */
 class StreamOrder {
   readonly #last = new Map<string, Change>();
@@ -130,6 +136,8 @@ class StreamOrder {
     // Each attempt at a write has its own expiry, so one may outlive another.
     const isRevived =
       order === 0 && last.deleted && !deleted && last.expiresAtMs === change.expiresAtMs;
+    // As for a read: a clock that has not been set back yet may find a later value expired.
+    if (isRevived && isAfterSetBack(change, version)) return undefined;
     return order < 0 || isRevived
       ? `at ${formatVersion(version)} after ${formatVersion(last.version)}`
       : undefined;
