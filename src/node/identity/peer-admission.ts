@@ -111,7 +111,9 @@ export class PeerAdmission {
       this.#refuseForked(from, forked);
       return forked;
     }
-    if (requestKind !== 'data') return refuseRequest(from, metadata, requestKind);
+    // These two arrive on streams, whose hello is checked only once. They have the same verdict.
+    if (requestKind !== 'data' && requestKind !== 'repair')
+      return refuseRequest(from, metadata, requestKind);
     const known = this.#dataVerdicts.get(from);
     const starts = this.#memory.starts();
     if (known?.starts === starts && known.metadata === metadata) return known.refusal;
@@ -143,7 +145,7 @@ export class PeerAdmission {
   }
 
   /**
-   * Refuses data requests from a process once a later boot of its node is known. A process that was
+   * Refuses data and repair requests from a process once a later boot of its node is known. A process that was
    * paused or cut off keeps its connections after a copy has taken its place. It lacks the copy's
    * writes, so it must not complete a quorum before gossip tells it to stop.
    */

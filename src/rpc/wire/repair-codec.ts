@@ -120,6 +120,15 @@ export class RepairCodec implements PeerCodec<RepairRequest, RepairReply | KvErr
   }
 }
 
+/** Returns an error for a message that would break its stream. Only a union of sibling sets is so large. */
+export function refuseOversized(bytes: number): KvError | undefined {
+  if (bytes <= LIMITS.peerReceiveBytes - LIMITS.streamMessageBytes) return undefined;
+  return new KvError(
+    'KV_VALUE_TOO_LARGE',
+    `records of ${bytes} bytes are too large for a peer message`,
+  );
+}
+
 /** Returns a body for the unary call, which has no runs and so no compressed records. */
 export function decompressed<B extends Body>(body: B): B {
   if (body.kind !== 'apply' && body.kind !== 'scanned') return body;

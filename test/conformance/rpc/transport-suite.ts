@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { RUNS_SINCE, type DataReply, type DataRequest } from '../../../src/core/messages.js';
+import { DATA_PREFIX } from '../../../src/core/version/data-key.js';
 import { RECORD_OVERHEAD } from '../../../src/core/version/record-codec.js';
 import type { PeerAddress, PeerLink, Transport } from '../../../src/env/transport.js';
 import { assert } from '../../../src/stdx/assert.js';
@@ -334,26 +335,31 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(caller.refusals[0]!.error.code).toBe('KV_IDENTITY_REMOVED');
     });
 
-    it('carries the largest record in a repair request and in a reply', async () => {
-      const record = new Uint8Array(LIMITS.valueBytesHard + 64).fill(7);
-      const dataKey = new Uint8Array(10 + LIMITS.keyBytes);
-      answerer.repairReply = { kind: 'fetched', records: [record] };
-      const fetch = { kind: 'fetch', dataKeys: [dataKey] } as const;
-      const fetched = await settled(link.repair({ epoch: 7, namespace: 1, body: fetch }, 10_000));
-      expect(fetched).toMatchObject({
-        value: { kind: 'fetched', records: [{ length: record.length }] },
-      });
-      answerer.repairReply = {
-        kind: 'applied',
-        queuedBytes: 0,
-        clients: { state: 'late', pressure: 1 },
-      };
-      const apply = { kind: 'apply', copies: [{ dataKey, record }], drops: [] } as const;
-      const request = { epoch: 7, namespace: 1, body: apply };
-      expect(await settled(link.repair(request, 10_000))).toMatchObject({
-        value: { kind: 'applied', queuedBytes: 0, clients: { state: 'late', pressure: 1 } },
-      });
-    });
+    it.each([1, RUNS_SINCE])(
+      'carries the largest record of a repair in version %i',
+      async (wireMax) => {
+        caller.wireMax = answerer.wireMax = wireMax;
+        await send(read);
+        const record = new Uint8Array(LIMITS.valueBytesHard + 64).fill(7);
+        const dataKey = new Uint8Array(10 + LIMITS.keyBytes).fill(DATA_PREFIX);
+        answerer.repairReply = { kind: 'fetched', records: [record] };
+        const fetch = { kind: 'fetch', dataKeys: [dataKey] } as const;
+        const fetched = await settled(link.repair({ epoch: 7, namespace: 1, body: fetch }, 10_000));
+        expect(fetched).toMatchObject({
+          value: { kind: 'fetched', records: [{ length: record.length }] },
+        });
+        answerer.repairReply = {
+          kind: 'applied',
+          queuedBytes: 0,
+          clients: { state: 'late', pressure: 1 },
+        };
+        const apply = { kind: 'apply', copies: [{ dataKey, record }], drops: [] } as const;
+        const request = { epoch: 7, namespace: 1, body: apply };
+        expect(await settled(link.repair(request, 10_000))).toMatchObject({
+          value: { kind: 'applied', queuedBytes: 0, clients: { state: 'late', pressure: 1 } },
+        });
+      },
+    );
 
     it.each([1, RUNS_SINCE])(
       'delivers repair requests, replies and errors unchanged in version %i',

@@ -9,7 +9,8 @@ import type {
   Hello,
 } from '../../../core/messages.js';
 import type { RepairReply, RepairRequest } from '../../../core/repair/repair-messages.js';
-import type { Timer } from '../../../env/clock.js';
+import { repairReplyBytes } from '../../../core/repair/repair-size.js';
+import type { Clock, Timer } from '../../../env/clock.js';
 import { staleInput } from '../../../env/pause-watch.js';
 import type { PeerHandler } from '../../../env/transport.js';
 import {
@@ -35,7 +36,7 @@ import {
   type NumberedRequest,
   type PeerCodec,
 } from '../../../rpc/wire/peer-frame.js';
-import { decompressed, RepairCodec } from '../../../rpc/wire/repair-codec.js';
+import { decompressed, refuseOversized, RepairCodec } from '../../../rpc/wire/repair-codec.js';
 import { repairBodyOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
 import { required } from '../../../rpc/wire/required.js';
 import { failure } from '../../../server/grpc/failure.js';
@@ -136,12 +137,14 @@ function repairProtocol({ handler }: PeerNode): PeerProtocol<RepairRequest, Repa
   return {
     codec: new RepairCodec(),
     serve: (from, { request, remainingMs }, done) => {
-      handler.repair(from, request, remainingMs).then(done, (error: unknown) => {
-        done(asKvError(error));
-      });
+      handler.repair(from, request, remainingMs).then(
+        (reply) => done(refuseOversized(repairReplyBytes(reply)) ?? reply),
+        (error: unknown) => done(asKvError(error)),
+      );
     },
-    // A request for notes waits for a change, and must not keep later ones from starting.
-    hasOwnLimit: ({ body }) => body.kind === 'notes',
+    // Each kind has its own limit in the handler, and some wait for seconds.
+    hasOwnLimit: true,
+    dropsLateReplies: true,
   };
 }
 
@@ -216,18 +219,26 @@ interface PeerProtocol<Q, R> {
   serve(from: Hello, request: NumberedRequest<Q>, done: (reply: R) => void): void;
   /** Returns the refusal for a request that must not run after its sender has given up. */
   lateReply?(request: Q): R | undefined;
-  /** Whether the handler itself bounds such requests. */
-  hasOwnLimit?(request: Q): boolean;
+  /** Whether the handler itself bounds the requests. */
+  readonly hasOwnLimit?: boolean;
+  /** Whether to drop a queued reply once its caller has given up, so that it delays no later one. */
+  readonly dropsLateReplies?: boolean;
+}
+
+/** A reply, and the monotonic time after which it is dropped. */
+interface QueuedReply<R> extends NumberedReply<R> {
+  readonly untilMs?: number | undefined;
 }
 
 /** Serves an inbound peer stream: a hello, then requests that get one reply each. */
-class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedReply<R>> {
-  readonly format: FrameFormat<NumberedReply<R>>;
+class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, QueuedReply<R>> {
+  readonly format: FrameFormat<QueuedReply<R>>;
   readonly limitBytes = LIMITS.peerQueueBytes;
   readonly #node: PeerNode;
   readonly #call: FrameServerCall;
   readonly #protocol: PeerProtocol<Q, R>;
-  readonly #stream: ServingStream<NumberedRequest<Q>, NumberedReply<R>>;
+  readonly #stream: ServingStream<NumberedRequest<Q>, QueuedReply<R>>;
+  readonly #clock: Clock;
   readonly #chunks: ChunkAssembly;
   readonly #helloTimer: Timer;
   #from: Hello | undefined;
@@ -239,6 +250,7 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedRep
   ) {
     this.#node = node;
     this.#call = env.call;
+    this.#clock = env.clock;
     this.#protocol = protocol;
     const { codec } = protocol;
     this.#chunks = new ChunkAssembly(codec.chunkedBytes);
@@ -248,7 +260,8 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedRep
       messageBytes: () => LIMITS.streamMessageBytes,
       bytesOf: ({ reply }) => codec.replyBytes(reply),
       write: (writer, item) => {
-        codec.writeReply(writer, item);
+        if (item.untilMs === undefined || env.clock.monotonicMs() <= item.untilMs)
+          codec.writeReply(writer, item);
       },
     };
     this.#stream = new ServingStream(env.call, this, env);
@@ -278,8 +291,8 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedRep
   }
 
   /** A replica that is slow behind this node must not stop the stream for the others. */
-  hasOwnLimit({ forwardTo, request }: NumberedRequest<Q>): boolean {
-    return forwardTo !== undefined || this.#protocol.hasOwnLimit?.(request) === true;
+  hasOwnLimit({ forwardTo }: NumberedRequest<Q>): boolean {
+    return forwardTo !== undefined || this.#protocol.hasOwnLimit === true;
   }
 
   isUnsafeLate({ request }: NumberedRequest<Q>): boolean {
@@ -294,11 +307,13 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedRep
   serve(
     { id, request, forwardTo }: NumberedRequest<Q>,
     remainingMs: number,
-    done: (respond: NumberedReply<R>) => void,
+    done: (respond: QueuedReply<R>) => void,
   ): void {
     assert(this.#from !== undefined, 'a request follows a hello');
+    const { dropsLateReplies = false } = this.#protocol;
+    const untilMs = dropsLateReplies ? this.#clock.monotonicMs() + remainingMs : undefined;
     this.#protocol.serve(this.#from, { id, request, remainingMs, forwardTo }, (reply) => {
-      done({ id, reply });
+      done({ id, reply, untilMs });
     });
   }
 

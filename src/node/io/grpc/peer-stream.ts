@@ -48,6 +48,8 @@ export interface PeerStreamEnv {
 export interface PeerStreamKind<Q, R, F> {
   readonly path: string;
   readonly codec: PeerCodec<Q, R>;
+  /** The most bytes of unsent requests. Default: `peerQueueBytes`. */
+  readonly queueBytes?: number;
   /** Builds the reply to a request that the peer did not answer. */
   readonly failed: (code: ErrorCode | 'timeout', message: string) => F;
 }
@@ -200,7 +202,7 @@ export class PeerStream<Q, R, F> {
     }
     const queued = this.#sender.queuedBytes();
     // A single request may exceed the limit if the queue is otherwise empty.
-    if (queued > 0 && queued + pending.bytes > LIMITS.peerQueueBytes) {
+    if (queued > 0 && queued + pending.bytes > (kind.queueBytes ?? LIMITS.peerQueueBytes)) {
       pending.done(kind.failed('KV_OVERLOADED', 'the queue to the peer is full'));
       return false;
     }

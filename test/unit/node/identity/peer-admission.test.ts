@@ -241,6 +241,7 @@ describe('a process whose place a later one has taken', () => {
     expect(admission.admitRequest(original, 'data')).toBeUndefined();
     admission.admit(copy);
     expect(admission.admitRequest(original, 'data')?.code).toBe('KV_NOT_READY');
+    expect(admission.admitRequest(original, 'repair')?.code).toBe('KV_NOT_READY');
     expect(admission.admitRequest(copy, 'data')).toBeUndefined();
   });
 });

@@ -6,7 +6,11 @@ import { BadFrame } from '../../../../src/rpc/wire/bad-frame.js';
 import { cutBetweenFields } from '../../../../src/rpc/wire/chunk.js';
 import { decodePeerFrame } from '../../../../src/rpc/wire/peer-frame.js';
 import { ProtoWriter } from '../../../../src/rpc/wire/proto-writer.js';
-import { decompressed, RepairCodec } from '../../../../src/rpc/wire/repair-codec.js';
+import {
+  decompressed,
+  refuseOversized,
+  RepairCodec,
+} from '../../../../src/rpc/wire/repair-codec.js';
 import { compress } from '../../../../src/stdx/snappy.js';
 import { seal } from '../../../../src/store/system-keys.js';
 import { dataKeyOf } from '../../../support/store/store-harness.js';
@@ -66,4 +70,9 @@ it('a run is refused if it is too large, has another kind of key, or has no requ
     expect(() => bodiesIn([frameOf({ ...apply, copies: [copy] })])).toThrow(BadFrame);
   const records = cutBetweenFields(frameOf(apply), 1).slice(0, -1);
   expect(() => bodiesIn([...records, frameOf({ kind: 'fetch', dataKeys: [] })])).toThrow(BadFrame);
+});
+
+it('a sender refuses what the receiver would, but not the largest value behind a full page', () => {
+  expect(refuseOversized(LIMITS.valueBytesHard + 1_100_000)).toBeUndefined();
+  expect(refuseOversized(LIMITS.peerReceiveBytes)?.code).toBe('KV_VALUE_TOO_LARGE');
 });
