@@ -121,8 +121,6 @@ const CHANGES_OPTIONS = {
   worker: check(`{ index, count } with 1 <= index <= count <= ${FEED_LIMITS.workers}`, isShare),
 };
 
-/** Leaves a node time to wait for a change, and then another node time to replace it. */
-const PAGE_MS = 2 * FEED_LIMITS.pageWaitMs;
 const RETRY_MS = 500;
 
 /**
@@ -218,7 +216,7 @@ export class Feed implements AsyncIterable<Change> {
       try {
         return await fetchChanges(this.#source, request, {
           signal,
-          timeoutMs: timeoutMs ?? PAGE_MS,
+          timeoutMs: timeoutMs ?? FEED_LIMITS.pageMs,
         });
       } catch (error) {
         const mayPass =

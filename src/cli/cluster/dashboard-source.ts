@@ -2,7 +2,7 @@ import type { Config } from '@oclif/core';
 import type { KvClient } from '../../client/client.js';
 import { isRefusal } from '../../client/cluster/merge-errors.js';
 import type { NodeEndpoint } from '../../client/cluster/node-calls.js';
-import type { Change, ChangesOptions } from '../../client/feed.js';
+import type { ChangesOptions } from '../../client/feed.js';
 import type { ScanOptions } from '../../client/scan.js';
 import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
@@ -18,6 +18,7 @@ import type { JobView, NodeJobs } from '../../core/views/job-views.js';
 import type { OwnersView } from '../../core/views/ring-views.js';
 import type { StorageView } from '../../core/views/storage-views.js';
 import { parseAddress } from '../../host/host-port.js';
+import { SystemClock } from '../../host/system-clock.js';
 import { formatAddress } from '../../stdx/address.js';
 import { assert } from '../../stdx/assert.js';
 import type {
@@ -35,9 +36,7 @@ import { fetchHot } from '../hot/fetch-hot.js';
 import { jobsOfNode } from '../job/job-list.js';
 import { fetchOwners } from '../ring/fetch-owners.js';
 import { requireOperator, runEmbedded } from './embedded-command.js';
-
-/** The most pages of changes for one refresh. */
-const FEED_PAGES = 4;
+import { FollowedFeed } from './followed-feed.js';
 
 type Connect = (
   endpoints: readonly Endpoint[],
@@ -56,6 +55,7 @@ export class DashboardSource implements TickSource {
   /** The latest command, which shows notices about its change. */
   #call: CommandCall | undefined;
   #opened: KvClient | undefined;
+  #followed: FollowedFeed | undefined;
   /** A client of the viewed node, for when no endpoint responds. */
   #spare: { readonly address: string; readonly client: KvClient } | undefined;
   /** Index of the first endpoint of the next round. */
@@ -135,14 +135,15 @@ export class DashboardSource implements TickSource {
 
   async changes(options: ChangesOptions, node: SourceNode | undefined): Promise<KeyChanges> {
     return await this.#read(node, async (client) => {
-      const feed = client.changes({ follow: false, ...options });
-      const changes: Change[] = [];
-      let pages = 0;
-      for await (const page of feed.pages()) {
-        changes.push(...page.changes);
-        if (++pages >= FEED_PAGES && !page.isCaughtUp) return { changes, cursor: undefined };
-      }
-      return { changes, cursor: feed.cursor };
+      const last = this.#followed;
+      const goesOn = options.cursor !== undefined && options.cursor === last?.cursor;
+      if (!goesOn) last?.stop();
+      const feed = goesOn ? last : new FollowedFeed(client, options, new SystemClock());
+      // A feed that fails is not kept.
+      this.#followed = undefined;
+      const taken = await feed.take();
+      this.#followed = feed;
+      return taken;
     });
   }
 
@@ -212,6 +213,8 @@ export class DashboardSource implements TickSource {
   }
 
   close(): void {
+    this.#followed?.stop();
+    this.#followed = undefined;
     this.#opened?.close();
     this.#opened = undefined;
     this.#spare?.client.close();

@@ -32,6 +32,8 @@ export const FEED_LIMITS = {
   rereadMs: 20,
   /** The longest that a page waits for a change. */
   pageWaitMs: 5_000,
+  /** The default time for a page: a node may wait for a change, and then another may replace it. */
+  pageMs: 10_000,
   /** How often a snapshot checks that the changes since its start are still there. */
   probeEveryMs: 10_000,
   /** Keys that one consumer reads at a time, and how many such full waves a node runs at a time. */

@@ -60,11 +60,10 @@ const NO_BYTES = new Uint8Array(0);
 export class FeedStream {
   readonly #parts: FeedStreamParts;
   readonly #filter: NoteFilter;
-  readonly #sources: NoteSources;
+  #sources: NoteSources;
   readonly #recent: RecentKeys;
   #scan: string | undefined;
-  /** During a snapshot: a copy of the positions, and when to make the next. */
-  #probe: NoteSources | undefined;
+  /** During a snapshot: when to request the first notes again. */
   #probeAtMs = 0;
   #replied = new Deferred<void>();
   #changes: KeyChange[] = [];
@@ -141,7 +140,7 @@ export class FeedStream {
       { namespace: namespace.name, level, keysOnly: true, pageSize: 4 * this.#waveKeys, ...bounds },
       (deadlineMs - clock.monotonicMs()) / 2,
     );
-    this.#probe?.review(scope());
+    this.#sources.review(scope());
     const keys = page.entries
       .map(({ key }) => ({ key, token: tokenOf(key), reporter: undefined }))
       .filter(({ token }) => token < toToken);
@@ -157,24 +156,21 @@ export class FeedStream {
     }
     const isOver = page.cursor === '' || decodeCursor(page.cursor).token >= toToken;
     this.#scan = isOver ? undefined : page.cursor;
-    if (!isOver) return;
-    this.#probe = undefined;
-    this.#sources.restart();
+    if (isOver) this.#sources.restart();
   }
 
   /**
    * Requests the first notes after the snapshot's start, so that a gap shows when it arises and
-   * not after the last key. No page waits for the replies.
+   * not after the last key. The positions move past notes that do not match. No page waits for this.
    */
   #sendProbe(scope: FeedScope): void {
     const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs >= this.#probeAtMs) {
       this.#probeAtMs = nowMs + FEED_LIMITS.probeEveryMs;
-      const task = { scope, filter: this.#filter, onReply: () => undefined };
-      // It keeps the marks of the last probe, because one round may show only one loss.
-      this.#probe = new NoteSources(this.#parts, task, (this.#probe ?? this.#sources).positions());
+      const task = { scope, filter: this.#filter, onReply: () => this.#replied.resolve() };
+      this.#sources = new NoteSources(this.#parts, task, this.#sources.positions());
     }
-    this.#probe?.request();
+    this.#sources.request();
   }
 
   async #readNotes({ scope, follow, deadlineMs }: PageTask): Promise<void> {
@@ -285,8 +281,10 @@ export class FeedStream {
   ): ReturnType<typeof readKeys> {
     const { pace } = this.#parts;
     const read = (): ReturnType<typeof readKeys> => readKeys(this.#parts, namespace, keys);
-    // A consumer that keeps up does not fill its waves, and so does not wait.
-    const states = await (keys.length < this.#waveKeys ? read() : pace.run(read, deadlineMs));
+    // A consumer that had time to gather its changes keeps up, and does not wait.
+    const isBehind = this.#gatherUntilMs === 0 || this.#sources.hasBacklog();
+    const isPaced = isBehind && keys.length >= this.#waveKeys;
+    const states = await (isPaced ? pace.run(read, deadlineMs) : read());
     let largest = 1;
     for (const one of states)
       if (!(one instanceof KvError)) largest = Math.max(largest, one.sizeBytes);

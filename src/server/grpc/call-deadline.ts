@@ -19,10 +19,14 @@ export function deductWait(call: TimedCall, waitMs: number, wallMs: number): boo
 /**
  * Returns the ms left until a unary call's deadline, or the default request timeout if it has none.
  */
-export function remainingOf(call: TimedCall, wallMs: number): number {
+export function remainingOf(
+  call: TimedCall,
+  wallMs: number,
+  defaultMs: number = LIMITS.requestMs,
+): number {
   const deadline = call.getDeadline();
   const atMs = typeof deadline === 'number' ? deadline : deadline.getTime();
-  const leftMs = atMs === Infinity ? LIMITS.requestMs : atMs - wallMs;
+  const leftMs = atMs === Infinity ? defaultMs : atMs - wallMs;
   return boundedMs(leftMs - (waitedMs.get(call) ?? 0));
 }
 

@@ -1,6 +1,7 @@
 import type { handleServerStreamingCall, ServerWritableStream } from '@grpc/grpc-js';
 import { canonicalLevel } from '../../core/consistency-level.js';
 import { asKvError, KvError } from '../../core/errors.js';
+import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type { ScanResult } from '../../core/scan/scan-messages.js';
@@ -97,7 +98,7 @@ async function sendChanges(
   for (let pagesLeft = maxPages || Infinity; pagesLeft > 0; pagesLeft--) {
     const page = await facade.changes(
       request,
-      remainingOf(call, clock.wallMs()) * WORK_SHARE,
+      remainingOf(call, clock.wallMs(), FEED_LIMITS.pageMs) * WORK_SHARE,
       caller,
     );
     await send(call, changesToMessage(page), ended);

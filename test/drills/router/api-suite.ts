@@ -36,7 +36,7 @@ export function addressed(key: string, namespace = '') {
   return { namespace, key: utf8Encode(key), level: '', trace: false };
 }
 
-/** The client API, on a server whose cluster has the namespaces `serial` and `siblings`. */
+/** The client API, on a server whose cluster has the namespaces `serial` and `siblings`, with feeds. */
 export function describeApi(server: string, address: () => string): void {
   describe(`the client API of ${server}`, () => {
     const key = (name: string): string => `{${server}}${name}`;
@@ -135,6 +135,20 @@ export function describeApi(server: string, address: () => string): void {
       expect(utf8Decode(value ?? NONE)).toBe('last');
       const again = await unaryCall(grpc, KvService.get, { ...addressed(key('u')), etag });
       expect(again).toMatchObject({ notModified: true, value: undefined });
+    });
+
+    it('follows the changes of a namespace, and resumes from a cursor', async () => {
+      const options = { namespace: 'siblings', prefix: key('feed') };
+      const feed = kv.changes(options);
+      await feed.ready();
+      await kv.put(key('feed1'), 'one', { namespace: 'siblings' });
+      const first = await feed[Symbol.asyncIterator]().next();
+      expect(first.value?.text()).toBe('one');
+      await kv.put(key('feed2'), 'two', { namespace: 'siblings' });
+      const keys: string[] = [];
+      for await (const change of kv.changes({ cursor: feed.cursor, follow: false, ...options }))
+        keys.push(change.keyText());
+      expect(keys).toEqual([key('feed2')]);
     });
 
     it('shows the cluster, also as a stream, and passes its health check', async () => {

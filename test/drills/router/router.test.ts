@@ -42,7 +42,9 @@ beforeAll(async () => {
   // Nothing listens for clients at the advertised host, so a client cannot go around the router.
   node = await startNode(stage, 'n1', ['--init', '--advertise', '127.0.0.2']);
   const create = (mode: string) =>
-    stage.command(['namespace', 'create', mode, '--mode', mode, '-e', node.ready.listen]);
+    stage.command(
+      `namespace create ${mode} --mode ${mode} --changes 1h -e ${node.ready.listen}`.split(' '),
+    );
   await Promise.all([create('serial'), create('siblings')]);
   const file = join(stage.dir, 'router.toml');
   writeFileSync(file, `join = ["${node.ready.listen}"]\nworkers = 2\n`);

@@ -61,6 +61,13 @@ describe.each(FORMATS)('a rolling upgrade from release %s under load', (release,
     expect(await old('status', 'n1')).toContain('3 up');
   });
 
+  it('turns no change feed on while an older node runs', async () => {
+    const line = `namespace alter default --changes 1h -e ${upgrade.at('n1')}`;
+    const end = await stage.command(line.split(' '));
+    expect(end.code).not.toBe(0);
+    expect(end.stderr).toMatch(/upgrade/);
+  });
+
   it.each(['n1', 'n2'])('lets %s drive a repair and a backup of both releases', async (driver) => {
     expect(await kv('repair -n default', driver)).toMatch(/ 0 failed; 0 partial/);
     expect(await kv(`backup create ${backups}`, driver)).toContain('every write acknowledged');

@@ -204,6 +204,21 @@ describe('a feed reports a gap', () => {
     expect(await readSlowly().catch((error: unknown) => expected(error).code)).toBe(end);
   });
 
+  it('not after a long snapshot of a prefix whose keys have not changed', async () => {
+    const cluster = await FeedCluster.withFeed(3, { changesMs: 25_000 });
+    await cluster.write('k', 600, 'all');
+    const feed = cluster.kv.changes({ snapshot: true, follow: false, prefix: 'k', ...SHOP });
+    const pages = feed.pages();
+    let count = 0;
+    for (let next = await cluster.run(pages.next()); next.done !== true;) {
+      count += next.value.changes.length;
+      await cluster.write('other', 1, 'all');
+      await cluster.scheduler.advance(11_000);
+      next = await cluster.run(pages.next());
+    }
+    expect(count).toBe(600);
+  });
+
   it('when the history has outgrown its bytes, which stay bounded', async () => {
     const cluster = await FeedCluster.withFeed(1, { changesBytes: 4096 });
     const cursor = await cluster.mark();
