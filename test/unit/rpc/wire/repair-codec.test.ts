@@ -29,7 +29,9 @@ function frameOf(...bodies: readonly RepairRequestBody[]): Uint8Array {
 
 function bodiesIn(frames: readonly Uint8Array[]): readonly RepairRequestBody[] {
   const codec = new RepairCodec();
-  return frames.flatMap((one) => decodePeerFrame(one, codec).requests.map((it) => it.request.body));
+  return frames.flatMap((one) =>
+    decodePeerFrame(one, codec).requests.map(({ request }) => request.body),
+  );
 }
 
 it('records travel as they are stored, as views of the frame', () => {
