@@ -36,8 +36,9 @@ async function main() {
   } else if (server !== undefined) {
     await runServer(server);
   } else {
-    const { isKeyCommand, runKeyCommand } = await import('./key-commands.mjs');
-    await (isKeyCommand(flags) ? runKeyCommand(args) : dispatch());
+    const { findBundled, runBundled } = await import('./bundled-commands.mjs');
+    const bundled = findBundled(args);
+    await (bundled === undefined ? dispatch() : runBundled(bundled));
   }
 }
 

@@ -15,11 +15,18 @@ function serverArguments(args) {
   return COMMANDS.includes(id) && !wantsHelp ? [id, ...rest] : undefined;
 }
 
-async function runServer(args) {
-  // Node.js 20 cannot turn V8's memory reducer off at run time (ADR 0015). V8 reads this delay once,
-  // when the heap first grows, so it comes before the bundle.
+/**
+ * Node.js 20 cannot turn V8's memory reducer off at run time (ADR 0015). V8 reads this delay once,
+ * when the heap first grows, so it comes before the bundle.
+ */
+function delayMemoryReducer() {
   require('node:v8').setFlagsFromString(`--gc-memory-reducer-start-delay-ms=${LONGEST_DELAY_MS}`);
-  await require(`../dist/${BUNDLE}`).run(args, require('node:path').dirname(__dirname));
 }
 
-module.exports = { BUNDLE, COMMANDS, runServer, serverArguments };
+async function runServer(args) {
+  delayMemoryReducer();
+  const { loadBundle } = await import('./bundled-commands.mjs');
+  await loadBundle(BUNDLE).run(args, require('node:path').dirname(__dirname));
+}
+
+module.exports = { BUNDLE, COMMANDS, delayMemoryReducer, runServer, serverArguments };

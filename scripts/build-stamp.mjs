@@ -10,7 +10,7 @@ import { join } from 'node:path';
 const STAMP = '.stamp.json';
 const MANIFEST = 'oclif.manifest.json';
 const BUILDERS = [
-  'bin/key-commands.mjs',
+  'bin/bundled-commands.mjs',
   'bin/servers.js',
   'scripts/build.mjs',
   'scripts/build-commonjs.mjs',

@@ -1,32 +1,44 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { relative, resolve } from 'node:path';
+import { relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import v8 from 'node:v8';
 import { build } from 'esbuild';
-import { BUNDLE, checksum, CODE_CACHE, compile, KEY_COMMANDS } from '../bin/key-commands.mjs';
+import * as commands from '../bin/bundled-commands.mjs';
 import servers from '../bin/servers.js';
 import { writeLicences } from './bundle-licences.mjs';
 
 /**
- * Writes two bundles with oclif and gRPC into the given dist/ folder: the commands that scripts call
- * in a loop, and the servers. Node.js takes longer to find and compile their modules than to run
+ * Writes three bundles with oclif and gRPC into the given dist/ folder: the key commands, most other
+ * commands, and the servers. Node.js takes longer to find and compile their modules than to run
  * them, and every full garbage collection of a server would visit the modules and the manifest.
  *
  * A bundle has its own copy of every class.
  */
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = resolve(root, process.argv[2] ?? 'dist');
-const file = resolve(dist, BUNDLE);
 const { version } = JSON.parse(readFileSync(resolve(root, 'package.json'), 'utf8'));
+
+/** The file of each command, by its id. */
+const SOURCES = new Map(
+  readdirSync(resolve(root, 'src/commands'), { recursive: true })
+    .filter((path) => path.endsWith('.ts'))
+    .map((path) => path.replaceAll(sep, '/'))
+    .sort()
+    .map((path) => [path.replace(/(?:\/index)?\.ts$/, '').replace('/', ':'), path]),
+);
 
 const entryOf = (ids) => `
 import { runAlone } from './src/cli/run-alone.ts';
 const COMMANDS = {
-  ${ids.map((id) => `'${id}': () => import('./src/commands/${id.replace(':', '/')}.ts')`).join()}
+  ${ids.map((id) => `'${id}': () => import('./src/commands/${SOURCES.get(id)}')`).join()}
 };
 export async function run(args, root) {
   await runAlone((await COMMANDS[args[0]]()).default, args, { root, version: '${version}' });
 }`;
+
+/** Lets this script load the modules of a node without starting one. */
+const LOAD_NODE = `
+export const loadNode = () => Promise.all([COMMANDS['node:start'](), import('./src/node/io/run-node.ts')]);`;
 
 /** Gives each module the `import.meta.url` that it has outside the bundle. */
 const moduleUrls = {
@@ -87,10 +99,21 @@ async function bundle(outfile, ids, options) {
   writeFileSync(outfile, readFileSync(outfile, 'utf8').replace(/[\u0080-\uffff]/g, escape));
 }
 
+/** Less source parses faster. Names stay, so stack traces remain readable. */
+const SHORT = { minifyWhitespace: true, lineLimit: 200 };
+
 await Promise.all([
-  // Less source parses faster. Names stay, so stack traces remain readable.
-  bundle(file, KEY_COMMANDS, { minifyWhitespace: true, lineLimit: 200 }),
-  bundle(resolve(dist, servers.BUNDLE), servers.COMMANDS, {
+  bundle(resolve(dist, commands.KEY_BUNDLE), commands.KEY_COMMANDS, SHORT),
+  bundle(
+    resolve(dist, commands.OTHER_BUNDLE),
+    [...SOURCES.keys()].filter(commands.isOtherCommand),
+    {
+      ...SHORT,
+      plugins: [lazyStringWidth, moduleUrls],
+    },
+  ),
+  bundle(resolve(dist, servers.BUNDLE), [], {
+    stdin: { contents: entryOf(servers.COMMANDS) + LOAD_NODE, resolveDir: root },
     plugins: [lazyStringWidth, moduleUrls],
   }),
   // Users do not install the AWS SDK, because its newer parts refuse Node.js 20.
@@ -107,11 +130,27 @@ await Promise.all([
 // The caches of other Node.js releases belong to the previous bundle.
 for (const name of readdirSync(dist)) if (name.endsWith('.cache')) rmSync(resolve(dist, name));
 
-// Compile every function, then restore the flag: V8 rejects a cache that was made with other flags.
-const source = readFileSync(file);
-v8.setFlagsFromString('--no-lazy');
-const script = compile(source);
-v8.setFlagsFromString('--lazy');
-const code = script.createCachedData();
-const sum = checksum(source, code);
-if (sum !== undefined) writeFileSync(resolve(dist, CODE_CACHE), Buffer.concat([sum, code]));
+for (const name of [commands.KEY_BUNDLE, commands.OTHER_BUNDLE])
+  await saveCode(name, (source) => {
+    // Compile every function, then restore the flag: V8 rejects a cache that was made with other flags.
+    v8.setFlagsFromString('--no-lazy');
+    const script = commands.compile(name, source);
+    v8.setFlagsFromString('--lazy');
+    return script;
+  });
+
+// Compile only what loads the modules, because code that never runs would lengthen every full collection.
+await saveCode(servers.BUNDLE, async (source) => {
+  servers.delayMemoryReducer();
+  const script = commands.compile(servers.BUNDLE, source);
+  await commands.evaluate(script, dist).loadNode();
+  return script;
+});
+
+async function saveCode(name, compile) {
+  const source = readFileSync(resolve(dist, name));
+  const code = (await compile(source)).createCachedData();
+  const sum = commands.checksum(source, code);
+  if (sum !== undefined)
+    writeFileSync(resolve(dist, commands.codeCacheOf(name)), Buffer.concat([sum, code]));
+}

@@ -56,6 +56,7 @@ it('`npm ci` in a clone has nothing to warn about', async () => {
 
 it.each([
   ['dist/key-commands.cjs', ['@grpc/grpc-js', '@oclif/core', '@bufbuild/protobuf']],
+  ['dist/other-commands.cjs', ['@grpc/grpc-js', '@oclif/core', 'cli-table3']],
   ['dist/servers.cjs', ['@grpc/grpc-js', 'pino', 'prom-client']],
   ['dist/host/objects/s3-worker.js', ['@aws-sdk/client-s3', '@smithy/core']],
   ['dist/commonjs/library.cjs', ['@grpc/grpc-js', '@bufbuild/protobuf']],

@@ -25,6 +25,43 @@ describe('the program', () => {
   });
 });
 
+it('a server is built with compiled code that V8 accepts', () => {
+  const check = `
+    import { codeCacheOf, loadCompiled } from './bin/bundled-commands.mjs';
+    import servers from './bin/servers.js';
+    servers.delayMemoryReducer();
+    console.log(loadCompiled('dist/servers.cjs', 'dist/' + codeCacheOf('servers.cjs')).cachedDataRejected);`;
+  const args = ['--input-type=module', '-e', check];
+
+  expect(spawnSync(process.execPath, args, { cwd: root }).stdout.toString()).toBe('false\n');
+});
+
+describe('another command', () => {
+  function runBare(...args: readonly string[]) {
+    const folder = mkdtempSync(join(tmpdir(), 'kv-bundle-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    for (const file of ['bin', 'package.json', 'oclif.manifest.json', 'dist/other-commands.cjs'])
+      cpSync(join(root, file), join(folder, file), { recursive: true });
+    const options = { cwd: folder, env: cleanEnv(), encoding: 'utf8' } as const;
+    return spawnSync(process.execPath, ['bin/run.js', ...args], options);
+  }
+
+  it.each(['repair', 'repair list', 'repair status 7'])(
+    'runs from its bundle alone: kv %s',
+    (line) => {
+      const { stderr } = runBare(...line.split(' '), '--unknown');
+
+      expect(stderr).toContain(`kv help ${line.replace(' 7', '')}\n`);
+    },
+  );
+
+  it('leaves an unknown subcommand to oclif, which suggests another', async () => {
+    const { stderr } = await runKv(['repair', 'lst']);
+
+    expect(stderr).toContain('kv repair list');
+  });
+});
+
 describe('a key command', () => {
   const CACHE = `dist/.key-commands-${process.version}.cache`;
   const stage = new Stage();
@@ -127,7 +164,7 @@ describe('a key command', () => {
 
   it('is built with compiled code that V8 accepts', () => {
     const check = `
-      import { loadCompiled } from './bin/key-commands.mjs';
+      import { loadCompiled } from './bin/bundled-commands.mjs';
       console.log(loadCompiled('dist/key-commands.cjs', '${CACHE}').cachedDataRejected);`;
     const args = ['--input-type=module', '-e', check];
 
