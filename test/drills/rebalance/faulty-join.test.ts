@@ -117,6 +117,8 @@ it(
       expect(plan).toBeUndefined();
     }, WAIT);
     expect(movedBytes).toBeLessThan((await copied(0)) + held / 2);
+    const metrics = await fetch(`http://${cluster.node('n1').ready.http}/metrics`);
+    expect(await metrics.text()).toMatch(/^kv_store_corrupt_records_total\S* [1-9]/m);
     await expectWholeCopies(/n4/);
   },
 );

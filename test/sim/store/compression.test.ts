@@ -1,6 +1,7 @@
 import { expect, it, vi } from 'vitest';
 import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
 import { Compression } from '../../../src/store/log/compression.js';
+import { Store } from '../../../src/store/store.js';
 import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
 
 const { faults } = parseScenario(`
@@ -20,4 +21,12 @@ it('disk faults break no rule while values convert both ways', async () => {
   expect(brokenRules(await runSeed(1, { faults, compression: true }))).toEqual([]);
   const forms = mock.results.flatMap((one) => (one.type === 'return' ? (one.value ?? []) : []));
   expect(new Set(forms.map(({ original }) => original === undefined)).size).toBe(2);
+});
+
+it('ring changes under faults move compressed values as they are, and break no rule', async () => {
+  const { mock } = vi.spyOn(Store.prototype, 'applyRun');
+  const report = await runSeed(2, { minutes: 2, ringChanges: true, compression: true });
+  expect(brokenRules(report)).toEqual([]);
+  const moved = mock.calls.flatMap(([records]) => records);
+  expect(moved.some(({ compressed }) => compressed !== undefined)).toBe(true);
 });

@@ -1,6 +1,7 @@
 import { assert, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { PACE } from '../../../../src/core/pace-limits.js';
+import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { eachTurn } from '../../../../src/host/turn.js';
 import { RepairPace } from '../../../../src/node/repair/repair-pace.js';
 import { SourceLimit, StreamPace } from '../../../../src/node/repair/stream-pace.js';
@@ -116,3 +117,41 @@ it.each([
       expect(bytes <= PACE.repair.busyPageBytes).toBe(isSmall);
   },
 );
+
+describe('a node that stores pages more slowly than they arrive', () => {
+  it('asks for no further page while one waits for its turn', async () => {
+    const scheduler = new Scheduler(eachTurn);
+    const clock = new SimProcess('n0', scheduler);
+    const pace = new StreamPace({
+      ownId: 'own',
+      clock,
+      pace: { slowest: () => undefined, isAnyBusy: () => false },
+      limit: () => LIMITS.planBytesPerSecond,
+      isJoining: () => true,
+    });
+    const WRITE_MS = 1_000;
+    const applied = {
+      kind: 'applied',
+      queuedBytes: 0,
+      clients: { state: 'none', pressure: 0 },
+    } as const;
+    const store = pace.queueWrites('own', {
+      name: 'own',
+      call: () => new Promise((resolve) => clock.after(WRITE_MS, () => resolve(applied))),
+    });
+    const waitAfter = async (pages: number): Promise<number> => {
+      const startMs = clock.monotonicMs();
+      const writes = Array.from({ length: pages }, () =>
+        store.call({ kind: 'apply', copies: [], drops: [] }),
+      );
+      await pace.of(['source', 'own'], ABORT).sources?.pass(1, 0, [1]);
+      const waitedMs = clock.monotonicMs() - startMs;
+      await Promise.all(writes);
+      return Math.round(waitedMs / WRITE_MS);
+    };
+    const { permits } = REPAIR_LIMITS.streamWrites;
+
+    expect(await scheduler.settle(waitAfter(permits), 10 * WRITE_MS)).toBe(0);
+    expect(await scheduler.settle(waitAfter(permits + 1), 10 * WRITE_MS)).toBe(1);
+  });
+});
