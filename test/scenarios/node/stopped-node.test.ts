@@ -1,10 +1,13 @@
 import { describe, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
 import type { Clock } from '../../../src/env/clock.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
+import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { MemoryMount } from '../../support/backup/backup-cluster.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import { defined } from '../../support/defined.js';
+import { collect } from '../../support/scan/scan-cluster.js';
 
 /** Wraps a clock, and keeps an error with the stack of each timer that is still set. */
 function watched(clock: Clock, timers: Set<Error>): Clock {
@@ -50,6 +53,17 @@ const WORK: Record<string, (cluster: ChangingCluster) => Promise<unknown>> = {
   'a serial namespace': async (cluster) => {
     await createNamespace(cluster);
     await cluster.execute('n1', { kind: 'put', key: 'k', namespace: NAMESPACE, level: 'serial' });
+  },
+  'a consumer that waits for changes': async (cluster) => {
+    const { admin } = cluster.at('n1').node;
+    const kept = { defaultTtlMs: undefined, defaultLevel: undefined };
+    const change = { action: 'alter', name: 'default', changesMs: 86_400_000, ...kept } as const;
+    await cluster.run(admin.namespaces.change(change, 5_000));
+    const endpoints = [clientAddressOf('n1')];
+    const feed = cluster.client('consumer', { endpoints, routing: 'any' }).client.changes({});
+    await cluster.run(feed.ready());
+    collect(feed).catch((error: unknown) => expect(error).toBeInstanceOf(KvError));
+    await cluster.scheduler.advance(500);
   },
   'a metadata change that the voters do not answer': async (cluster) => {
     await createNamespace(cluster);
