@@ -1,7 +1,7 @@
 import { sortedByName } from '../../stdx/compare-names.js';
 import { groupBy } from '../../stdx/maps.js';
 
-interface Located {
+interface NodeLocation {
   readonly host: string;
   readonly dc: string;
 }
@@ -13,7 +13,7 @@ export interface HostNodes<Node> {
 }
 
 /** Identifies a node's machine. Data centres may reuse a host name. */
-export function machineOf({ dc, host }: Located): string {
+export function machineOf({ dc, host }: NodeLocation): string {
   return `${dc}/${host}`;
 }
 
@@ -21,9 +21,9 @@ export function machineOf({ dc, host }: Located): string {
  * Orders nodes for asking a few of them: one of each other machine comes first. The nodes of one
  * machine share its clock, network and snapshots, so together they are only one witness.
  */
-export function acrossHosts<Node extends Located>(
+export function acrossHosts<Node extends NodeLocation>(
   nodes: readonly Node[],
-  own: Located | undefined,
+  own: NodeLocation | undefined,
 ): readonly Node[] {
   const taken = new Map(own === undefined ? [] : [[machineOf(own), 1]]);
   const ranked = nodes.map((node) => {
@@ -35,7 +35,9 @@ export function acrossHosts<Node extends Located>(
 }
 
 /** Groups nodes by machine, in order of appearance. */
-export function hostsOf<Node extends Located>(nodes: readonly Node[]): readonly HostNodes<Node>[] {
+export function hostsOf<Node extends NodeLocation>(
+  nodes: readonly Node[],
+): readonly HostNodes<Node>[] {
   const hosts = new Map<string, { host: string; nodes: Node[] }>();
   for (const node of nodes) {
     const key = machineOf(node);
@@ -53,14 +55,14 @@ export interface NamedNodes<Node> {
 }
 
 /** Groups nodes by data centre, in the order of the names. */
-export function centresOf<Node extends Located>(
+export function centresOf<Node extends NodeLocation>(
   nodes: readonly Node[],
 ): readonly NamedNodes<Node>[] {
   return groupedBy(nodes, ({ dc }) => dc);
 }
 
 /** Groups nodes by rack, in the order of the names. With several data centres, a name is `DC/RACK`. */
-export function racksOf<Node extends Located & { readonly rack: string }>(
+export function racksOf<Node extends NodeLocation & { readonly rack: string }>(
   nodes: readonly Node[],
 ): readonly NamedNodes<Node>[] {
   const hasCentres = nodes.some(({ dc }) => dc !== nodes[0]?.dc);
@@ -76,13 +78,13 @@ function groupedBy<Node>(
 }
 
 /** Whether grouping by host is useful: there are several, and one has several nodes. */
-export function sharesHosts(nodes: readonly Located[]): boolean {
+export function sharesHosts(nodes: readonly NodeLocation[]): boolean {
   const { length } = hostsOf(nodes);
   return length > 1 && length < nodes.length;
 }
 
 /** Sorts nodes by host, if they share hosts. The nodes of one host keep their order. */
-export function byHost<Node extends Located>(nodes: readonly Node[]): readonly Node[] {
+export function byHost<Node extends NodeLocation>(nodes: readonly Node[]): readonly Node[] {
   if (!sharesHosts(nodes)) return nodes;
   return sortedByName(hostsOf(nodes), ({ host }) => host).flatMap((one) => one.nodes);
 }

@@ -1,7 +1,11 @@
 import { KvError } from '../../core/errors.js';
 import type { Waiter } from '../../env/flights.js';
 import { byteText } from '../../stdx/byte-text.js';
-import { OperationTimer, type OperationTimers, type Timed } from '../routing/operation-timers.js';
+import {
+  OperationTimer,
+  type OperationTimers,
+  type TimedOperation,
+} from '../routing/operation-timers.js';
 
 /** What a read task and a write task have in common. */
 interface Task<R> {
@@ -10,7 +14,7 @@ interface Task<R> {
 }
 
 /** A client's operation that shares a flight. It ends once, by its own deadline. */
-export abstract class FlightWaiter<R, T extends Task<R>> implements Waiter, Timed {
+export abstract class FlightWaiter<R, T extends Task<R>> implements Waiter, TimedOperation {
   readonly task: T;
   readonly #timers: OperationTimers;
   readonly #timer = new OperationTimer(this);

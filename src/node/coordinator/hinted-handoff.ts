@@ -1,7 +1,11 @@
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, WriteRequest } from '../../core/messages.js';
 import { LinkedList } from '../../stdx/linked-list.js';
-import { OperationTimer, type OperationTimers, type Timed } from '../routing/operation-timers.js';
+import {
+  OperationTimer,
+  type OperationTimers,
+  type TimedOperation,
+} from '../routing/operation-timers.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';
 import type { HintSink } from '../services.js';
 import {
@@ -98,7 +102,7 @@ export class HintedHandoff {
 }
 
 /** The timer of a write that is waiting for its remaining replicas. */
-class ReplyWait implements Timed {
+class ReplyWait implements TimedOperation {
   readonly timer = new OperationTimer(this);
   readonly onTimer: () => void;
   previous: ReplyWait | undefined;

@@ -11,7 +11,7 @@ import {
   type OperationContext,
   type TimedReply,
 } from '../routing/operation-context.js';
-import { OperationTimer, type Timed } from '../routing/operation-timers.js';
+import { OperationTimer, type TimedOperation } from '../routing/operation-timers.js';
 import type { ReplicaOutcome } from '../routing/replica-outcome.js';
 import type { Route } from '../routing/route.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
@@ -64,7 +64,7 @@ export interface ReadRepairTask {
  * It starts with the replicas known to be stale. If one of them fails or is slow, it also sends to
  * the rest of the plan.
  */
-export class ReadRepair implements Timed, Waiter {
+export class ReadRepair implements TimedOperation, Waiter {
   readonly requestKind = 'write';
   readonly #context: OperationContext;
   readonly #task: ReadRepairTask;

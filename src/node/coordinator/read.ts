@@ -26,7 +26,7 @@ import {
   type OperationContext,
   type TimedReply,
 } from '../routing/operation-context.js';
-import { OperationTimer, type Timed } from '../routing/operation-timers.js';
+import { OperationTimer, type TimedOperation } from '../routing/operation-timers.js';
 import { needsOne, withNeighbours } from '../routing/requirement.js';
 import { findRoute, newerPlacement, type Route } from '../routing/route.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
@@ -108,7 +108,7 @@ export interface ReadTask {
  * older version. For a moving key, the write-back must meet the level among both old and new
  * owners.
  */
-export class ReadOperation implements Timed, Waiter {
+export class ReadOperation implements TimedOperation, Waiter {
   readonly requestKind = 'read';
   readonly hedgesAtOnce: boolean;
   readonly #context: OperationContext;

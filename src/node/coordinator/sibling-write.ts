@@ -21,7 +21,7 @@ import {
   type OperationContext,
   type TimedReply,
 } from '../routing/operation-context.js';
-import { OperationTimer, type Timed } from '../routing/operation-timers.js';
+import { OperationTimer, type TimedOperation } from '../routing/operation-timers.js';
 import {
   provesNotApplied,
   reportOutcomes,
@@ -66,7 +66,7 @@ interface Attempt extends AttemptProgress {
  * write, with the same levels, fencing and hints. If the owner fails or is slow, the next one is
  * asked. Both may assign a dot, but readers recognise the request id and see the value once.
  */
-export class SiblingWriteOperation implements Timed, Waiter {
+export class SiblingWriteOperation implements TimedOperation, Waiter {
   readonly requestKind = 'write';
   readonly #context: OperationContext;
   readonly #handoff: HintedHandoff;

@@ -5,7 +5,7 @@ import { sameDigest } from './record-digest.js';
 import { WriteQuorum } from './write-quorum.js';
 
 /** Whether a replica already has the update; `unknown` if it was not queried or did not reply. */
-export type Holding = 'has' | 'lacks' | 'unknown';
+export type ReplicaHolding = 'has' | 'lacks' | 'unknown';
 
 /** The targets and quorum of a read's write-back. */
 export interface WriteBackPlan {
@@ -26,7 +26,7 @@ export interface WriteBackPlan {
  */
 export function planWriteBack(
   requirement: Requirement,
-  holdings: readonly Holding[],
+  holdings: readonly ReplicaHolding[],
 ): WriteBackPlan {
   const quorum = new WriteQuorum(requirement, holdings.length);
   const targets: number[] = [];

@@ -21,7 +21,7 @@ import {
   type OperationContext,
   type TimedReply,
 } from '../routing/operation-context.js';
-import { OperationTimer, type Timed } from '../routing/operation-timers.js';
+import { OperationTimer, type TimedOperation } from '../routing/operation-timers.js';
 import { provesNotApplied, reportOutcomes } from '../routing/replica-outcome.js';
 import type { OwnerSet } from '../routing/replica-plan.js';
 import { findRoute, newerPlacement, type Route } from '../routing/route.js';
@@ -44,7 +44,7 @@ import type { WriteClientRequest, WriteResult, WriteTask } from './write-task.js
  * an attempt looks fresh even if another node acknowledged the operation long ago. Restamping it
  * would resurrect a value that has since been overwritten.
  */
-export class WriteOperation implements Timed, AttemptOwner, Waiter {
+export class WriteOperation implements TimedOperation, AttemptOwner, Waiter {
   readonly requestKind = 'write';
   readonly context: OperationContext;
   readonly trace: TraceRecorder | undefined;

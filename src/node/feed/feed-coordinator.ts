@@ -18,7 +18,7 @@ import { quoted } from '../../stdx/nearest.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
 import { joinedView } from '../joined-view.js';
 import type { ContextParts } from '../services.js';
-import { FeedStream, type FeedStreamParts } from './feed-stream.js';
+import { FeedStream, type StreamStart, type FeedStreamParts } from './feed-stream.js';
 import { changesGap, type FeedScope, type NoteFilter } from './note-sources.js';
 
 export type FeedCoordinatorParts = FeedStreamParts &
@@ -163,7 +163,7 @@ export class FeedCoordinator {
 
   #open(
     task: { readonly scope: FeedScope; readonly filter: NoteFilter },
-    from: ConstructorParameters<typeof FeedStream>[2],
+    from: StreamStart,
   ): FeedStream {
     if (this.#running + this.#parked.size > FEED_LIMITS.streams) {
       const [cursor = '', oldest] = this.#parked.entries().next().value ?? [];

@@ -30,6 +30,8 @@ import {
 } from './note-sources.js';
 import { RecentKeys } from './recent-keys.js';
 
+export type StreamStart = FeedCursor | 'now' | 'history' | 'snapshot';
+
 export interface FeedStreamParts extends NoteSourcesParts, KeyReaderParts, ContextParts<'tasks'> {
   readonly scans: Pick<ScanCoordinator, 'page'>;
   readonly pace: FeedPace;
@@ -75,7 +77,7 @@ export class FeedStream {
   constructor(
     parts: FeedStreamParts,
     { scope, filter }: { readonly scope: FeedScope; readonly filter: NoteFilter },
-    from: FeedCursor | 'now' | 'history' | 'snapshot',
+    from: StreamStart,
   ) {
     const onReply = (): void => this.#replied.resolve();
     this.#parts = parts;

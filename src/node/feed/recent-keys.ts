@@ -4,7 +4,7 @@ import type { Version } from '../../core/version/version.js';
 import type { KeyState } from './key-reader.js';
 
 /** What a stream last delivered of a key. */
-interface Delivered {
+interface DeliveredKey {
   /** The record that needs no further read, as a note identifies it. */
   readonly ms: number;
   readonly checksum: number;
@@ -20,8 +20,8 @@ interface Delivered {
  */
 export class RecentKeys {
   readonly #merges: boolean;
-  #young = new Map<string, Delivered>();
-  #old = new Map<string, Delivered>();
+  #young = new Map<string, DeliveredKey>();
+  #old = new Map<string, DeliveredKey>();
   /** The young keys, of which a long one counts as several. */
   #weight = 0;
 
@@ -63,7 +63,7 @@ export class RecentKeys {
   }
 }
 
-function looksAlike(last: Delivered, { deleted, version, expiresAtMs }: KeyChange): boolean {
+function looksAlike(last: DeliveredKey, { deleted, version, expiresAtMs }: KeyChange): boolean {
   const before = last.version;
   return (
     last.deleted === deleted &&

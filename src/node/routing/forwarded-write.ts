@@ -6,7 +6,7 @@ import type { Counter } from '../../env/metrics.js';
 import type { PeerLink } from '../../env/transport.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { ForwarderChoice, ForwarderHistory } from './forwarder-choice.js';
-import { OperationTimer, type OperationTimers, type Timed } from './operation-timers.js';
+import { OperationTimer, type OperationTimers, type TimedOperation } from './operation-timers.js';
 import { isRefusal } from './replica-outcome.js';
 import type { ReplicaRouter } from './replica-router.js';
 import type { TraceRecorder } from './trace-recorder.js';
@@ -109,7 +109,7 @@ export function sendOnce(write: RemoteWrite, recipients: readonly Recipient[]): 
  * The replicas that the forwarder fails, or leaves without a reply, get the write again without it.
  * Each such round has one replica fewer, so the last is sent to directly.
  */
-class ForwardedWrite implements Timed {
+class ForwardedWrite implements TimedOperation {
   readonly #write: RemoteWrite;
   readonly #forwarder: Recipient;
   readonly #history: ForwarderHistory;

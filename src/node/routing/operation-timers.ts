@@ -2,19 +2,19 @@ import type { Clock, Timer } from '../../env/clock.js';
 import { LinkedList } from '../../stdx/linked-list.js';
 
 /** The target of a timer. An operation has one timer and resets it for each stage. */
-export interface Timed {
+export interface TimedOperation {
   onTimer(): void;
 }
 
 /** An operation's entry in the timing wheel. */
 export class OperationTimer {
-  readonly owner: Timed;
+  readonly owner: TimedOperation;
   /** The tick at which the timer is due; undefined while it is not set. */
   tick: number | undefined;
   previous: OperationTimer | undefined;
   next: OperationTimer | undefined;
 
-  constructor(owner: Timed) {
+  constructor(owner: TimedOperation) {
     this.owner = owner;
   }
 }

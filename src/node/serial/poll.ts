@@ -6,7 +6,7 @@ import type {
   OperationContext,
   TimedReply,
 } from '../routing/operation-context.js';
-import { OperationTimer, type Timed } from '../routing/operation-timers.js';
+import { OperationTimer, type TimedOperation } from '../routing/operation-timers.js';
 import type { RequestKind } from '../routing/replica-monitor.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
@@ -33,7 +33,7 @@ export interface PollTask {
 }
 
 /** Collects the votes of one phase. It asks spare voters when one is slow or does not vote. */
-export class Poll implements Timed, AttemptProgress, Waiter {
+export class Poll implements TimedOperation, AttemptProgress, Waiter {
   readonly requestKind: RequestKind;
   readonly plan: ReplicaPlan;
   readonly alive: readonly boolean[];

@@ -149,7 +149,7 @@ export class NoteLog implements Derivation {
     const chain = this.#chainOf(feed);
     if (this.#pending.length > 0) await this.#flush();
     return await new Promise((resolve, reject) => {
-      this.#started().atRest((failed) => (failed ? reject(failed) : resolve(chain.written)));
+      this.#requireStore().atRest((failed) => (failed ? reject(failed) : resolve(chain.written)));
     });
   }
 
@@ -307,16 +307,16 @@ export class NoteLog implements Derivation {
   ): Promise<readonly (format.StoredEntry | undefined)[]> {
     const keys: Uint8Array[] = [];
     for (let number = from; number <= upTo; number++) keys.push(format.entryKey(feed, number));
-    const values = keys.length === 0 ? [] : await this.#started().readSystem(keys);
+    const values = keys.length === 0 ? [] : await this.#requireStore().readSystem(keys);
     return keys.map((key, at) => format.decodeEntry(key, values[at]));
   }
 
   /** Resolves when the pending operations are durable. */
   async #flush(): Promise<void> {
-    checkServed(await writeSystemKeys(this.#started(), { operations: [], priority: 'live' }));
+    checkServed(await writeSystemKeys(this.#requireStore(), { operations: [], priority: 'live' }));
   }
 
-  #started(): Pick<Store, 'readSystem' | 'writeSystem' | 'atRest'> {
+  #requireStore(): Pick<Store, 'readSystem' | 'writeSystem' | 'atRest'> {
     assert(this.#store !== undefined, 'the notes are used only after `start`');
     return this.#store;
   }
