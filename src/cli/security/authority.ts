@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { badUsage, KvError } from '../../core/errors.js';
 import { isHolderKind } from '../../core/security/security-state.js';
-import { isAuthority, pathOf } from '../../host/security/certificate-chain.js';
+import { fieldsOf, isAuthority, pathOf } from '../../host/security/certificate-chain.js';
 import type { CertificateRequest, KeyPair } from '../../host/security/issue-certificate.js';
 import {
   certificatesPem,
@@ -145,7 +145,7 @@ export class Authority {
 
   /** kv's authorities name their cluster. Any other serves the cluster of what it has issued. */
   #servedCluster(): string | undefined {
-    const { subject } = this.signer.toLegacyObject();
+    const { subject } = fieldsOf(this.signer);
     if (fieldOf(subject, 'OU') === 'authority') return this.view.cluster;
     const issued = certificatesIn(this.dir).filter(({ kind }) => isHolderKind(kind));
     return issued.find(({ cluster }) => cluster !== '')?.cluster;

@@ -1,9 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
-// In Node.js 20, `toLegacyObject` leaves this module half loaded unless it was loaded before.
-import 'node:tls';
 import { hostsIn } from '../../core/security/certificate-hosts.js';
 import { expirySeverity, timeFault } from '../../core/security/certificate-times.js';
-import { isAuthority, validityOf } from '../../host/security/certificate-chain.js';
+import { fieldsOf, isAuthority, validityOf } from '../../host/security/certificate-chain.js';
 
 /** What a certificate says, and where it is stored. */
 export interface CertificateView {
@@ -23,7 +21,7 @@ export interface CertificateView {
 }
 
 export function certificateView(certificate: X509Certificate, file: string): CertificateView {
-  const { subject, issuer } = certificate.toLegacyObject();
+  const { subject, issuer } = fieldsOf(certificate);
   return {
     file,
     cluster: fieldOf(subject, 'O'),

@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import type { DetailedPeerCertificate } from 'node:tls';
+import type { DetailedPeerCertificate, PeerCertificate } from 'node:tls';
 import type { Validity } from '../../core/security/certificate-times.js';
 
 const LONGEST_CHAIN = 8;
@@ -64,4 +64,12 @@ export function authorityOf(leaf: DetailedPeerCertificate, ca: string): string |
     // An unreadable chain leads to no root, so the caller refuses the certificate.
     return undefined;
   }
+}
+
+/** Returns the parts of a certificate's subject and issuer. */
+export function fieldsOf(certificate: X509Certificate): PeerCertificate {
+  // In Node.js 20, `toLegacyObject` leaves node:tls half loaded unless it was loaded before. A bundler
+  // would drop a bare import.
+  process.getBuiltinModule('node:tls');
+  return certificate.toLegacyObject();
 }

@@ -5,7 +5,13 @@ import { createSecureContext } from 'node:tls';
 import { KvError } from '../../core/errors.js';
 import { timeFault, type Validity } from '../../core/security/certificate-times.js';
 import type { AuthorityReport } from '../../core/security/security-views.js';
-import { pathOf, rootOf, rootsIn, validityOf } from '../../host/security/certificate-chain.js';
+import {
+  fieldsOf,
+  pathOf,
+  rootOf,
+  rootsIn,
+  validityOf,
+} from '../../host/security/certificate-chain.js';
 import {
   certificatesPem,
   keyPem,
@@ -146,7 +152,7 @@ function checkHolder(
   path: string,
   { owner: { kind, name }, cluster, nowMs }: Expected,
 ): Holder {
-  const fields = leaf.toLegacyObject();
+  const fields = fieldsOf(leaf);
   const wrong = (what: string): KvError => invalid(kind, `${path}: ${what}; issue a new one`);
   const holder = holderOf(fields);
   if (holder === undefined) throw wrong(certificateError('BAD_SUBJECT', fields).message);
