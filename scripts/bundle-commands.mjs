@@ -45,7 +45,8 @@ const moduleUrls = {
   name: 'module-urls',
   setup({ onLoad }) {
     onLoad({ filter: /\.ts$/ }, ({ path }) => {
-      const built = JSON.stringify(relative(resolve(root, 'src'), path).replace(/ts$/, 'js'));
+      const source = relative(resolve(root, 'src'), path).replaceAll(sep, '/');
+      const built = JSON.stringify(source.replace(/ts$/, 'js'));
       const url = `require('node:url').pathToFileURL(__dirname + '/' + ${built}).href`;
       const contents = readFileSync(path, 'utf8').replaceAll('import.meta.url', url);
       return { contents, loader: 'ts' };

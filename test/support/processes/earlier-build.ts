@@ -22,10 +22,14 @@ export const RELEASES = {
 
 export const RELEASE_0_3_0 = RELEASES['0.3.0'];
 
-/** From 0.4.0 on, the launcher starts servers from a bundle. This runs the plain modules instead. */
-const SERVERS = `exports.run = async (args, root) => {
+/**
+ * The launcher starts servers from a bundle since 0.4.0, and most commands since 0.5.0. This runs the
+ * plain modules instead.
+ */
+const STAND_IN = `exports.run = async (args, root) => {
   const { runAlone } = await import('./cli/run-alone.js');
-  const command = await import('./commands/' + args[0].replace(':', '/') + '.js');
+  const path = __dirname + '/commands/' + args[0].replace(':', '/');
+  const command = await import(path + (require('node:fs').existsSync(path) ? '/index.js' : '.js'));
   await runAlone(command.default, args, { root, version: require('../package.json').version });
 };`;
 
@@ -76,6 +80,7 @@ async function compile(commit: string, folder: string): Promise<void> {
     platform: 'node',
     target: 'es2023',
   });
-  writeFileSync(join(folder, 'dist/servers.cjs'), SERVERS);
+  for (const bundle of ['servers.cjs', 'other-commands.cjs'])
+    writeFileSync(join(folder, 'dist', bundle), STAND_IN);
   rmSync(sources, { recursive: true });
 }
