@@ -30,10 +30,15 @@ export interface Round extends Readonly<Measured>, Conditions {
 }
 
 /** Runs a load, and returns its latencies and what it used per second. */
-export async function measure({ servers: { pids }, client }: Side, load: Load) {
-  const since = (read: (pids: readonly number[]) => number, of = pids) => {
-    const [before, beganMs] = [read(of), performance.now()];
-    return (): number => (1_000 * (read(of) - before)) / (performance.now() - beganMs);
+export async function measure({ servers, client }: Side, load: Load) {
+  const since = (read: (pids: readonly number[]) => number, of = servers.pids) => {
+    const [before, beganMs] = [of.map((pid) => ({ pid, used: read([pid]) })), performance.now()];
+    return (): number => {
+      // A node exits when its decommission ends, and its use in this round is then unknown.
+      const running = before.filter(({ pid }) => pid === client.pid || servers.pids.includes(pid));
+      const total = running.reduce((sum, { pid, used }) => sum + read([pid]) - used, 0);
+      return (1_000 * total) / (performance.now() - beganMs);
+    };
   };
   const [nodes, own] = [since(cpuSeconds), since(cpuSeconds, [client.pid ?? 0])];
   const [wait, disk, steal] = [since(coreWaitSeconds), since(diskReadBytes), stealMeter()];
