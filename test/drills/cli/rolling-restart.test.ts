@@ -18,20 +18,24 @@ function words(line: string, ...command: readonly string[]): readonly string[] {
 it('restarts each node through one endpoint, and keeps the JSON clean', async () => {
   const script = 'echo "please restart $KV_RESTART_NODE $0"';
   const run = stage.kv(words('cluster restart --json', '--', 'sh', '-c', script, '$HOME --help'));
-  for (const name of ['n1', 'n2', 'n3']) {
-    const asked = `please restart ${name} $HOME --help`;
-    await expect.poll(() => run.stderr, { timeout: 60_000 }).toContain(asked);
+  // Safe steps go first, so the order depends on which nodes have hints or respond slowly.
+  const asked = (): readonly string[] =>
+    [...run.stderr.matchAll(/please restart (n\d) \$HOME --help/g)].map((match) => match[1]!);
+  for (let step = 0; step < 3; step++) {
+    await expect.poll(() => asked()[step] ?? run.stderr, { timeout: 60_000 }).toMatch(/^n\d$/);
+    const name = asked()[step]!;
     const { process, ready } = cluster.node(name);
     process.signal('SIGTERM');
     await process.ended;
     await cluster.startNode(name, ['--listen', ready.listen, '--peer-listen', ready.peer]);
   }
   expect(await run.ended).toMatchObject({ code: 0 });
+  expect(asked().toSorted()).toEqual(['n1', 'n2', 'n3']);
   expect(JSON.parse(run.stdout)).toMatchObject({ result: { steps: { length: 3 } } });
 });
 
 it('holds its node also after Ctrl-C, which ends the command', async () => {
-  const run = stage.kv(words('cluster restart', '--', 'tail', '-f', '/dev/null'));
+  const run = stage.kv(words('cluster restart --skip n2,n3', '--', 'tail', '-f', '/dev/null'));
   await expect.poll(() => run.stderr, { timeout: 60_000 }).toContain('n1: restarting');
   expect(await stage.command(words('node safe-to-stop n2'))).toMatchObject({ code: 5 });
   const wait = words('node safe-to-stop n2 --wait --timeout 1ms');

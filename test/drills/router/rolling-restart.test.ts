@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { connect as dial, createServer, type AddressInfo } from 'node:net';
-import { Client, credentials } from '@grpc/grpc-js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Client, credentials, status, type ServiceError } from '@grpc/grpc-js';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../src/client/grpc/connect.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
@@ -9,6 +10,10 @@ import { RealCluster } from '../../support/processes/real-cluster.js';
 import { startRouter, type RealRouter } from '../../support/processes/real-router.js';
 import { Stage } from '../../support/processes/stage.js';
 import { addressed, unaryCall } from './api-suite.js';
+
+const OVERLOAD_ATTEMPTS = 10;
+/** The longest wait that a node asks for. */
+const OVERLOAD_WAIT_MS = 1_000;
 
 const stage = new Stage();
 
@@ -42,6 +47,22 @@ async function loadBalancer(routers: ReadonlyMap<string, RealRouter>): Promise<s
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
+/**
+ * A node refuses calls while other tests take its processor time, and a router passes that on.
+ * The protocol tells the caller to wait and repeat. Every other error fails the call.
+ */
+async function repeatIfOverloaded<R>(call: () => Promise<R>): Promise<R> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await call();
+    } catch (error) {
+      const { code } = error as ServiceError;
+      if (code !== status.RESOURCE_EXHAUSTED || attempt === OVERLOAD_ATTEMPTS) throw error;
+      await sleep(OVERLOAD_WAIT_MS);
+    }
+  }
+}
+
 /** Writes a value and reads it back. */
 type Caller = (key: string, value: string) => Promise<string | undefined>;
 
@@ -59,8 +80,8 @@ async function callersAt(address: string): Promise<Record<string, Caller>> {
     },
     unary: async (key, value) => {
       const write = { ...addressed(key), value: utf8Encode(value), version: new Uint8Array(0) };
-      await unaryCall(grpc, KvService.put, write);
-      const read = await unaryCall(grpc, KvService.get, addressed(key));
+      await repeatIfOverloaded(() => unaryCall(grpc, KvService.put, write));
+      const read = await repeatIfOverloaded(() => unaryCall(grpc, KvService.get, addressed(key)));
       return read.value && utf8Decode(read.value);
     },
   };
