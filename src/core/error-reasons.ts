@@ -25,7 +25,7 @@ export type ErrorReason = (typeof ERROR_REASONS)[number];
 /** What callers need to know of an error besides its code. Each field is absent unless it applies. */
 export interface ErrorFacts {
   readonly reason?: ErrorReason | undefined;
-  /** The node or address that the reason is about. */
+  /** The node or address that the error is about. */
   readonly subject?: string | undefined;
   /** The message without its title, list of replicas and advice, for callers that add their own. */
   readonly brief?: string | undefined;

@@ -143,9 +143,7 @@ export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
   /** No peer knows the Redis port, so a node may take another. Returns whether to start again. */
   async #movedRedisPort(error: unknown): Promise<boolean> {
     const isInUse = error instanceof KvError && error.code === 'KV_ADDRESS_IN_USE';
-    // The error comes from another process as JSON, where only the message has the address.
-    if (!isInUse || /127\.0\.0\.1:\d+/.exec(error.message)?.[0] !== this.#redisAddress)
-      return false;
+    if (!isInUse || error.subject !== this.#redisAddress) return false;
     this.#redisAddress = `127.0.0.1:${await this.#options.redis.others.take()}`;
     return this.#isWanted && this.#child === undefined;
   }

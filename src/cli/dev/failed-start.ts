@@ -62,7 +62,7 @@ function errorIn(entry: unknown): KvError | undefined {
   const code = textOf(error, 'code');
   const message = textOf(error, 'message');
   if (code === undefined || message === undefined || !isErrorCode(code)) return undefined;
-  return new KvError(code, message, { hints: hintsIn(error) });
+  return new KvError(code, message, { hints: hintsIn(error), subject: textOf(error, 'subject') });
 }
 
 function hintsIn(error: unknown): readonly string[] {

@@ -84,6 +84,7 @@ export function errorEnvelope(command: string, { error, exit }: Failure, nowMs: 
       retryable: error.row.retryable,
       retryAfterMs: error.retryAfterMs,
       message: error.message,
+      subject: error.subject,
       outcome: error.outcome,
       condition: error.condition && conditionItem(error.condition),
       trace: error.trace,

@@ -157,9 +157,11 @@ export class WorkerPool implements Workers {
       case 'hello':
         send(member, { kind: 'start', config: this.#config, release: this.#context.release });
         return;
-      case 'failed':
-        member.error = new KvError(message.code, message.message, { hints: message.hints });
+      case 'failed': {
+        const { code, hints, subject } = message;
+        member.error = new KvError(code, message.message, { hints, subject });
         return;
+      }
       case 'status':
         this.#onStatus(member, message.status);
         return;

@@ -32,6 +32,7 @@ export type FromWorker =
       readonly code: ErrorCode;
       readonly message: string;
       readonly hints: readonly string[];
+      readonly subject: string | undefined;
     }
   | { readonly kind: 'status'; readonly status: WorkerStatus }
   | {
@@ -58,8 +59,8 @@ export async function runWorkerProcess(): Promise<void> {
   try {
     await serve(start);
   } catch (error) {
-    const { code, message, hints } = asKvError(error);
-    await send({ kind: 'failed', code, message, hints });
+    const { code, message, hints, subject } = asKvError(error);
+    await send({ kind: 'failed', code, message, hints, subject });
   }
 }
 

@@ -202,17 +202,12 @@ export function listenOn(listening: NetServer, address: HostPort): Promise<numbe
 
 function listenError({ host, port }: HostPort, error: NodeJS.ErrnoException): KvError {
   const cause = error;
+  const subject = formatAddress({ host, port });
   if (error.code === 'EADDRINUSE')
-    return new KvError('KV_ADDRESS_IN_USE', `${formatAddress({ host, port })} is already in use`, {
-      cause,
-    });
-  return new KvError(
-    'KV_CONFIG_INVALID',
-    `cannot listen on ${formatAddress({ host, port })}: ${error.message}`,
-    {
-      cause,
-    },
-  );
+    return new KvError('KV_ADDRESS_IN_USE', `${subject} is already in use`, { cause, subject });
+  return new KvError('KV_CONFIG_INVALID', `cannot listen on ${subject}: ${error.message}`, {
+    cause,
+  });
 }
 
 /**

@@ -109,6 +109,7 @@ function bindError(
   if (error.code === 'EADDRINUSE')
     return new KvError('KV_ADDRESS_IN_USE', `cannot listen on ${where}: the port is in use`, {
       cause: error,
+      subject: where,
     });
   return new KvError('KV_CONFIG_INVALID', `cannot listen on ${where}: ${error.message}`, {
     cause: error,

@@ -58,6 +58,12 @@ describe('kv node start fails with a specific error code when', () => {
     expectRefusal(end, { code: 'KV_ADDRESS_IN_USE', exit: 73, says: new RegExp(taken) });
   });
 
+  it('the Redis port is in use, and its JSON names the address for kv dev', async () => {
+    const { stdout } = await refused('n9', ['--init', '--redis-listen', taken, '--json']);
+    const error = { code: 'KV_ADDRESS_IN_USE', subject: taken };
+    expect(JSON.parse(stdout)).toMatchObject({ error });
+  });
+
   it('a file is in the path of the data directory', async () => {
     const file = join(stage.dir, 'file');
     writeFileSync(file, '');

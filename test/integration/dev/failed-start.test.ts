@@ -1,4 +1,11 @@
-import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -75,6 +82,18 @@ describe('a node of a local cluster that does not start', () => {
       message: 'n2 did not start: cannot listen on 127.0.0.1:7402',
       hints: [],
     });
+  });
+
+  it.each([
+    ['its Redis address', 2, '127.0.0.1:4'],
+    ['another address', 1, '127.0.0.1:3'],
+  ])('finds %s in use, and is started %i times in all', async (_, starts, subject) => {
+    const taken = new KvError('KV_ADDRESS_IN_USE', 'a message without the address', { subject });
+
+    await startThatPrints([entry('starting'), ...messages(taken)], 73);
+
+    const lines = readFileSync(nodePaths(dir, 'n2').logFile, 'utf8').split('\n');
+    expect(lines.filter((line) => line === entry('starting'))).toHaveLength(starts);
   });
 
   it('is reported with the last lines of its log if it printed no error', async () => {
