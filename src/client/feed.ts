@@ -219,14 +219,21 @@ export class Feed implements AsyncIterable<Change> {
           timeoutMs: timeoutMs ?? FEED_LIMITS.pageMs,
         });
       } catch (error) {
-        const mayPass =
-          error instanceof KvError && error.row.retryable && error.code !== 'KV_CANCELLED';
-        if (!waits || !mayPass || this.#source.isClosed()) throw error;
+        if (!waits || !(error instanceof KvError) || !isOutage(error) || this.#source.isClosed())
+          throw error;
         onRetry?.(error);
         await pause(this.#source.options.clock, RETRY_MS, signal);
       }
     }
   }
+}
+
+/**
+ * Whether a consumer that follows should wait for the error to pass. When all clocks are stepped
+ * together, each node takes its own for the wrong one until it has heard from its peers.
+ */
+export function isOutage({ code, row }: KvError): boolean {
+  return (row.retryable && code !== 'KV_CANCELLED') || code === 'KV_CLOCK_SKEW';
 }
 
 function isShare(given: unknown): boolean {

@@ -1,4 +1,4 @@
-import type { ChangesPage } from '../../client/feed.js';
+import { isOutage, type ChangesPage } from '../../client/feed.js';
 import { KvError } from '../../core/errors.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
 import { pause } from '../../env/pause.js';
@@ -57,10 +57,10 @@ async function store({ key, values }: KeyRecord, { target, onRetry }: MirrorTask
       return;
     } catch (error) {
       if (!(error instanceof KvError) || target.signal.aborted) throw error;
-      const { code, hints, outcome, row } = error;
+      const { code, hints, outcome } = error;
       const message = `the target did not store ${quoteBytes(key)}: ${error.message}`;
       const failure = new KvError(code, message, { hints, outcome, cause: error });
-      if (onRetry === undefined || !row.retryable) throw failure;
+      if (onRetry === undefined || !isOutage(error)) throw failure;
       onRetry(failure);
       await pause(new SystemClock(), RETRY_MS, target.signal);
     }

@@ -58,6 +58,22 @@ describe.each(['lww', 'serial', 'siblings'] as const)(
 );
 
 describe('a feed', () => {
+  it('waits while the clock of its only node is wrong', async () => {
+    const cluster = await FeedCluster.withFeed(3);
+    const codes = new Set<string>();
+    const cursor = await cluster.mark();
+    const feed = cluster
+      .via('n1')
+      .changes({ cursor, onRetry: ({ code }) => codes.add(code), ...SHOP });
+    cluster.machine('n1').clock.jump(60_000);
+    const first = feed[Symbol.asyncIterator]().next();
+    await cluster.scheduler.advance(2_000);
+    cluster.machine('n1').clock.jump(-60_000);
+    await cluster.write('k', 1);
+    expect((await cluster.run(first)).value?.keyText()).toBe('k0');
+    expect([...codes]).toEqual(['KV_CLOCK_SKEW']);
+  });
+
   it('has the siblings of a key, and the delete of one of them', async () => {
     const cluster = await FeedCluster.withFeed(3, { mode: 'siblings' });
     const live = await cluster.follow();
