@@ -26,8 +26,10 @@ export const FEED_LIMITS = {
    * How long changes gather between the pages of a consumer that keeps up, and how long the page
    * then waits for the members' notes. A page costs more than the few changes in it.
    */
-  gatherMs: 50,
+  gatherMs: { min: 50, max: 500 },
   collectMs: 4,
+  /** Beside clients, the time to gather grows while the event loop's busy share is in this range. */
+  gatherUtilisation: { from: 0.5, to: 0.75 },
   /** The pause before a node looks again for notes that match a request. */
   rereadMs: 20,
   /** The longest that a page waits for a change. */

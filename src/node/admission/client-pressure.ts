@@ -30,6 +30,11 @@ export class ClientPressure {
     this.#last = { atMs: parts.clock.monotonicMs(), served: 0, busyMs: parts.facts.loopBusyMs() };
   }
 
+  /** The event loop's busy share, averaged up to the last sample. */
+  get utilisation(): number {
+    return this.#utilisation;
+  }
+
   /** Returns the pressure since the previous sample. */
   sample(): number {
     const { clock, facts, served } = this.#parts;

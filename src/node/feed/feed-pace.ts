@@ -12,12 +12,13 @@ export interface FeedPaceParts extends ContextParts<'clock' | 'tasks' | 'facts'>
 }
 
 /**
- * Makes the consumers that are behind yield to clients. They share one pause, so that several
- * together put no more load on the replicas than one.
+ * Makes consumers yield to clients. Those that are behind share one pause, so that several together
+ * put no more load on the replicas than one. Those that keep up get fewer pages from a busy node.
  */
 export class FeedPace {
   readonly #parts: FeedPaceParts;
   readonly #pacer: Pacer;
+  readonly #pressure: ClientPressure;
   /** The number of streams bounds the waiters. A refusal would lose the changes of a begun page. */
   readonly #turns = new Semaphore({ permits: FEED_LIMITS.waves, maxWaiting: Infinity });
   #restUntilMs = 0;
@@ -25,6 +26,7 @@ export class FeedPace {
   constructor(parts: FeedPaceParts) {
     const pressure = new ClientPressure(parts);
     this.#parts = parts;
+    this.#pressure = pressure;
     this.#pacer = new Pacer(
       { clock: parts.clock, clients: () => ({ state: 'served', pressure: pressure.sample() }) },
       PACE.feed,
@@ -34,6 +36,15 @@ export class FeedPace {
   /** Returns the keys in a wave, given their number on an idle node. */
   step(keys: number): number {
     return this.#pacer.step(keys);
+  }
+
+  /** Returns how long changes gather before the next page of a consumer that keeps up. */
+  gatherMs(): number {
+    const { gatherMs, gatherUtilisation } = FEED_LIMITS;
+    if (!this.#pacer.isYielding) return gatherMs.min;
+    const { from, to } = gatherUtilisation;
+    const share = Math.min(1, Math.max(0, (this.#pressure.utilisation - from) / (to - from)));
+    return gatherMs.min + share * (gatherMs.max - gatherMs.min);
   }
 
   /** Runs the reads of a full wave in their turn. Each read has a deadline, which bounds the wait. */

@@ -176,13 +176,13 @@ export class FeedStream {
   }
 
   async #readNotes({ scope, follow, deadlineMs }: PageTask): Promise<void> {
-    const { clock, tasks } = this.#parts;
+    const { clock, tasks, pace } = this.#parts;
     const sources = this.#sources;
     const startMs = clock.monotonicMs();
     const endMs = startMs + Math.min(FEED_LIMITS.pageWaitMs, (deadlineMs - startMs) / 2);
     const wasCaughtUp = sources.isCaughtUp;
     if (startMs < this.#gatherUntilMs) {
-      await tasks.pause(this.#gatherUntilMs - startMs);
+      await tasks.pause(Math.min(this.#gatherUntilMs - startMs, (endMs - startMs) / 2));
       sources.request({ wantsAll: true });
       await tasks.pause(FEED_LIMITS.collectMs);
     }
@@ -203,7 +203,7 @@ export class FeedStream {
       await (due.length > 0 ? nextTurn(clock) : this.#awaitReply(endMs));
     }
     const gathers = follow && !this.#isFull() && !sources.hasBacklog();
-    this.#gatherUntilMs = gathers ? clock.monotonicMs() + FEED_LIMITS.gatherMs : 0;
+    this.#gatherUntilMs = gathers ? clock.monotonicMs() + pace.gatherMs() : 0;
     // Replies arrive while the page travels.
     if (!gathers) sources.request();
   }

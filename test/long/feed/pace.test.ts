@@ -1,4 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { eachTurn } from '../../../src/host/turn.js';
+import { FeedPace, type FeedPaceParts } from '../../../src/node/feed/feed-pace.js';
+import { Scheduler } from '../../../src/sim/scheduler.js';
 import { faultyLinks } from '../../support/cluster/link-faults.js';
 import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
 import { collect } from '../../support/scan/scan-cluster.js';
@@ -78,5 +81,40 @@ it('a consumer that keeps up does not wait for one that yields', async () => {
     await cluster.scheduler.advance(100);
     expect(await catchUpMs(cluster, now)).toBeLessThan(2 * aloneMs);
     await cluster.run(Promise.all(others));
+  });
+});
+
+describe('the time for which changes gather', () => {
+  it.each([
+    { perSecond: 1_000, busy: 0.4, ms: 50 },
+    { perSecond: 1_000, busy: 0.625, ms: 275 },
+    { perSecond: 1_000, busy: 0.9, ms: 500 },
+    { perSecond: 0, busy: 0.9, ms: 50 },
+  ])('is $ms ms at $perSecond requests a second, $busy busy', async ({ perSecond, busy, ms }) => {
+    const clock = new Scheduler(eachTurn);
+    const pace = new FeedPace({
+      clock: { monotonicMs: () => clock.nowMs() },
+      facts: { loopBusyMs: () => busy * clock.nowMs() },
+      served: () => (perSecond * clock.nowMs()) / 1_000,
+    } as FeedPaceParts);
+    await clock.advance(2_000);
+    expect(pace.gatherMs()).toBeCloseTo(ms);
+  });
+
+  // A simulated node's event loop counts as fully busy.
+  it('gives a consumer of a busy node few pages, and all changes', async () => {
+    const cluster = await FeedCluster.withFeed(3);
+    const pages = cluster.via('n1').changes(SHOP).pages();
+    await cluster.run(pages.next());
+    const keys = new Set<string>();
+    const tookMs = await cluster.beside({ kind: 'writes', ...SHOP }, async () => {
+      const startMs = cluster.scheduler.nowMs();
+      for (let count = 0; count < 20; count++)
+        for (const change of (await cluster.run(pages.next())).value?.changes ?? [])
+          keys.add(change.keyText());
+      return cluster.scheduler.nowMs() - startMs;
+    });
+    expect(keys.size).toBe(10);
+    expect(tookMs).toBeGreaterThan(5_000);
   });
 });
