@@ -14,6 +14,7 @@ import { RedisPool } from './availability/redis-pool.js';
 import { Tally } from './availability/tally.js';
 import { Workload } from './availability/workload.js';
 import { printReport } from './report.js';
+import { stealMeter } from './usage.js';
 
 /**
  * Counts the calls that fail during planned work and single faults, and checks their history.
@@ -152,7 +153,7 @@ function busyMs(): number {
 const INTERRUPTED = new Error('interrupted');
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => run.abort(INTERRUPTED));
 process.on('uncaughtException', (error) => run.abort(error));
-const [startMs, startBusyMs] = [performance.now(), busyMs()];
+const [startMs, startBusyMs, steal] = [performance.now(), busyMs(), stealMeter()];
 const error = await new Promise<Error | undefined>((resolve) => {
   signal.addEventListener('abort', () => resolve(signal.reason as Error));
   measure().then(() => resolve(undefined), resolve);
@@ -162,6 +163,7 @@ const tookMs = performance.now() - startMs;
 const machine = {
   seconds: Math.round(tookMs / 1_000),
   busyCores: ((busyMs() - startBusyMs) / tookMs).toFixed(2),
+  stealPercent: (100 * steal()).toFixed(1),
 };
 if (error !== undefined) tally.step(`the run ends early: ${error.message}`);
 await cluster.remove();
