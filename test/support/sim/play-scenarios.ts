@@ -14,7 +14,7 @@ const MINUTE_MS = 60_000;
  */
 export function playScenarios(afterMs: number): void {
   const files = readdirSync(FOLDER).filter((name) => name.endsWith('.txt'));
-  it.each(files)('break no rule: %s', { timeout: 120_000 }, async (file) => {
+  it.each(files)('break no rule: %s', async (file) => {
     const scenario = parseScenario(readFileSync(`${FOLDER}${file}`, 'utf8'));
     const minutes = Math.min(scenario.minutes, (lastFaultMs(scenario) + afterMs) / MINUTE_MS);
     const report = await runSeed(1, { ...scenario, minutes });
