@@ -5,6 +5,8 @@ import type { Outage } from './server.js';
 const CALLS_PER_FAILURE = 100_000;
 /** Failures that are printed for each path, mode and code in one step of an event. */
 const PRINTED_MAX = 3;
+/** Calls that take this long are near their timeouts. They show a change that failures are too rare for. */
+const SLOW_MS = 1_000;
 
 export interface Failure {
   readonly code: string;
@@ -35,12 +37,14 @@ class Row {
   count = 0;
   calls = 0;
   failed = 0;
+  slow = 0;
   slowestMs = 0;
   readonly codes = new Map<string, number>();
 
   figures(): object {
     const codes = [...this.codes].map(([code, count]) => `${count} ${code}`).join(', ');
-    return { calls: this.calls, failed: this.failed, slowestMs: Math.round(this.slowestMs), codes };
+    const { calls, failed, slow } = this;
+    return { calls, failed, overOneSecond: slow, slowestMs: Math.round(this.slowestMs), codes };
   }
 }
 
@@ -75,6 +79,7 @@ export class Tally {
   count({ key, call, tookMs, failure, group }: Ended): void {
     const row = group === undefined ? rowIn(this.#events, this.#event) : rowIn(this.#groups, group);
     row.calls += 1;
+    if (tookMs > SLOW_MS) row.slow += 1;
     row.slowestMs = Math.max(row.slowestMs, tookMs);
     if (failure === undefined) return;
     row.failed += 1;
