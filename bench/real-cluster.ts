@@ -125,6 +125,9 @@ interface StartedNode {
 function startNode(launcher: string, dir: string, flags: readonly string[]): Promise<StartedNode> {
   const name = basename(dir);
   const own = ['--name', name, '--host', name, '--data-dir', dir];
+  // A restart is measured from the moment at which the node serves. Older builds lack the flag.
+  const manifest = readFileSync(join(launcher, '../../oclif.manifest.json'), 'utf8');
+  if (manifest.includes('KV_NODE_WARM_UP')) own.push('--warm-up', '0');
   return startServer([launcher, 'node', 'start', ...own, ...flags], dir);
 }
 

@@ -9,6 +9,7 @@ import type { ClusterSettings } from '../core/settings.js';
 import { pause } from '../env/pause.js';
 import type { TaskGroup } from '../env/task-group.js';
 import { within } from '../env/within.js';
+import { formatDuration } from '../stdx/duration.js';
 import { namesText } from '../stdx/wording.js';
 import type { HashTree } from '../store/api/access.js';
 import type { AdminService } from './admin/admin-service.js';
@@ -22,6 +23,7 @@ import { formatAddresses } from './membership/address-fact.js';
 import { ABSTAINS, FACT } from './membership/fact-names.js';
 import { dialledWithinMs } from './metadata/abstention.js';
 import type { AdminForwarder } from './reports/admin-forwarder.js';
+import { awaitSpareTime } from './readiness/warm-up.js';
 import { revoked } from './security/peer-rules.js';
 import type { MetadataService, NodeContext } from './services.js';
 import { requireBackups } from './wiring/backup-services.js';
@@ -155,10 +157,30 @@ export class KvNode {
 
   /** Says why the node cannot yet stand in for another replica, if it cannot. */
   awaitedData(): string | undefined {
+    if (this.readiness.isWarmingUp) return 'the node is warming up after its start';
     const { metadata, membership } = this.#cluster;
     const view = metadata.current();
     const { recovery } = this.#services.repair.cycle.report();
     return view && awaitedData(view.metadata, { name: this.name, recovery }, membership);
+  }
+
+  /**
+   * Warms up for at most `maxMs`, and resolves when the next node may stop. Returns undefined if no
+   * client's request has reached the node since its start, so that an idle node is ready at once.
+   */
+  warmUp(maxMs: number, signal: AbortSignal): Promise<void> | undefined {
+    const { clock, facts, log } = this.#context;
+    const served = (): number => this.#services.data.replica.served();
+    if (maxMs === 0 || served() === 0) return undefined;
+    const startMs = clock.monotonicMs();
+    this.readiness.isWarmingUp = true;
+    log.info(`warming up under load for up to ${formatDuration(maxMs)}: stop no other node yet`);
+    return awaitSpareTime({ clock, facts, served }, maxMs, signal).then((end) => {
+      this.readiness.isWarmingUp = false;
+      if (signal.aborted) return;
+      const took = formatDuration(clock.monotonicMs() - startMs);
+      log.info(end === 'spare' ? `warmed up in ${took}` : `still busy after ${took} of warm-up`);
+    });
   }
 
   /** Says why the node seems cut off from its data centre, if it does. */

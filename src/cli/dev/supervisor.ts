@@ -261,6 +261,8 @@ export class Supervisor {
         ...['--peer-listen', peer, '--host', name],
         // A development cluster can grow without operator approval.
         '--commit',
+        // The ready file is how the supervisor learns that a node serves.
+        ...['--warm-up', '0'],
       ];
       const addresses = { listen, peer, http };
       nodes.push(new DevProcess({ ...this.#shared(), name, command, addresses, redis }));

@@ -42,6 +42,7 @@ export function downNodes({ status, gossip, isConfirmed }: Survey): ReadonlySet<
 
 /** Returns why a restarted node has not caught up, as far as the reports list it. */
 export function lagOf({ status }: Survey, { nodeId, report }: NodeView): string | undefined {
+  if (report?.warmingUp === true) return 'is warming up';
   for (const peer of status.nodes) {
     if (peer.report?.ready !== true) continue;
     if (peer.report.hintsRecovered === false) return `waits for ${peer.name} to count its hints`;

@@ -148,6 +148,8 @@ export interface NodeReport extends RepairReport {
   readonly auditProblem?: string | undefined;
   /** True if the node is not ready because its disk has stalled. */
   readonly diskStalled?: boolean | undefined;
+  /** True if the node serves, but is still too busy after its start to stand in for a peer. */
+  readonly warmingUp?: boolean | undefined;
   /** Time since the last full scrub ended. Undefined before the first, and from older nodes. */
   readonly scrubAgeMs?: number | undefined;
   /** How long ago the current scrub should have ended. Undefined unless it is late. */

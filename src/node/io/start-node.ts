@@ -222,8 +222,17 @@ function serve(parts: {
     ...ready,
   });
   if (ready.redis !== undefined) log.info(`serving Redis clients on ${ready.redis}`);
-  if (config.readyFile !== undefined) writeReadyFile(config.readyFile, ready);
-  whenServingPeers(node, () => notifySystemd(log));
+  const reportReady = (): void => {
+    if (tasks.isStopping()) return;
+    if (config.readyFile !== undefined) writeReadyFile(config.readyFile, ready);
+    whenServingPeers(node, () => notifySystemd(log));
+  };
+  const warmUp = node.warmUp(config.warmUpMs, tasks.signal);
+  if (warmUp === undefined) reportReady();
+  else
+    tasks.spawn('warm-up', () =>
+      warmUp.then(reportReady).catch((error: unknown) => fatal.resolve(asKvError(error))),
+    );
   keepMetadataPrivate(node.metadata, config.dataDir, log);
   serveRecoveries({ dataDir: config.dataDir, users: node.admin.users, log }, tasks);
   const members = (): number => node.metadata.current()?.metadata.members.length ?? 1;

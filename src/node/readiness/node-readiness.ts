@@ -22,6 +22,8 @@ const NOTICES = {
  * restarts.
  */
 export class NodeReadiness implements Readiness {
+  /** Whether the node serves, but is still too busy after its start to stand in for a peer. */
+  isWarmingUp = false;
   readonly #events: EventSink;
   readonly #listeners = new Set<() => void>();
   readonly #notices = new Set<string>();

@@ -15,7 +15,7 @@ export interface ReportParts extends ContextParts<'ownId' | 'clock' | 'facts' | 
   readonly name: string;
   readonly boot: number;
   readonly metadata: MetadataService & { readonly claims: NameClaims };
-  readonly readiness: Pick<NodeReadiness, 'notInUse' | 'isDrained' | 'isStalled'>;
+  readonly readiness: Pick<NodeReadiness, 'notInUse' | 'isDrained' | 'isStalled' | 'isWarmingUp'>;
   readonly notes?: Pick<NoteLog, 'sizes'>;
   readonly store: Pick<
     Store,
@@ -76,6 +76,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       ready: notReady === undefined,
       notReadyReason: notReady?.message ?? '',
       diskStalled: readiness.isStalled() || undefined,
+      warmingUp: readiness.isWarmingUp || undefined,
       drained: readiness.isDrained(),
       writesRefused: parts.reserve.fullness()?.message ?? '',
       loadBytes: store.recordBytes(),

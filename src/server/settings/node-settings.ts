@@ -222,6 +222,13 @@ export const NODE_SETTINGS = [
     fallback: '1s',
     help: 'time between heartbeats, 100ms to 5s; the same on all nodes',
   },
+  {
+    name: 'warm-up',
+    value: 'text',
+    helpValue: 'DURATION',
+    fallback: '20s',
+    help: 'longest time that a busy node serves before it lets a rolling restart go on, 0 to 5m',
+  },
   ...PROCESS_SETTINGS,
 ] as const satisfies readonly Setting[];
 

@@ -113,6 +113,7 @@ const PARSERS = {
   's3-endpoint': parseS3Endpoint,
   's3-addressing': oneOf(['path', 'virtual'] as const),
   'backup-key-file': parsePath,
+  'warm-up': parseWarmUp,
   'scrub-interval': parseScrubInterval,
   'gossip-interval': parseGossipInterval,
   'ready-file': parsePath,
@@ -160,6 +161,12 @@ function parseScrubInterval(text: string): number | Wrong {
   const ms = parseDuration(text) ?? 0;
   if (ms >= minMs && ms <= maxMs) return Math.round(ms);
   return { wanted: `use a duration from ${formatDuration(minMs)} to ${formatDuration(maxMs)}` };
+}
+
+function parseWarmUp(text: string): number | Wrong {
+  const ms = text === '0' ? 0 : parseDuration(text);
+  // A step of `kv cluster restart` times out after twice this limit.
+  return ms !== undefined && ms <= 300_000 ? ms : { wanted: 'use 0, or a duration of up to 5m' };
 }
 
 function parseGossipInterval(text: string): number | Wrong {

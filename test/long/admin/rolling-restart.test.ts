@@ -272,6 +272,19 @@ describe('a rolling restart', () => {
     expect(minFormat).toBeLessThanOrEqual(4);
   });
 
+  it('stops no further node while the last one warms up', async () => {
+    const operator = await Operator.of(3);
+    const { cluster } = operator;
+    const restart = vi.fn(async () => {
+      cluster.kill('n1');
+      const run = cluster.launch('n1');
+      await run.up();
+      run.node.readiness.isWarmingUp = true;
+    });
+    expect(await operator.roll({ restart })).toMatch(/^124 .*n1 is warming up/);
+    expect(restart).toHaveBeenCalledOnce();
+  });
+
   it('continues with the node that a failed run left down', async () => {
     const operator = await Operator.of(3);
     await operator.failAtSecond();

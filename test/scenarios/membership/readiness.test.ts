@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { GOSSIP_LIMITS } from '../../../src/core/gossip-limits.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { faultyLinks } from '../../support/cluster/link-faults.js';
+import { defined } from '../../support/defined.js';
 
 const NAMES = ['n1', 'n2', 'n3'];
 
@@ -84,6 +85,25 @@ it('a node that recovers lost data holds the disruption budget until it is done'
   expect(node.awaitedData()).toContain('recovering');
   expect(node.readiness.refusesClients()).toBeUndefined();
   await cluster.until(() => node.awaitedData() === undefined);
+});
+
+it('a node that warms up serves clients, but holds the disruption budget', async () => {
+  const cluster = await BootedCluster.of(3);
+  const { signal } = new AbortController();
+  cluster.kill('n2');
+  const { node } = await cluster.start('n2');
+  expect(node.warmUp(20_000, signal), 'without clients').toBeUndefined();
+  await cluster.execute('n1', { kind: 'put', key: 'k', level: 'all' });
+  expect(node.warmUp(0, signal), 'when it is turned off').toBeUndefined();
+  const warmUp = defined(node.warmUp(20_000, signal));
+  expect(node.awaitedData()).toContain('warming up');
+  await cluster.execute('n2', { kind: 'get', key: 'k', level: 'all' });
+  expect(await cluster.run(node.admin.status())).toMatchObject({
+    health: 'HEALTHY',
+    nodes: [{}, { report: { ready: true, warmingUp: true } }, {}],
+  });
+  await cluster.run(warmUp);
+  expect(node.awaitedData()).toBeUndefined();
 });
 
 it('only the node that is cut off reports missing peers, until it reaches them again', async () => {

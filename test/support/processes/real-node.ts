@@ -12,10 +12,11 @@ export interface RealNode {
   readonly client: Endpoint;
 }
 
-/** Starts `kv node start` on free ports, without waiting for it. */
+/** Starts `kv node start` on free ports, without waiting for it. It warms up only if `extra` says so. */
 export function spawnNode(stage: Stage, name: string, extra: readonly string[]): StagedProcess {
   rmSync(readyFile(stage, name), { force: true });
-  return stage.kv(nodeArguments(stage, name, extra));
+  const warmUp = extra.includes('--warm-up') ? [] : ['--warm-up', '0'];
+  return stage.kv(nodeArguments(stage, name, [...warmUp, ...extra]));
 }
 
 /**

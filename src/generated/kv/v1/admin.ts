@@ -576,6 +576,10 @@ export interface NodeReport {
   readonly diskStalled?:
     | boolean
     | undefined;
+  /** True if the node serves, but is still too busy after its start to stand in for a peer. */
+  readonly warmingUp?:
+    | boolean
+    | undefined;
   /** What this node stores of each namespace. Absent from older nodes. */
   readonly usage?:
     | Usage
@@ -5238,6 +5242,7 @@ function createBaseNodeReport(): NodeReport {
     security: undefined,
     auditProblem: undefined,
     diskStalled: undefined,
+    warmingUp: undefined,
     usage: undefined,
     diskReserveBytes: undefined,
     pinned: [],
@@ -5391,6 +5396,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.diskStalled !== undefined) {
       writer.uint32(696).bool(message.diskStalled);
+    }
+    if (message.warmingUp !== undefined) {
+      writer.uint32(976).bool(message.warmingUp);
     }
     if (message.usage !== undefined) {
       Usage.encode(message.usage, writer.uint32(338).fork()).join();
@@ -5806,6 +5814,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.diskStalled = reader.bool();
+            continue;
+          }
+          case 122: {
+            if (tag !== 976) {
+              break;
+            }
+
+            message.warmingUp = reader.bool();
             continue;
           }
           case 42: {

@@ -72,6 +72,7 @@ export function describeSized(
     'backup-key-file': config.backupKeyFile === undefined ? '' : resolve(config.backupKeyFile),
     'scrub-interval': formatDuration(config.scrubCycleMs),
     'gossip-interval': `${config.gossipIntervalMs / 1000}s`,
+    'warm-up': `${config.warmUpMs / 1000}s`,
     'ready-file': config.readyFile === undefined ? '' : resolve(config.readyFile),
     'log-level': config.logLevel,
     'log-format': config.logFormat,

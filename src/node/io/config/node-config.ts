@@ -53,9 +53,12 @@ export interface NodeConfig extends ServerConfig, BackupAccess {
   readonly hintBytes: number | undefined;
   readonly scrubCycleMs: number;
   readonly gossipIntervalMs: number;
+  /** The longest time for which a busy node delays its ready file after a start. */
+  readonly warmUpMs: number;
 }
 
 const PEER_OFFSET = 1000;
+const WARM_UP_MS = 20_000;
 
 /**
  * Fills in defaults, some of which depend on other settings.
@@ -97,6 +100,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     s3Endpoint: raw['s3-endpoint']?.value,
     s3Addressing: raw['s3-addressing']?.value,
     backupKeyFile: raw['backup-key-file']?.value,
+    warmUpMs: raw['warm-up']?.value ?? WARM_UP_MS,
     scrubCycleMs: raw['scrub-interval']?.value ?? STORE_LIMITS.scrubCycleMs,
     gossipIntervalMs: raw['gossip-interval']?.value ?? GOSSIP_LIMITS.intervalMs,
     readyFile: raw['ready-file']?.value,

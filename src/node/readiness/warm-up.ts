@@ -1,0 +1,42 @@
+import { LIMITS } from '../../core/limits.js';
+import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
+import type { ProcessFacts } from '../../env/process-facts.js';
+
+export interface WarmUpParts {
+  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
+  readonly facts: Pick<ProcessFacts, 'loopBusyMs'>;
+  /** Number of client requests this node has served as a replica since startup. */
+  readonly served: () => number;
+}
+
+/** The share of its time that a warm node's event loop may be busy. A stopped peer adds half as much. */
+const BUSY_SHARE_MAX = 0.4;
+/** This many samples in a row must show that, because a cold node has quiet seconds too. */
+const QUIET_SAMPLES = 3;
+
+/**
+ * Waits until a restarted node has time to spare for the work of another replica, for at most
+ * `maxMs`. A new process compiles its code and fills its caches while it serves. If the next node
+ * stopped meanwhile, every quorum of their common ranges would wait for this one.
+ */
+export async function awaitSpareTime(
+  { clock, facts, served }: WarmUpParts,
+  maxMs: number,
+  signal: AbortSignal,
+): Promise<'spare' | 'busy'> {
+  const endMs = clock.monotonicMs() + maxMs;
+  let quiet = 0;
+  for (let fromMs = clock.monotonicMs(); fromMs < endMs; fromMs = clock.monotonicMs()) {
+    const before = { busyMs: facts.loopBusyMs(), served: served() };
+    await pause(clock, Math.min(LIMITS.clientSampleMs, endMs - fromMs), signal);
+    if (signal.aborted) break;
+    const spanMs = clock.monotonicMs() - fromMs;
+    // Background work, such as a recovery, yields when clients come.
+    const hasClients = (served() - before.served) * 1000 >= LIMITS.clientRequests * spanMs;
+    const isBusy = hasClients && facts.loopBusyMs() - before.busyMs >= BUSY_SHARE_MAX * spanMs;
+    quiet = isBusy ? 0 : quiet + 1;
+    if (quiet === QUIET_SAMPLES) return 'spare';
+  }
+  return 'busy';
+}
