@@ -166,7 +166,9 @@ function parseScrubInterval(text: string): number | Wrong {
 function parseWarmUp(text: string): number | Wrong {
   const ms = text === '0' ? 0 : parseDuration(text);
   // A step of `kv cluster restart` times out after twice this limit.
-  return ms !== undefined && ms <= 300_000 ? ms : { wanted: 'use 0, or a duration of up to 5m' };
+  return ms !== undefined && ms <= 300_000
+    ? ms
+    : { wanted: 'use 0, or a duration such as 20s, up to 5m' };
 }
 
 function parseGossipInterval(text: string): number | Wrong {

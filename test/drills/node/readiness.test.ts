@@ -39,6 +39,9 @@ it('a node that restarts under load warms up before it writes its ready file', a
   const writers = Array.from({ length: 16 }, async (_, i) => {
     while (!stopping.signal.aborted) await kv.put(`k${i}`, 'v', { timeoutMs: 60_000 });
   });
+  const written = Promise.all(writers);
+  // After a failed assertion, the close fails the writes in flight.
+  written.catch(() => undefined);
   onTestFinished(() => kv.close());
   const { ready } = cluster.node('n2');
   const addresses = ['--peer-listen', ready.peer, '--http-listen', ready.http];
@@ -65,7 +68,7 @@ it('a node that restarts under load warms up before it writes its ready file', a
   expect((await fetch(`http://${ready.http}/readyz`)).status).toBe(200);
   expect(existsSync(readyFile(stage, 'n2'))).toBe(false);
   stopping.abort();
-  await Promise.all(writers);
+  await written;
   await whenReady(stage, 'n2', process);
   await process.line(/warmed up in/);
   expect((await fetch(`http://${ready.http}/readyz?data`)).status).toBe(200);

@@ -6,7 +6,7 @@ describe('a setting with limits', () => {
     ['cache-size', '32GiB', '33GiB', /at most 32/],
     ['scrub-interval', '30d', '0', /use a duration from 1m to 365d/],
     ['scrub-interval', '1m', '366d', /use a duration from/],
-    ['warm-up', '0', '20', /use 0, or a duration of up to 5m/],
+    ['warm-up', '0', '20', /use 0, or a duration such as 20s, up to 5m/],
     ['warm-up', '5m', '301s', /use 0, or a duration/],
     ['gossip-interval', '1s', '1ms', /use a duration from/],
     ['gossip-interval', '500ms', '1h', /use a duration from/],
