@@ -5,7 +5,7 @@ import type { Outage } from './server.js';
 const CALLS_PER_FAILURE = 100_000;
 /** Failures that are printed for each path, mode and code in one step of an event. */
 const PRINTED_MAX = 3;
-/** Calls that take this long are near their timeouts. They show a change that failures are too rare for. */
+/** Slow calls are far more common than failed ones, so their count can compare two builds. */
 const SLOW_MS = 1_000;
 
 export interface Failure {

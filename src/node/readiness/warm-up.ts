@@ -10,9 +10,12 @@ export interface WarmUpParts {
   readonly served: () => number;
 }
 
-/** The share of its time that a warm node's event loop may be busy. A stopped peer adds half as much. */
+/**
+ * A sample is quiet if the event loop was busy for less than this share of it. That leaves room: when
+ * one of three replicas stops, the work of the other two rises by half.
+ */
 const BUSY_SHARE_MAX = 0.4;
-/** This many samples in a row must show that, because a cold node has quiet seconds too. */
+/** The quiet samples in a row that end the wait. One is too few, because a new process has them too. */
 const QUIET_SAMPLES = 3;
 
 /**
@@ -32,7 +35,7 @@ export async function awaitSpareTime(
     await pause(clock, Math.min(LIMITS.clientSampleMs, endMs - fromMs), signal);
     if (signal.aborted) break;
     const spanMs = clock.monotonicMs() - fromMs;
-    // Background work, such as a recovery, yields when clients come.
+    // Without clients, the work is background work such as a recovery, which would yield to them.
     const hasClients = (served() - before.served) * 1000 >= LIMITS.clientRequests * spanMs;
     const isBusy = hasClients && facts.loopBusyMs() - before.busyMs >= BUSY_SHARE_MAX * spanMs;
     quiet = isBusy ? 0 : quiet + 1;
