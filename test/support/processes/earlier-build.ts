@@ -18,6 +18,7 @@ export const RELEASES = {
   '0.2.0': '8dc7338f538c596759b0b1816022283d04cb76da',
   '0.3.0': 'c6a111203e128a8a1be44b9d7087fd65a954e588',
   '0.4.0': '893c39c838315797468e554ce33f85b2c98e33c7',
+  '0.5.0': '57be68fa160b5649d12805a176f9824031a24244',
 } as const;
 
 export const RELEASE_0_3_0 = RELEASES['0.3.0'];
