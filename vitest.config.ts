@@ -55,7 +55,7 @@ export default defineConfig({
     execArgv: ['--max-semi-space-size=64', '--single-threaded-gc'],
     // A developer's current context must not direct a test to a real cluster.
     env: { XDG_CONFIG_HOME: '/nonexistent' },
-    setupFiles: ['test/support/property-seed.ts'],
+    setupFiles: ['test/support/test-seed.ts'],
     allowOnly: false,
     testTimeout: 120_000,
     hookTimeout: 120_000,

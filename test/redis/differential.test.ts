@@ -10,9 +10,9 @@ import { RandomCommands, type Command } from './random-commands.js';
 import { RawClient, type RawReply } from './raw-client.js';
 import { tool } from './tools.js';
 import { defined } from '../support/defined.js';
+import { TEST_SEED } from '../support/test-seed.js';
 
-const FIRST_SEED = Number(process.env['PROPERTY_SEED'] ?? 1);
-const SEEDS = [0, 1, 2, 3].map((n) => FIRST_SEED + n);
+const SEEDS = [0, 1, 2, 3].map((n) => TEST_SEED + n);
 const PIPELINES = 1_000;
 const SHOWN = 10;
 /** Two servers run a command at different times. Each unit is allowed a minute. */
@@ -109,7 +109,7 @@ it('gives scripts the numbers of Valkey', async () => {
 });
 
 it('generates every command on keys', () => {
-  const random = new RandomCommands(FIRST_SEED);
+  const random = new RandomCommands(TEST_SEED);
   const names = Array.from({ length: PIPELINES }, () => random.next().map(nameOf)).flat();
   const all = [...DATA_COMMANDS.keys()].map((name) => name.toUpperCase());
   expect(names).toEqual(expect.arrayContaining(all));

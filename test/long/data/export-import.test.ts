@@ -27,7 +27,7 @@ const anyRecords = fc.array(
     values: fc.array(stored, { minLength: 1, maxLength: 2 }),
   }),
 );
-const RUNS = { seed: 7, numRuns: 100 };
+const RUNS = { numRuns: 100 };
 
 const comparable = ({ key, values }: KeyRecord): unknown => [
   toHex(key),
@@ -51,7 +51,7 @@ it.each(FILE_FORMATS)('reads back any %s export without options', async (format)
 
 it.each(FILE_FORMATS)('reads %s rows that span chunks', async (format) => {
   const writer = exportWriter(format);
-  const records = fc.sample(anyRecords, { seed: 7, numRuns: 200 }).flat();
+  const records = fc.sample(anyRecords, { numRuns: 200 }).flat();
   const source = await openSource(
     piped(writer.start + writer.records(records, true) + writer.end, 61),
     {},

@@ -12,7 +12,7 @@ import { splitRows, type Row } from '../../../src/cli/data/rows.js';
 import { KvError } from '../../../src/core/errors.js';
 import { piped, read, readAndWarn } from '../../support/data/piped.js';
 
-const RUNS = { seed: 7, numRuns: 200 };
+const RUNS = { numRuns: 200 };
 const MANY_RUNS = { ...RUNS, numRuns: 10 * RUNS.numRuns };
 
 const textOf = (units: readonly string[], maxLength: number): fc.Arbitrary<string> =>

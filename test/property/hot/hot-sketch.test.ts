@@ -62,7 +62,7 @@ describe('the sketch of hot keys', () => {
           sketch.advance((second + 1) * 1000);
         }
       }),
-      { seed: 1, numRuns: 12 },
+      { numRuns: 12 },
     );
   });
 

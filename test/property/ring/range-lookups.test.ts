@@ -15,7 +15,7 @@ import { distanceBetween, RING_SIZE, SLOT_SIZE } from '../../../src/core/ring/to
 import { repairGroups, type RepairGroup } from '../../../src/node/repair/repair-groups.js';
 import { ringCase } from '../arbitrary-rings.js';
 
-const RUNS = { seed: 35, numRuns: 200 };
+const RUNS = { numRuns: 200 };
 const NAMESPACE = DEFAULT_NAMESPACE;
 
 /** A plan that adds one node, removes another and may change the replication. */

@@ -11,7 +11,7 @@ import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { allSteps } from '../../../src/stdx/steps.js';
 import { naiveReplicas } from '../../support/ring/naive-ring.js';
 
-const RUNS = { seed: 6, numRuns: 6 };
+const RUNS = { numRuns: 6 };
 
 /** Clusters that need several batches of members and of ranges, and that one member leaves. */
 const leaving = fc

@@ -19,7 +19,7 @@ describe('a byte cache', () => {
           );
         });
       }),
-      { seed: 1, numRuns: 50 },
+      { numRuns: 50 },
     );
   });
 

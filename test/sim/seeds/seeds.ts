@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { SimReport } from '../../../src/sim/run/report.js';
 import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
+import { TEST_SEED } from '../../support/test-seed.js';
 
 /** The size of each mode's runs. The sizes differ so that all modes get about the same CPU time. */
 const SIZES = {
@@ -25,7 +26,9 @@ const SEEDS_OF_A_SHAPE = 2;
 export function describeSeeds(mode: keyof typeof SIZES): void {
   const { minutes, clients } = SIZES[mode];
   const shapes = Object.entries(SHAPES);
-  let nextSeed = 1 + Object.keys(SIZES).indexOf(mode) * shapes.length * SEEDS_OF_A_SHAPE;
+  const modes = Object.keys(SIZES);
+  const block = (TEST_SEED - 1) * modes.length + modes.indexOf(mode);
+  let nextSeed = 1 + block * shapes.length * SEEDS_OF_A_SHAPE;
   for (const [flags, shape] of shapes) {
     const seeds = Array.from({ length: SEEDS_OF_A_SHAPE }, () => nextSeed++);
     describe(`kv sim run --mode ${mode} --minutes ${minutes} --clients ${clients} ${flags}`, () => {

@@ -1,4 +1,5 @@
 import { MOVE_MS, type ChangingCluster } from '../cluster/changing-cluster.js';
+import { TEST_SEED } from '../test-seed.js';
 import { AWAY_MS, type Crash } from './crashed-plans.js';
 import { PlannedRun, type CrashedPlan } from './planned-run.js';
 
@@ -56,7 +57,7 @@ export async function momentsOf(plan: CrashedPlan, victim: string): Promise<read
 
 /**
  * Pairs each crash point with each downtime and returns one pair in `every`. An odd `every` covers
- * both downtimes.
+ * both downtimes, and `every` consecutive values of `TEST_SEED` cover all pairs.
  */
 export async function crashesOf(
   plan: CrashedPlan,
@@ -65,7 +66,7 @@ export async function crashesOf(
 ): Promise<readonly Crash[]> {
   const moments = await momentsOf(plan, victim);
   const all = moments.flatMap((one) => AWAY_MS.map((awayMs) => ({ ...one, victim, awayMs })));
-  return all.filter((_, i) => i % every === Math.floor(every / 2));
+  return all.filter((_, i) => i % every === (Math.floor(every / 2) + TEST_SEED - 1) % every);
 }
 
 /** Starts recording the victim's actions. */

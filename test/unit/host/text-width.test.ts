@@ -23,7 +23,7 @@ describe('the width of text', () => {
   it('is the same for long text, which is measured in pieces', () => {
     fc.assert(
       fc.property(texts, (text) => textWidth(text) === stringWidth(text)),
-      { seed: 1, numRuns: 30 },
+      { numRuns: 30 },
     );
   });
 
