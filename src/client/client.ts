@@ -115,7 +115,8 @@ export class KvClient {
     const [keyBytes, valueBytes] = [bytesOf('key', key), bytesOf('value', value)];
     this.#check<PutOptions>(options, PUT_OPTIONS);
     const ttlMs = options.ttlMs ?? undefined;
-    const write = { kind: 'put', key: keyBytes, value: valueBytes, ttlMs } as const;
+    const expiresAtMs = options.expiresAtMs ?? undefined;
+    const write = { kind: 'put', key: keyBytes, value: valueBytes, ttlMs, expiresAtMs } as const;
     return await this.#write(writeRequest(write, options, this.#options), options);
   }
 

@@ -110,9 +110,14 @@ export interface TransactOptions extends WriteOptions {
 export interface PutOptions extends TransactOptions, ConditionOptions {
   /** `siblings` only: the context of a read. The write replaces the values that the read saw. */
   readonly context?: Uint8Array | undefined;
+  /**
+   * Instead of `ttlMs`: the exact expiry, in ms since the Unix epoch. A time that has passed only
+   * removes the old value. `never` overrides the namespace's default TTL.
+   */
+  readonly expiresAtMs?: number | 'never' | undefined;
 }
 
-export type DeleteOptions = Omit<PutOptions, 'ttlMs'>;
+export type DeleteOptions = Omit<PutOptions, 'ttlMs' | 'expiresAtMs'>;
 
 const ABORT_SIGNAL = check(
   'an AbortSignal, such as controller.signal',
@@ -144,6 +149,10 @@ const isTextOrObject = (given: unknown): boolean =>
 export const PUT_OPTIONS = {
   ...TRANSACT_OPTIONS,
   context: check('the context from a read', (given) => ArrayBuffer.isView(given)),
+  expiresAtMs: check(
+    'a number or "never"',
+    (given) => given === 'never' || typeof given === 'number',
+  ),
   ifAbsent: FLAG,
   ifVersion: check('the version from a read or write', isTextOrObject),
   ifValue: check('a string or bytes', isTextOrObject),

@@ -63,6 +63,10 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     ttl: durationFlag({
       summary: "time to live of rows without their own expiry [default: the namespace's setting]",
     }),
+    'no-default-ttl': Flags.boolean({
+      summary: "rows without their own expiry never expire, whatever the namespace's setting",
+      exclusive: ['ttl'],
+    }),
     'dry-run': Flags.boolean({
       summary: 'check every row and show the first three, without contacting the cluster',
       default: false,
@@ -137,7 +141,7 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
         runImport(client, parts, {
           namespace: flags.namespace ?? 'default',
           level: flags.consistency,
-          ttlMs: flags.ttl,
+          ttlMs: flags['no-default-ttl'] ? 'never' : flags.ttl,
           rejectedPath: flags.rejected,
           restart: flags.restart,
           signal,

@@ -144,6 +144,8 @@ export interface AssignRequest {
   readonly key: Uint8Array;
   /** The output of `encodeSiblingWrite`. */
   readonly write: Uint8Array;
+  /** Replaces the write's TTL, which is there for owners of release 0.5.0. */
+  readonly expiresAtMs?: number | undefined;
 }
 
 export type DataRequest =

@@ -60,11 +60,6 @@ export function modeRefusal(namespace: ModeSpec, request: ClientRequest): KvErro
       'KV_WRONG_MODE',
       `a snapshot needs a namespace in serial mode, but ${name} is in ${mode} mode`,
     );
-  if (request.kind === 'put' && request.expiresAtMs !== undefined && mode === 'siblings')
-    return new KvError(
-      'KV_WRONG_MODE',
-      `namespace ${name} is in siblings mode, which has no absolute expiry: use a time to live`,
-    );
   if (request.kind === 'put' || request.kind === 'delete') {
     if (request.context !== undefined && mode !== 'siblings')
       return new KvError(

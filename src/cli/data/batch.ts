@@ -30,6 +30,7 @@ import {
 import { retryWhileLimited } from './retry-while-limited.js';
 import type { Fields, Row } from './rows.js';
 import { fingerprintOf } from './seen-keys.js';
+import { putWithExpiry } from './store-record.js';
 
 /** Fewer reads run at once, because each may return a large value. */
 const AT_ONCE = { get: 128, put: 1024, delete: 1024 };
@@ -166,10 +167,13 @@ export class Batch {
       throw new RowError(
         'the key has several siblings, which a batch cannot write: import the file instead',
       );
-    const { value, expiresAtMs, ttlMs: ownMs = options.ttlMs } = recordValue(fields);
-    const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - (await this.#clusterMs());
-    if (ttlMs !== undefined && ttlMs <= 0) throw new RowError('expiresAt is in the past');
-    return await this.#env.client.put(key, value, { ...options, ttlMs });
+    const { client } = this.#env;
+    const { value, expiresAtMs, ttlMs = options.ttlMs } = recordValue(fields);
+    if (expiresAtMs === undefined) return await client.put(key, value, { ...options, ttlMs });
+    const atMs = await this.#clusterMs();
+    if (expiresAtMs <= atMs) throw new RowError('expiresAt is in the past');
+    const timed = { ...options, ttlMs: undefined, expiresAtMs };
+    return await putWithExpiry({ client, nowMs: () => atMs }, { key, value }, timed);
   }
 
   async #clusterMs(): Promise<number> {

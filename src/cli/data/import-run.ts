@@ -31,7 +31,7 @@ export interface ImportOptions {
   readonly namespace: string;
   readonly level?: string | undefined;
   /** Applies to rows without an expiry of their own. */
-  readonly ttlMs?: number | undefined;
+  readonly ttlMs?: number | 'never' | undefined;
   readonly rejectedPath?: string | undefined;
   /** Ignore saved progress. */
   readonly restart?: boolean | undefined;
@@ -255,7 +255,7 @@ class ImportRun {
     const { namespace, level, ttlMs, nowMs } = this.#options;
     const { values } = record;
     const outcome = outcomeOf(record, repeats, nowMs());
-    if (outcome === 'expired') return outcome;
+    if (outcome === 'expired' && record.isChange !== true) return outcome;
     const { halted } = this.#pipeline;
     const target = { client, hasSiblings, namespace, level, ttlMs, nowMs, signal, halted };
     let stored = 0;

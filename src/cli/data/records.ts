@@ -21,6 +21,8 @@ export interface RecordValue {
 export interface KeyRecord {
   readonly key: Uint8Array;
   readonly values: readonly RecordValue[];
+  /** It comes from a change feed, so it replaces the key's values even if its own have expired. */
+  readonly isChange?: true | undefined;
 }
 
 /** The fields of a record that decide what is stored. */

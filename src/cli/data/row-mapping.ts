@@ -202,6 +202,7 @@ function recordMapping(input: Input, { layout, sample }: Table, options: ValueOp
   return (fields, line) => ({
     key: recordKey(fields, options.keyEncoding),
     values: isDeletion(fields) ? [] : valuesOf(fields, line),
+    isChange: fields.text('change') === 'put' || undefined,
   });
 }
 

@@ -1,6 +1,11 @@
-import type { KvClient } from '../../client/client.js';
+import type { KvClient, WriteResult } from '../../client/client.js';
+import type { PutOptions } from '../../client/options.js';
+import { expected } from '../../core/errors.js';
 import type { KeyRecord } from './records.js';
 import { retryWhileLimited } from './retry-while-limited.js';
+
+/** The latest expiry that a TTL can safely reach: a day before the last one that a record holds. */
+const TTL_END_MS = 2 ** 48 - 86_400_000;
 
 /** Where and how a record is stored. */
 export interface RecordTarget {
@@ -8,8 +13,8 @@ export interface RecordTarget {
   readonly hasSiblings: boolean;
   readonly namespace: string;
   readonly level?: string | undefined;
-  /** Applies to values without an expiry of their own. */
-  readonly ttlMs?: number | undefined;
+  /** Applies to values without an expiry of their own. `never` overrides the namespace's default. */
+  readonly ttlMs?: number | 'never' | undefined;
   /** The time of the target cluster. */
   readonly nowMs: () => number;
   /** Cancels the requests. */
@@ -28,17 +33,40 @@ export async function storeRecord(
   target: RecordTarget,
   onStored?: () => void,
 ): Promise<void> {
-  const { client, hasSiblings, namespace, level, nowMs, signal, halted } = target;
+  const { client, hasSiblings, namespace, level, signal, halted } = target;
   const read = hasSiblings
     ? await retryWhileLimited(halted, () => client.exists(key, { namespace, level, signal }))
     : undefined;
   const options = { namespace, level, signal, context: read?.context };
   if (values.length === 0) await retryWhileLimited(halted, () => client.delete(key, options));
-  for (const { value, expiresAtMs, ttlMs: ownMs = target.ttlMs } of values) {
-    await retryWhileLimited(halted, async () => {
-      const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - nowMs();
-      if (ttlMs === undefined || ttlMs > 0) await client.put(key, value, { ttlMs, ...options });
-    });
+  for (const { value, expiresAtMs, ttlMs = target.ttlMs } of values) {
+    const timed =
+      expiresAtMs !== undefined
+        ? { expiresAtMs: Math.max(0, expiresAtMs), ...options }
+        : ttlMs === 'never'
+          ? { expiresAtMs: ttlMs, ...options }
+          : { ttlMs, ...options };
+    await retryWhileLimited(halted, () => putWithExpiry(target, { key, value }, timed));
     onStored?.();
+  }
+}
+
+/**
+ * Puts a value. If the node is too old for `expiresAtMs`, it gets the remaining time to live: before
+ * release 0.3.0, and in siblings mode before 0.6.0. @throws KvError
+ */
+export async function putWithExpiry(
+  { client, nowMs }: Pick<RecordTarget, 'client' | 'nowMs'>,
+  { key, value }: { readonly key: Uint8Array; readonly value: Uint8Array },
+  options: PutOptions,
+): Promise<WriteResult> {
+  try {
+    return await client.put(key, value, options);
+  } catch (error) {
+    const { expiresAtMs: atMs, ...others } = options;
+    if (atMs === undefined || !['KV_WRONG_MODE', 'KV_PLAN_REFUSED'].includes(expected(error).code))
+      throw error;
+    const ttlMs = atMs === 'never' ? undefined : Math.max(1, Math.min(atMs, TTL_END_MS) - nowMs());
+    return await client.put(key, value, { ...others, ttlMs });
   }
 }

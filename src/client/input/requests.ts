@@ -8,7 +8,7 @@ import {
   type Transaction,
   type TransactionWrite,
 } from '../../core/transaction.js';
-import { ttlRefusal } from '../../core/version/time-to-live.js';
+import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
 import type { Clock } from '../../env/clock.js';
 import type { ClientOptions, PutOptions, TransactOptions } from '../options.js';
 import { bytesOf } from './arguments.js';
@@ -74,18 +74,18 @@ export function transactRequest(
 /** Returns the error for a request that no cluster would accept. */
 export function requestRefusal(request: ClientRequest, clock: Clock): KvError | undefined {
   if (request.kind === 'put')
-    return (
-      expiryRefusal(request.ttlMs, clock) ?? keyRefusal(request.key) ?? valueRefusal(request.value)
-    );
+    return expiryRefusal(request, clock) ?? keyRefusal(request.key) ?? valueRefusal(request.value);
   if (request.kind !== 'transact') return keyRefusal(request.key);
   let refusal = transactionRefusal(request);
   for (const write of request.writes)
-    if (write.kind !== 'delete') refusal ??= expiryRefusal(write.ttlMs, clock);
+    if (write.kind !== 'delete') refusal ??= expiryRefusal(write, clock);
   return refusal;
 }
 
-function expiryRefusal(ttlMs: number | undefined, clock: Clock): KvError | undefined {
-  return ttlMs === undefined ? undefined : ttlRefusal(ttlMs, clock.wallMs());
+function expiryRefusal(lifetime: Lifetime, clock: Clock): KvError | undefined {
+  const { ttlMs, expiresAtMs } = lifetime;
+  if (ttlMs === undefined || expiresAtMs !== undefined) return expiresAtRefusal(lifetime);
+  return ttlRefusal(ttlMs, clock.wallMs());
 }
 
 function contextOf(given: Uint8Array | undefined): Uint8Array | undefined {

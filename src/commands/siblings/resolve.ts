@@ -1,5 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
+import { clusterClock } from '../../cli/data/cluster-clock.js';
+import { putWithExpiry } from '../../cli/data/store-record.js';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../../cli/flags.js';
 import { givenFlags, readFlags, type Token } from '../../cli/keys/given-flags.js';
 import { operationOptions, runOnKeys } from '../../cli/keys/key-operations.js';
@@ -11,7 +13,6 @@ import { readValue } from '../../cli/keys/value-input.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
 import { writeWarnings, writtenItem } from '../../cli/output/results.js';
 import { keyCommand, showKey } from '../../cli/output/show-key.js';
-import type { KvClient } from '../../client/client.js';
 import type { GetResult } from '../../client/get-result.js';
 import { badUsage, KvError } from '../../core/errors.js';
 import { equalBytes } from '../../stdx/bytes.js';
@@ -75,9 +76,12 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
       run: async (client) => {
         const read = await readSiblings(client, key, options);
         const { value, expiresAtMs } = chosenSibling(key, read, { choice, seen, raw });
-        const ttlMs = flags.ttl ?? (await timeLeftMs(client, expiresAtMs));
         const context = seen ?? read.context;
-        return await client.put(key, value, { ...options, ttlMs, context });
+        if (flags.ttl !== undefined || expiresAtMs === undefined)
+          return await client.put(key, value, { ...options, ttlMs: flags.ttl, context });
+        const nowMs = clusterClock(await client.describe(), Date.now);
+        const timed = { ...options, expiresAtMs, context };
+        return await putWithExpiry({ client, nowMs }, { key, value }, timed);
       },
     });
     const { result } = items[0]!;
@@ -117,14 +121,4 @@ function chosenSibling(
       hints,
     });
   return kept;
-}
-
-/** Measures by the cluster's clock, because the local one may be fast. */
-async function timeLeftMs(
-  client: KvClient,
-  expiresAtMs: number | undefined,
-): Promise<number | undefined> {
-  if (expiresAtMs === undefined) return undefined;
-  const { atMs = Date.now() } = await client.describe();
-  return Math.max(1, expiresAtMs - atMs);
 }

@@ -40,6 +40,8 @@ export interface SiblingWrite {
   /** Undefined for a delete. */
   readonly value: Uint8Array | undefined;
   readonly ttlMs: number | undefined;
+  /** Overrides `ttlMs`. */
+  readonly expiresAtMs?: number | undefined;
 }
 
 /**
@@ -97,7 +99,7 @@ export function applyWrite(
   const unseen = set.values.filter((one) => !covers(context, one.dot));
   const values = withoutReplacedRetries(unseen, [...set.receipts, ...set.values]);
   if (value === undefined) return { clock, values, receipts: set.receipts };
-  const expiresAtMs = expiryOf(ttlMs, fromMs);
+  const expiresAtMs = write.expiresAtMs ?? expiryOf(ttlMs, fromMs);
   return {
     clock,
     values: [...values, { dot, request, expiresAtMs, value }].sort(byDot),

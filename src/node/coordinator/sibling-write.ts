@@ -7,6 +7,7 @@ import { encodeSiblingWrite, setOf } from '../../core/siblings/set-codec.js';
 import { dotOfRequest, visibleValues, type SiblingWrite } from '../../core/siblings/sibling-set.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import type { StoredRecord } from '../../core/version/record.js';
+import { expiryOfPut } from '../../core/version/time-to-live.js';
 import { formatVersion, type Version } from '../../core/version/version.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
@@ -145,7 +146,14 @@ export class SiblingWriteOperation implements TimedOperation, Waiter {
       alive,
       dataKey,
       write,
-      request: { kind: 'assign', epoch, namespace, key, write: encodeSiblingWrite(write) },
+      request: {
+        kind: 'assign',
+        epoch,
+        namespace,
+        key,
+        write: encodeSiblingWrite(write),
+        expiresAtMs: write.expiresAtMs,
+      },
       untried: complete.length > 0 ? complete : [...order],
       sentAtMs: replicas.map(() => undefined),
       replies: replicas.map(() => undefined),
@@ -178,8 +186,17 @@ export class SiblingWriteOperation implements TimedOperation, Waiter {
       request: hex32(hi) + hex32(lo),
       context,
       value: isPut ? request.value : undefined,
-      ttlMs: isPut ? (request.ttlMs ?? namespace.defaultTtlMs) : undefined,
+      ...this.#lifetime(namespace.defaultTtlMs),
     };
+  }
+
+  #lifetime(defaultTtlMs: number | undefined): Pick<SiblingWrite, 'ttlMs' | 'expiresAtMs'> {
+    const { request } = this.#task;
+    if (request.kind !== 'put') return { ttlMs: undefined };
+    if (request.expiresAtMs === undefined) return { ttlMs: request.ttlMs ?? defaultTtlMs };
+    const expiresAtMs = expiryOfPut(request, undefined, this.#context);
+    const ttlMs = expiresAtMs && Math.max(1, expiresAtMs - this.#context.expiry.latestMs());
+    return { ttlMs, expiresAtMs };
   }
 
   #sendNext(attempt: Attempt): void {

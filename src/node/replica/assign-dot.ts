@@ -61,7 +61,7 @@ export function assignDot(
     return;
   }
   const update = new DotAssignment({
-    write,
+    write: { expiresAtMs: request.expiresAtMs, ...write },
     expiry,
     owners: view.ownersOf(found, token).read.length,
     nextDot: () => store.siblings.dotOf(hlc.issue(), token),

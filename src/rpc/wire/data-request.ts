@@ -54,6 +54,7 @@ export function writeDataRequest(
   if (targets !== undefined) for (const target of targets) writeTarget(writer, target);
   if (request.kind === 'write') writer.bool(12, request.reportsNew === true);
   if (request.kind === 'read') writer.bool(13, request.needsOne === true);
+  if (request.kind === 'assign') writer.uint(14, request.expiresAtMs ?? 0);
   writer.end(start);
 }
 
@@ -94,6 +95,7 @@ export function readDataRequest(reader: ProtoReader): NumberedRequest<DataReques
     targets: undefined,
     reportsNew: false,
     needsOne: undefined,
+    expiresAtMs: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
   const { id, remainingMs, targets } = fields;
@@ -130,6 +132,7 @@ interface OpFields {
   targets: NumberedTarget[] | undefined;
   reportsNew: boolean;
   needsOne: true | undefined;
+  expiresAtMs: number | undefined;
 }
 
 function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
@@ -174,6 +177,9 @@ function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
     case 104:
       fields.needsOne = reader.bool() || undefined;
       return;
+    case 112:
+      fields.expiresAtMs = reader.uint();
+      return;
     default:
       reader.skip(tag);
   }
@@ -182,7 +188,15 @@ function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
 function requestOf(fields: OpFields): DataRequest {
   const { kind, epoch, namespace, key, record, stamp, skipsCache, expiredMs, needsOne } = fields;
   if (kind === REPAIR && record.length === 0) return { kind: 'discard', epoch, namespace, key };
-  if (kind === ASSIGN) return { kind: 'assign', epoch, namespace, key, write: record };
+  if (kind === ASSIGN)
+    return {
+      kind: 'assign',
+      epoch,
+      namespace,
+      key,
+      write: record,
+      expiresAtMs: fields.expiresAtMs,
+    };
   if (kind === SERIAL)
     return { kind: 'serial', epoch, namespace, key, body: decodeRequestBody(record) };
   const isWrite = kind === WRITE || kind === REPAIR || kind === HINT;

@@ -396,7 +396,7 @@ export interface Op {
   /** Only from a router: the proof and the address of its client. See logins.proto. */
   readonly callerProof: string;
   readonly callerAddress: string;
-  /** As in Write. Not in siblings mode. */
+  /** As in Write. Siblings mode has them from release 0.6.0. */
   readonly expiresAtMs?: number | undefined;
   readonly neverExpires?: boolean | undefined;
   readonly snapshot?:

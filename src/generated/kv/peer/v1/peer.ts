@@ -231,7 +231,11 @@ export interface DataOp {
     | boolean
     | undefined;
   /** For a read: its level needs one replica, so a recovering one may serve it as a last resort. */
-  readonly needsOne?: boolean | undefined;
+  readonly needsOne?:
+    | boolean
+    | undefined;
+  /** For an assign: the exact expiry, in Unix milliseconds. Release 0.5.0 uses the write's TTL instead. */
+  readonly expiresAtMs?: number | undefined;
 }
 
 export interface ForwardTarget {
@@ -1683,6 +1687,7 @@ function createBaseDataOp(): DataOp {
     targets: [],
     reportsNew: undefined,
     needsOne: undefined,
+    expiresAtMs: undefined,
   };
 }
 
@@ -1726,6 +1731,9 @@ export const DataOp: MessageFns<DataOp> = {
     }
     if (message.needsOne !== undefined) {
       writer.uint32(104).bool(message.needsOne);
+    }
+    if (message.expiresAtMs !== undefined) {
+      writer.uint32(112).uint64(message.expiresAtMs);
     }
     return writer;
   },
@@ -1845,6 +1853,14 @@ export const DataOp: MessageFns<DataOp> = {
             }
 
             message.needsOne = reader.bool();
+            continue;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.expiresAtMs = longToNumber(reader.uint64());
             continue;
           }
         }
