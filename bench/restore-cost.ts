@@ -8,8 +8,9 @@ import { promisify } from 'node:util';
 import type { RestoreResult } from '../src/cli/restore/render-restore.js';
 import { formatAddress } from '../src/stdx/address.js';
 import { formatSize } from '../src/stdx/size.js';
+import { kill } from '../test/support/processes/kv-process.js';
 import type { DataSet } from './data-set.js';
-import { ended, startRealCluster, type RealCluster } from './real-cluster.js';
+import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { cpuSeconds, memoryBytes } from './usage.js';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
@@ -126,7 +127,7 @@ async function serveS3(dir: string): Promise<{ env: NodeJS.ProcessEnv; stop(): P
     child.stderr.resume();
     const keys = { AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'testsecret' };
     const env = { KV_S3_ENDPOINT: endpoint, AWS_REGION: 'us-east-1', ...keys };
-    return { env, stop: () => ended(child, 'SIGKILL') };
+    return { env, stop: () => kill(child) };
   }
   throw new Error('rclone did not start');
 }

@@ -1,16 +1,22 @@
-import { execFile } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../src/client/grpc/connect.js';
-import { KvError } from '../../src/core/errors.js';
 import { assert } from '../../src/stdx/assert.js';
-import { earlierBuild, RELEASE_0_3_0 } from '../../test/support/processes/earlier-build.js';
+import {
+  earlierBuild,
+  LAST_RELEASE,
+  RELEASES,
+} from '../../test/support/processes/earlier-build.js';
+import { RealCluster } from '../../test/support/processes/real-cluster.js';
+import { whenReady } from '../../test/support/processes/real-node.js';
+import { startRouter } from '../../test/support/processes/real-router.js';
+import { Stage } from '../../test/support/processes/stage.js';
+import { defaultEnvironment } from '../real-cluster.js';
 import type { Mode } from './history.js';
 import { PeerProxy } from './peer-proxy.js';
-import { defaultEnvironment, Server, type Build } from './server.js';
+import { Server, type Build } from './server.js';
 import { Volume } from './volume.js';
 
 /** Redis clients use the serial namespace too. */
@@ -26,7 +32,7 @@ const SETTLE_MS = 90_000;
 const POLL_MS = 250;
 
 export async function oldBuild(): Promise<Build> {
-  return { launcher: await earlierBuild(RELEASE_0_3_0), isOld: true };
+  return { launcher: await earlierBuild(RELEASES[LAST_RELEASE]), isOld: true };
 }
 
 /** The nodes and the router under test, with the means to cut their links and freeze a disk. */
@@ -38,6 +44,10 @@ export class Cluster {
   /** All nodes that ever ran, and the router. */
   readonly servers = new Map<string, Server>();
   volume: Volume | undefined;
+  readonly #stage: Stage;
+  readonly #members: RealCluster;
+  /** The flags of each node, apart from its addresses. */
+  readonly #flags = new Map<Server, readonly string[]>();
   readonly #proxies = new Map<Server, PeerProxy>();
   /** On loopback addresses of its own, no other program takes the ports of a stopped node. */
   readonly #network = `127.${randomInt(1, 255)}`;
@@ -51,9 +61,10 @@ export class Cluster {
     this.build = { launcher: join(build, 'bin/run.js'), isOld: false };
     this.#logs = logs ?? this.dir;
     this.#run = run;
-    process.once('exit', () => {
-      for (const server of this.servers.values()) server.signal('SIGKILL');
-    });
+    const { launcher } = this.build;
+    this.#stage = new Stage(undefined, { dir: this.dir, launcher, env: defaultEnvironment() });
+    this.#members = new RealCluster(this.#stage);
+    process.once('exit', () => void this.#stage.stop('SIGKILL'));
   }
 
   get endpoints(): string {
@@ -77,12 +88,9 @@ export class Cluster {
     await this.settled();
     for (const mode of ['serial', 'siblings'] as const)
       await this.command('namespace', 'create', NAMESPACES[mode], '--mode', mode);
-    const router = this.#add('router', `${this.#network}.0.1`, [
-      'router',
-      '--join',
-      this.endpoints,
-    ]);
-    await router.start(this.build);
+    const flags = ['--join', this.endpoints, ...freePorts(`${this.#network}.0.1`)];
+    const router = new Server('router', await startRouter(this.#stage, 'router', flags));
+    this.#supervise(router, this.build);
     return router;
   }
 
@@ -97,14 +105,23 @@ export class Cluster {
     const proxy = new PeerProxy();
     const port = await proxy.listen(host, hidden);
     const parent = (name === ON_VOLUME ? this.volume?.dir : undefined) ?? this.dir;
-    const node = this.#add(name, host, [
-      ...['node', 'start', '--name', name, '--host', name, '--data-dir', join(parent, name)],
-      ...['--peer-listen', `${hidden}:${port}`],
-      ...(number === 1 ? ['--init'] : ['--join', this.endpoints]),
-    ]);
+    const seeds = number === 1 ? ['--init'] : ['--join', this.endpoints];
+    const flags = ['--data-dir', join(parent, name), ...seeds];
+    const all = [...flags, ...freePorts(host), '--peer-listen', `${hidden}:${port}`];
+    this.#run.signal.throwIfAborted();
+    const node = new Server(name, await this.#members.startNode(name, all, build.launcher));
+    this.#supervise(node, build);
+    this.#flags.set(node, flags);
     this.#proxies.set(node, proxy);
-    await node.start(build);
     this.nodes.push(node);
+  }
+
+  /** Starts a stopped node, and waits for nothing but its ready file. */
+  async restart(node: Server, build = this.build): Promise<void> {
+    this.#run.signal.throwIfAborted();
+    node.process = this.#members.respawn(node.name, this.#flags.get(node), build.launcher);
+    this.#supervise(node, build);
+    await whenReady(this.#stage, node.name, node.process);
   }
 
   /** Cuts the links between a node and exactly these peers. */
@@ -112,8 +129,8 @@ export class Cluster {
     const cuts = this.nodes.map((owner) => {
       const proxy = this.#proxies.get(owner);
       assert(proxy !== undefined, 'every node has a proxy');
-      if (owner === node) return proxy.cut(peers.map(({ pid }) => pid));
-      return proxy.cut(peers.includes(owner) ? [node.pid] : []);
+      if (owner === node) return proxy.cut(peers.map(({ process }) => process.pid));
+      return proxy.cut(peers.includes(owner) ? [node.process.pid] : []);
     });
     const count = cuts.reduce((sum, one) => sum + one);
     if (count < peers.length)
@@ -121,74 +138,49 @@ export class Cluster {
   }
 
   /** Runs an operator's command with the build under test. */
-  command(...words: readonly string[]): Promise<void> {
-    const args = [this.build.launcher, ...words, '-e', this.endpoints, '--timeout', '30s'];
-    const options = {
-      env: defaultEnvironment(),
-      signal: this.#run.signal,
-      killSignal: 'SIGKILL',
-    } as const;
-    return new Promise((resolve, reject) => {
-      execFile(process.execPath, args, options, (error, stdout, stderr) => {
-        if (error === null) resolve();
-        else
-          reject(
-            new Error(
-              `kv ${words.join(' ')} exited with ${error.code ?? error.signal}:\n${stdout}${stderr}`,
-            ),
-          );
-      });
-    });
+  async command(...words: readonly string[]): Promise<void> {
+    this.#run.signal.throwIfAborted();
+    const args = [...words, '-e', this.endpoints, '--timeout', '30s'];
+    const { code, signal, stdout, stderr } = await this.#stage.command(args);
+    if (code !== 0)
+      throw new Error(`kv ${words.join(' ')} exited with ${code ?? signal}:\n${stdout}${stderr}`);
   }
 
   /** Waits until every node is ready and sees all others up, so that faults do not overlap. */
   async settled(): Promise<void> {
     const deadlineMs = performance.now() + SETTLE_MS;
+    await this.#members.agreed(SETTLE_MS);
     for (const node of this.nodes)
-      for (
-        let why = await this.#unsettled(node);
-        why !== undefined;
-        why = await this.#unsettled(node)
-      ) {
-        if (performance.now() > deadlineMs) throw new Error(`${node.name} did not recover: ${why}`);
+      while (!(await node.isReady())) {
+        if (performance.now() > deadlineMs) throw new Error(`${node.name} did not become ready`);
         await sleep(POLL_MS, undefined, { signal: this.#run.signal });
       }
   }
 
   async remove(): Promise<void> {
     // A process cannot exit while it waits for a frozen disk.
-    const stops = [...this.servers.values()].map((server) => server.stop('SIGKILL'));
-    await Promise.all([...stops, this.volume?.release()]);
+    await Promise.all([this.#stage.stop('SIGKILL'), this.volume?.release()]);
     for (const proxy of this.#proxies.values()) proxy.close();
-    rmSync(this.dir, { recursive: true, force: true });
+    await this.#stage.clear();
   }
 
-  async #unsettled(node: Server): Promise<string | undefined> {
-    if (!(await node.isReady())) return 'it is not ready';
-    try {
-      const client = await connect(node.addresses.listen);
-      const { ring, nodes } = await client
-        .askNode(node.endpoint('listen'), (calls, ms) => calls.status(ms, { complete: true }))
-        .finally(() => void client.close());
-      const absent = this.nodes.find(
-        ({ name }) => !nodes.some((one) => one.name === name && one.liveness === 'up'),
-      );
-      if (absent !== undefined) return `it does not see ${absent.name} up`;
-      return ring.agreed < this.nodes.length ? 'the nodes do not agree on the ring' : undefined;
-    } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      return error.message;
-    }
-  }
-
-  #add(name: string, host: string, command: readonly string[]): Server {
-    const files = {
-      readyFile: join(this.dir, `${name}.json`),
-      logFile: join(this.#logs, `${name}.log`),
-    };
-    rmSync(files.logFile, { force: true });
-    const server = new Server({ name, host, command, run: this.#run, ...files });
+  /** Keeps the log of a server's new process, and ends the run if it exits unexpectedly. */
+  #supervise(server: Server, { isOld }: Build): void {
+    const { name, process } = server;
+    const log = join(this.#logs, `${name}.log`);
+    if (!this.servers.has(name)) rmSync(log, { force: true });
     this.servers.set(name, server);
-    return server;
+    server.isOld = isOld;
+    server.mayExit = false;
+    process.copyOutput((text) => appendFileSync(log, text));
+    void process.ended.then(({ code, signal }) => {
+      if (server.mayExit && (code === 0 || signal === 'SIGKILL')) return;
+      const last = (process.stdout + process.stderr).trim().split('\n').slice(-3).join('\n');
+      this.#run.abort(new Error(`${name} exited with ${code ?? signal}:\n${last}`));
+    });
   }
+}
+
+function freePorts(host: string): readonly string[] {
+  return ['--listen', '--http-listen', '--redis-listen'].flatMap((flag) => [flag, `${host}:0`]);
 }

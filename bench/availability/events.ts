@@ -58,9 +58,7 @@ async function roll({ cluster, step }: Scene, build: Build = cluster.build): Pro
     step(`stopping ${node.name}`);
     await node.stop('SIGTERM');
     step(`starting ${node.name}`);
-    await node.start(build);
-    // The old release writes its ready file before its peers use it.
-    if (build.isOld) await cluster.settled();
+    await cluster.restart(node, build);
   }
 }
 
@@ -75,10 +73,9 @@ async function addNode({ cluster, step }: Scene): Promise<void> {
 async function decommission({ cluster, step }: Scene): Promise<void> {
   const node = cluster.nodes[FIRST_NODES]!;
   step(`${node.name} leaves`);
-  await Promise.all([
-    node.exited(),
-    cluster.command('node', 'decommission', node.name, '--confirm', node.name),
-  ]);
+  node.mayExit = true;
+  await cluster.command('node', 'decommission', node.name, '--confirm', node.name);
+  await node.process.ended;
   cluster.nodes.pop();
 }
 
@@ -86,12 +83,12 @@ async function kill(scene: Scene): Promise<void> {
   const { cluster, node, step } = scene;
   await outage(scene, 'killed', () => node.stop('SIGKILL'));
   step(`starting ${node.name}`);
-  await node.start(cluster.build);
+  await cluster.restart(node);
 }
 
 async function pause(scene: Scene): Promise<void> {
-  await outage(scene, 'paused', () => scene.node.signal('SIGSTOP'));
-  scene.node.signal('SIGCONT');
+  await outage(scene, 'paused', () => scene.node.process.signal('SIGSTOP'));
+  scene.node.process.signal('SIGCONT');
 }
 
 /** Clients still reach the node. */

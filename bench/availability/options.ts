@@ -42,8 +42,7 @@ export function optionsOf(args: string[]): Options {
   return {
     calls: positiveOf('--calls', values.calls),
     rate: positiveOf('--rate', values.rate),
-    // The old release cannot run in a cluster that has a change feed.
-    events: events.filter(({ name }) => !feed || !['upgrade', 'downgrade'].includes(name)),
+    events,
     faultMs: values['fault-seconds']
       .split(',')
       .map((text) => 1_000 * positiveOf('--fault-seconds', text)),

@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { endpointOf } from '../../test/support/processes/real-node.js';
 import { encode, ReplyDecoder, type Decoded } from '../../test/support/redis/resp.js';
 import type { Server } from './server.js';
 
@@ -30,7 +31,7 @@ export class RedisConnection {
     this.server = server;
     const decoder = new ReplyDecoder();
     let cause = 'the listener closed the connection without a reply';
-    this.#socket = connect({ noDelay: true, ...server.endpoint('redis') })
+    this.#socket = connect({ noDelay: true, ...endpointOf(server.addresses.redis!) })
       .on('data', (bytes) => {
         decoder.add(bytes);
         for (const reply of decoder.replies.splice(0))
@@ -83,7 +84,7 @@ export class RedisPool {
 
   /** Connects, and repeats the health checks until `signal` aborts. */
   async open(signal: AbortSignal): Promise<void> {
-    const running = [...this.#servers.values()].filter(({ isRunning }) => isRunning);
+    const running = [...this.#servers.values()].filter(({ process }) => process.running);
     await Promise.all(running.map((server) => this.#check(server)));
     if (!signal.aborted) void sleep(CHECK_INTERVAL_MS).then(() => this.open(signal));
   }

@@ -1,3 +1,4 @@
+import { LAST_RELEASE } from '../../test/support/processes/earlier-build.js';
 import type { Call, Key } from './history.js';
 import type { Outage } from './server.js';
 
@@ -29,7 +30,7 @@ export function groupOf(
 ): string | undefined {
   if (path === 'redis' && outage !== undefined && startMs < outage.endMs)
     return `Redis listener ${outage.cause}`;
-  return isOld ? 'served by 0.3.0' : undefined;
+  return isOld ? `served by ${LAST_RELEASE}` : undefined;
 }
 
 class Row {

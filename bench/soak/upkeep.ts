@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { KvClient } from '../../src/client/client.js';
 import { assert } from '../../src/stdx/assert.js';
-import { defaultEnvironment } from '../availability/server.js';
+import { defaultEnvironment } from '../real-cluster.js';
 import { MODES } from './workload.js';
 
 const BACKUPS_KEPT = 3;

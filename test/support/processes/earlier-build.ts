@@ -21,6 +21,7 @@ export const RELEASES = {
   '0.5.0': '57be68fa160b5649d12805a176f9824031a24244',
 } as const;
 
+export const LAST_RELEASE = Object.keys(RELEASES).at(-1) as keyof typeof RELEASES;
 export const RELEASE_0_3_0 = RELEASES['0.3.0'];
 
 /**

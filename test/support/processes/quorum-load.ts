@@ -1,7 +1,9 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { KvClient } from '../../../src/client/client.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 
 const KEYS_PER_LOOP = 4;
+const EASED_PAUSE_MS = 100;
 
 /**
  * A load of sequential quorum writes and reads. Each loop has its own keys and stops at its first
@@ -15,6 +17,7 @@ export class QuorumLoad {
   readonly #perLoop: number[];
   #operations = 0;
   #stopped = false;
+  #isEased = false;
 
   constructor(client: KvClient, inFlight: number) {
     this.#client = client;
@@ -43,6 +46,12 @@ export class QuorumLoad {
     while (this.#perLoop.some((done, i) => done < goal[i]!)) await this.more(1);
   }
 
+  /** Lowers the rate until `work` ends. */
+  async easedDuring(work: Promise<unknown>): Promise<void> {
+    this.#isEased = true;
+    await work.finally(() => (this.#isEased = false));
+  }
+
   /** Stops the load. Rejects if any operation failed. */
   async stop(): Promise<void> {
     this.#stopped = true;
@@ -65,6 +74,7 @@ export class QuorumLoad {
 
   async #loop(index: number): Promise<void> {
     for (let i = 0; !this.#stopped; i++) {
+      if (this.#isEased) await sleep(EASED_PAUSE_MS);
       const key = `load-${index}-${i % KEYS_PER_LOOP}`;
       await this.#client.put(utf8Encode(key), utf8Encode(`${i}`), { level: 'quorum' });
       this.#acknowledged.set(key, i);

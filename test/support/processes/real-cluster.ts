@@ -1,21 +1,28 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { KvClient } from '../../../src/client/client.js';
+import type { SecurityOptions } from '../../../src/client/credentials.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
+import type { Endpoint } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';
-import { startNode, startOtherBuild, type RealNode } from './real-node.js';
+import { spawnNode, whenReady, type RealNode } from './real-node.js';
 import type { Stage } from './stage.js';
+import type { StagedProcess } from './staged-process.js';
 
 const TICK_MS = 100;
+const POLL_MS = 250;
 
 /** Node processes of one cluster, by name: n1, n2 ... */
 export class RealCluster {
   readonly #stage: Stage;
   /** Flags for every node. */
   readonly #flags: readonly string[];
+  readonly #login: SecurityOptions;
   readonly #nodes = new Map<string, RealNode>();
 
-  constructor(stage: Stage, flags: readonly string[] = []) {
+  constructor(stage: Stage, flags: readonly string[] = [], login: SecurityOptions = {}) {
+    this.#login = login;
     this.#flags = flags;
     this.#stage = stage;
   }
@@ -49,11 +56,24 @@ export class RealCluster {
     launcher?: string,
   ): Promise<RealNode> {
     const flags = [...this.#flags, ...extra];
-    const node = await (launcher === undefined
-      ? startNode(this.#stage, name, flags)
-      : startOtherBuild(this.#stage, name, { launcher, flags }));
-    this.#nodes.set(name, node);
-    return node;
+    return await this.#adopt(name, spawnNode(this.#stage, name, { flags, launcher }));
+  }
+
+  /** Starts a stopped node at its earlier addresses, without waiting for it. */
+  respawn(name: string, extra: readonly string[] = [], launcher?: string): StagedProcess {
+    const { ready, client } = this.node(name);
+    const { listen, peer, http, redis } = ready;
+    const addresses = ['--listen', listen, '--peer-listen', peer, '--http-listen', http];
+    if (redis !== undefined) addresses.push('--redis-listen', redis);
+    const flags = [...this.#flags, ...addresses, ...extra];
+    const process = spawnNode(this.#stage, name, { flags, launcher });
+    this.#nodes.set(name, { process, ready: { ...ready, pid: process.pid }, client });
+    return process;
+  }
+
+  /** Like `respawn`, but waits until the node has warmed up. */
+  async restart(name: string, extra: readonly string[] = [], launcher?: string): Promise<RealNode> {
+    return await this.#adopt(name, this.respawn(name, extra, launcher));
   }
 
   /** Returns the nodes whose processes are running. */
@@ -69,10 +89,13 @@ export class RealCluster {
   }
 
   /** A client with a copy of the ring; the caller closes it. */
-  client(): KvClient {
+  client(endpoints: readonly Endpoint[] = this.running().map(({ client }) => client)): KvClient {
     const env = systemEnv();
-    const endpoints = this.running().map(({ client }) => client);
-    return new KvClient({ ...env, endpoints, transport: new GrpcClientTransport(env) });
+    return new KvClient({
+      ...env,
+      endpoints,
+      transport: new GrpcClientTransport(env, this.#login),
+    });
   }
 
   /** Watches the status of the named node until `accept` holds. */
@@ -98,5 +121,42 @@ export class RealCluster {
       ring.agreed === count &&
       nodes.filter((node) => node.state === 'up' && node.report?.ready === true).length === count;
     await Promise.all(names.map((name) => this.until(name, good)));
+  }
+
+  /** Like `settled`, but a node may still be staged or recovering. */
+  async agreed(withinMs: number): Promise<void> {
+    const deadlineMs = performance.now() + withinMs;
+    for (const { ready, client } of this.running())
+      for (;;) {
+        const why = await this.#disagreement(client);
+        if (why === undefined) break;
+        if (performance.now() > deadlineMs) throw new Error(`${ready.name} did not settle: ${why}`);
+        await sleep(POLL_MS);
+      }
+  }
+
+  async #disagreement(endpoint: Endpoint): Promise<string | undefined> {
+    const names = this.running().map(({ ready }) => ready.name);
+    const client = this.client([endpoint]);
+    try {
+      const { ring, nodes } = await client.askNode(endpoint, (calls, ms) =>
+        calls.status(ms, { complete: true }),
+      );
+      const up = nodes.filter(({ liveness }) => liveness === 'up').map(({ name }) => name);
+      const absent = names.find((name) => !up.includes(name));
+      if (absent !== undefined) return `it does not see ${absent} up`;
+      return ring.agreed < names.length ? 'the nodes do not agree on the ring' : undefined;
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      return error.message;
+    } finally {
+      client.close();
+    }
+  }
+
+  async #adopt(name: string, process: StagedProcess): Promise<RealNode> {
+    const node = await whenReady(this.#stage, name, process);
+    this.#nodes.set(name, node);
+    return node;
   }
 }

@@ -3,7 +3,10 @@ import { basename, dirname, join } from 'node:path';
 import type { Endpoint } from '../../../src/client/transport.js';
 import type { ReadyFacts } from '../../../src/node/io/ready-facts.js';
 import type { Stage } from './stage.js';
-import type { StagedProcess } from './staged-process.js';
+import type { SpawnOptions, StagedProcess } from './staged-process.js';
+
+/** A start may include the rebuild of a large index. */
+const START_MS = 600_000;
 
 /** A node process that is serving. */
 export interface RealNode {
@@ -12,11 +15,19 @@ export interface RealNode {
   readonly client: Endpoint;
 }
 
-/** Starts `kv node start` on free ports, without waiting for it. It warms up only if `extra` says so. */
-export function spawnNode(stage: Stage, name: string, extra: readonly string[]): StagedProcess {
+interface NodeStart extends Pick<SpawnOptions, 'launcher' | 'env'> {
+  readonly flags: readonly string[];
+}
+
+/** Starts `kv node start` on free ports, without waiting for it. */
+export function spawnNode(
+  stage: Stage,
+  name: string,
+  start: readonly string[] | NodeStart,
+): StagedProcess {
+  const { flags, ...options } = 'flags' in start ? start : { flags: start };
   rmSync(readyFile(stage, name), { force: true });
-  const warmUp = extra.includes('--warm-up') ? [] : ['--warm-up', '0'];
-  return stage.kv(nodeArguments(stage, name, [...warmUp, ...extra]));
+  return stage.kv(nodeArguments(stage, name, flags), options);
 }
 
 /**
@@ -39,7 +50,7 @@ export function nodeArguments(
   return ['node', 'start', ...missing.flat(), ...extra];
 }
 
-/** Starts a node, and waits until it serves. */
+/** Starts a node, and waits until it serves and has warmed up. */
 export async function startNode(
   stage: Stage,
   name: string,
@@ -52,11 +63,9 @@ export async function startNode(
 export async function startOtherBuild(
   stage: Stage,
   name: string,
-  { launcher, flags }: { readonly launcher: string; readonly flags: readonly string[] },
+  start: NodeStart,
 ): Promise<RealNode> {
-  rmSync(readyFile(stage, name), { force: true });
-  const command = [process.execPath, launcher, ...nodeArguments(stage, name, flags)];
-  return await whenReady(stage, name, stage.run(command));
+  return await whenReady(stage, name, spawnNode(stage, name, start));
 }
 
 /** Waits for the ready file and returns the node. Rejects if the process exits first. */
@@ -101,7 +110,9 @@ export function readyFile(stage: Stage, name: string): string {
 }
 
 function appears(file: string, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error(`${file} did not appear`)), START_MS);
+    signal.addEventListener('abort', () => clearTimeout(timer));
     const watcher = watch(dirname(file), { signal }, (_event, name) => {
       if (name === basename(file) && existsSync(file)) resolve();
     });

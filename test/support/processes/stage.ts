@@ -9,18 +9,29 @@ export interface CommandEnd extends ProcessEnd {
   readonly stderr: string;
 }
 
-/** The processes and files of one test file. `clear` removes them all. */
+interface StageOptions extends Pick<SpawnOptions, 'env' | 'launcher' | 'nodeOptions'> {
+  /** An existing directory to use instead of a new one. */
+  readonly dir?: string;
+}
+
+/** The processes and files of one test file or benchmark. `clear` removes them all. */
 export class Stage {
   readonly dir: string;
   readonly #processes: StagedProcess[] = [];
+  readonly #defaults: StageOptions;
 
-  constructor(parent = tmpdir()) {
-    this.dir = mkdtempSync(join(parent, 'kv-e2e-'));
+  /** `options` apply to every start of kv. */
+  constructor(parent = tmpdir(), options: StageOptions = {}) {
+    this.dir = options.dir ?? mkdtempSync(join(parent, 'kv-e2e-'));
+    this.#defaults = options;
   }
 
   /** Starts `kv` and tracks the process. */
   kv(args: readonly string[], options: Omit<SpawnOptions, 'home'> = {}): StagedProcess {
-    return this.#keep(StagedProcess.kv(args, { ...options, home: this.dir }));
+    const { launcher = this.#defaults.launcher } = options;
+    return this.#keep(
+      StagedProcess.kv(args, { ...this.#defaults, ...options, launcher, home: this.dir }),
+    );
   }
 
   /** Starts any program and tracks the process. */
@@ -45,9 +56,14 @@ export class Stage {
     return { ...end, document: JSON.parse(end.stdout) as JsonEnd['document'] };
   }
 
+  /** Signals all processes at once, and waits until they exit. */
+  async stop(signal: NodeJS.Signals): Promise<void> {
+    await Promise.all(this.#processes.map((process) => process.stop(signal)));
+  }
+
   /** Kills all processes and deletes all files. */
   async clear(): Promise<void> {
-    await Promise.all(this.#processes.map((process) => process.kill()));
+    await this.stop('SIGKILL');
     rmSync(this.dir, { recursive: true, force: true });
   }
 

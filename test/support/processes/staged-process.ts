@@ -16,12 +16,20 @@ export interface ProcessEnd {
 
 export interface SpawnOptions {
   /** Variables to add to a minimal environment. */
-  readonly env?: Readonly<Record<string, string>> | undefined;
+  readonly env?: Readonly<NodeJS.ProcessEnv> | undefined;
   /** The test directory for home, state and temporary files. */
   readonly home: string;
   readonly stdin?: string | undefined;
   /** Defaults to the project root. */
   readonly cwd?: string | undefined;
+  /** The `bin/run.js` of another build of kv. */
+  readonly launcher?: string | undefined;
+  /** Options for the Node.js that runs kv, such as `--cpu-prof`. */
+  readonly nodeOptions?: readonly string[] | undefined;
+}
+
+export function environmentOf({ home, env }: SpawnOptions): NodeJS.ProcessEnv {
+  return { PATH: process.env['PATH'], HOME: home, XDG_STATE_HOME: home, TMPDIR: home, ...env };
 }
 
 interface LineWaiter {
@@ -56,15 +64,15 @@ export class StagedProcess {
 
   /** Starts `kv` from the built program. */
   static kv(args: readonly string[], options: SpawnOptions): StagedProcess {
-    return StagedProcess.run([process.execPath, `${ROOT}/bin/run.js`, ...args], options);
+    const { launcher = `${ROOT}/bin/run.js`, nodeOptions = [] } = options;
+    return StagedProcess.run([process.execPath, ...nodeOptions, launcher, ...args], options);
   }
 
   /** Starts any program. */
   static run([program = '', ...args]: readonly string[], options: SpawnOptions): StagedProcess {
-    const { home, env, stdin, cwd = ROOT } = options;
+    const { stdin, cwd = ROOT } = options;
     const stdio: StdioOptions = [stdin === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'];
-    const bare = { PATH: process.env['PATH'], HOME: home, XDG_STATE_HOME: home, TMPDIR: home };
-    const child = spawn(program, args, { cwd, stdio, env: { ...bare, ...env } });
+    const child = spawn(program, args, { cwd, stdio, env: environmentOf(options) });
     if (stdin !== undefined) child.stdin?.end(stdin);
     return new StagedProcess(child);
   }
@@ -104,14 +112,25 @@ export class StagedProcess {
     });
   }
 
+  /** Passes all past and future output to `write`. */
+  copyOutput(write: (text: string) => void): void {
+    write(this.#stdout + this.#stderr);
+    for (const stream of [this.#child.stdout, this.#child.stderr]) stream?.on('data', write);
+  }
+
   signal(name: NodeJS.Signals): void {
     this.#child.kill(name);
   }
 
+  /** Sends a signal and waits until the process exits. */
+  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<ProcessEnd> {
+    this.signal(signal);
+    return await this.ended;
+  }
+
   /** Sends SIGKILL and waits until the process exits. */
   async kill(): Promise<void> {
-    this.signal('SIGKILL');
-    await this.ended;
+    await this.stop('SIGKILL');
   }
 
   #line(line: string): void {
