@@ -19,6 +19,24 @@ beforeEach(() => {
 
 afterEach(() => stage.clear());
 
+/** Returns the variables of a unit, with a stand-in for systemd's tool that records each notice. */
+function unit(name: string): { readonly env: NodeJS.ProcessEnv } {
+  // It takes the ready file as its socket, and marks a notice that comes before that file.
+  const tool =
+    '#!/bin/sh\n{ [ -e "$NOTIFY_SOCKET" ] || echo early; echo "$@"; } >> "$NOTIFY_SOCKET.told"\n';
+  const file = join(stage.dir, 'systemd-notify');
+  if (!existsSync(file)) writeFileSync(file, tool, { mode: 0o755 });
+  writeFileSync(`${readyFile(stage, name)}.told`, '');
+  return { env: { PATH: stage.dir, NOTIFY_SOCKET: readyFile(stage, name) } };
+}
+
+const notices = (name: string): string => readFileSync(`${readyFile(stage, name)}.told`, 'utf8');
+
+async function expectOneNotice(name: string): Promise<void> {
+  await expect.poll(() => notices(name), { timeout: 60_000 }).toContain('--ready');
+  expect(notices(name)).toBe('--ready\n');
+}
+
 it('a peer writes to a restarted node as soon as its ready file appears', async () => {
   const cluster = await RealCluster.start(stage, 2);
   const kv = await connect(cluster.node('n1').ready.listen, { failFast: true });
@@ -32,7 +50,7 @@ it('a peer writes to a restarted node as soon as its ready file appears', async 
   expect((await kv.put('k', 'after', { level: 'all' })).acks).toContain('n2');
 });
 
-it('a node that restarts under load warms up before it writes its ready file', async () => {
+it('a node that restarts under load warms up before it writes its ready file and notifies systemd', async () => {
   const cluster = await RealCluster.start(stage, 3);
   const kv = await connect(cluster.node('n1').ready.listen);
   const stopping = new AbortController();
@@ -51,10 +69,12 @@ it('a node that restarts under load warms up before it writes its ready file', a
     for (let starts = 0; starts < 10; starts++) {
       process.signal('SIGTERM');
       await process.ended;
-      process = spawnNode(stage, 'n2', [...addresses, '--warm-up', '5m']);
+      process = spawnNode(stage, 'n2', { flags: [...addresses, '--warm-up', '5m'], ...unit('n2') });
       await process.line(/serving clients on/);
       const reply = await fetch(`http://${ready.http}/readyz?data`);
       if ((await reply.text()).includes('warming up')) return;
+      // This start's notice must not be taken for that of the next.
+      await expectOneNotice('n2');
     }
     throw new Error('no start warmed up');
   };
@@ -63,24 +83,21 @@ it('a node that restarts under load warms up before it writes its ready file', a
   process.signal('SIGTERM');
   expect(await process.ended).toMatchObject({ code: 0 });
   expect(existsSync(readyFile(stage, 'n2'))).toBe(false);
+  expect(notices('n2')).toBe('');
 
   await restartUntilWarming();
   expect((await fetch(`http://${ready.http}/readyz`)).status).toBe(200);
   expect(existsSync(readyFile(stage, 'n2'))).toBe(false);
+  expect(notices('n2')).toBe('');
   stopping.abort();
   await written;
   await whenReady(stage, 'n2', process);
   await process.line(/warmed up in/);
+  await expectOneNotice('n2');
   expect((await fetch(`http://${ready.http}/readyz?data`)).status).toBe(200);
 });
 
 it('a node and a router notify systemd once they are ready', async () => {
-  // The stand-in for systemd's tool takes the ready file as its socket.
-  const tool = '#!/bin/sh\n[ -e "$NOTIFY_SOCKET" ] && echo "$@" >> "$NOTIFY_SOCKET.told"\n';
-  writeFileSync(join(stage.dir, 'systemd-notify'), tool, { mode: 0o755 });
-  const unit = (name: string) => ({
-    env: { PATH: stage.dir, NOTIFY_SOCKET: readyFile(stage, name) },
-  });
   const node = await whenReady(
     stage,
     'n1',
@@ -88,10 +105,5 @@ it('a node and a router notify systemd once they are ready', async () => {
   );
   const flags = ['--listen', '127.0.0.1:0', '--ready-file', readyFile(stage, 'r1')];
   stage.kv(['router', '--join', node.ready.listen, ...flags], unit('r1'));
-  for (const name of ['n1', 'r1']) {
-    const file = `${readyFile(stage, name)}.told`;
-    await expect
-      .poll(() => existsSync(file) && readFileSync(file, 'utf8'), { timeout: 60_000 })
-      .toBe('--ready\n');
-  }
+  for (const name of ['n1', 'r1']) await expectOneNotice(name);
 });
