@@ -6,7 +6,6 @@ import type { KvClient } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/grpc/connect.js';
 import { EARLIER_RELEASES } from '../../../src/core/releases.js';
 import { earlierBuild, RELEASES } from '../../support/processes/earlier-build.js';
-import { finish } from '../../support/processes/installed-kv.js';
 import {
   endpointOf,
   startNode,
@@ -21,6 +20,7 @@ const NAMESPACES = [
   ['locks', '0.2.0', ['--mode', 'serial']],
   ['carts', '0.2.0', ['--mode', 'siblings']],
   ['packed', '0.4.0', ['--compression', 'snappy']],
+  ['fed', '0.5.0', ['--changes', '1h']],
 ] as const;
 
 const VALUES: readonly (readonly [key: string | Uint8Array, value: string, ttlMs?: number])[] = [
@@ -68,6 +68,40 @@ function redis({ ready }: RealNode, command: string): Promise<string> {
   return text(dial(endpointOf(ready.redis ?? '')).end(`${command}\r\n`));
 }
 
+/** Runs `kv changes` on the namespace `fed`, and returns the changes in the order of their keys. */
+async function changes(stage: Stage, line: string, launcher?: string) {
+  const end = await stage.command(`changes -n fed ${line}`.split(' '), {
+    launcher,
+    cwd: stage.dir,
+  });
+  expect(end.code, end.stderr).toBe(0);
+  const rows = end.stdout.split('\n').filter(Boolean);
+  return rows
+    .map((row) => JSON.parse(row) as { readonly key: string })
+    .sort((a, b) => a.key.localeCompare(b.key));
+}
+
+/** Reads the feed with the old release, and returns a check that a later node continues it. */
+async function leaveFeed(stage: Stage, old: RealNode, launcher: string) {
+  await changes(stage, `--history --cursor-file cursor -e ${old.ready.listen}`, launcher);
+  await using kv = await connect(old.ready.listen, { timeoutMs: 30_000 });
+  await kv.put('unread', 'old', { namespace: 'fed' });
+  const history = await changes(stage, `--history -e ${old.ready.listen}`, launcher);
+  expect(new Set(history.map(({ key }) => key)).size).toBe(KEYS.length + 1);
+  return async ({ ready: { listen } }: RealNode): Promise<void> => {
+    expect(await changes(stage, `--history -e ${listen}`)).toMatchObject(history);
+    await stage.command(['put', 'upgraded', 'new', '-n', 'fed', '-e', listen]);
+    expect(await changes(stage, `--cursor-file cursor -e ${listen}`)).toMatchObject([
+      { change: 'put', key: 'unread', value: 'old' },
+      { change: 'put', key: 'upgraded', value: 'new' },
+    ]);
+  };
+}
+
+it('says how to get a commit that a shallow clone lacks', async () => {
+  await expect(earlierBuild('0'.repeat(40))).rejects.toThrow('git fetch --unshallow');
+});
+
 it('starts from every earlier release', () => {
   expect(Object.keys(RELEASES).reverse()).toEqual(EARLIER_RELEASES.map(({ release }) => release));
 });
@@ -82,13 +116,7 @@ it.each(Object.entries(RELEASES))(
     const flags = ['--init', ...(hasRedis ? REDIS : [])];
     const old = await startOtherBuild(stage, 'n1', { launcher, flags });
     const oldCommand = async (...args: string[]): Promise<void> => {
-      const end = await finish(stage, [
-        process.execPath,
-        launcher,
-        ...args,
-        '-e',
-        old.ready.listen,
-      ]);
+      const end = await stage.command([...args, '-e', old.ready.listen], { launcher });
       expect(end.code, end.stderr).toBe(0);
     };
     const known = NAMESPACES.filter(([, since]) => release >= since);
@@ -104,10 +132,14 @@ it.each(Object.entries(RELEASES))(
     expect(before.filter(({ stored }) => stored.length > 0)).toHaveLength(
       namespaces.length * VALUES.length,
     );
+    const expectFeed = namespaces.includes('fed')
+      ? await leaveFeed(stage, old, launcher)
+      : undefined;
     await old.process.kill();
 
     const upgraded = await startNode(stage, 'n1', REDIS);
     expect(await contents(upgraded, namespaces)).toEqual(before);
+    await expectFeed?.(upgraded);
     if (!hasBackups) return;
     const fresh = await startNode(stage, 'fresh', ['--init', ...REDIS]);
     const restore = await stage.command(['restore', backups, '-e', fresh.ready.listen]);

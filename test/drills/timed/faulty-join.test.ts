@@ -42,10 +42,10 @@ async function copied(bytes: number): Promise<number> {
   return bytesOn('n4', await cluster.until('n4', (status) => bytesOn('n4', status) >= bytes));
 }
 
+/** Does not wait for the warm-up, during which the join would finish. */
 async function killAndStart(name: string, flags: readonly string[] = []): Promise<void> {
-  const { process, ready } = cluster.node(name);
-  await process.kill();
-  await cluster.startNode(name, ['--listen', ready.listen, '--peer-listen', ready.peer, ...flags]);
+  await cluster.node(name).process.kill();
+  await cluster.respawn(name, flags).line(/serving clients on/);
 }
 
 /** Flips a byte in the values of these keys, in a node's log. */

@@ -3,6 +3,7 @@ import type { UpgradeView } from '../../../src/cli/cluster/upgrade-view.js';
 import type { KvClient } from '../../../src/client/client.js';
 import { QuorumLoad } from '../../support/processes/quorum-load.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
+import { whenReady } from '../../support/processes/real-node.js';
 import type { CommandEnd, Stage } from '../../support/processes/stage.js';
 import { earlierBuild } from '../../support/processes/earlier-build.js';
 
@@ -51,9 +52,11 @@ export class RollingUpgrade {
   /** Starts a stopped node at its earlier addresses, by default with this build. */
   async start(name: string, commit?: string): Promise<void> {
     const launcher = commit === undefined ? undefined : await earlierBuild(commit);
-    const { listen, peer, http } = this.#cluster.node(name).ready;
-    const addresses = ['--listen', listen, '--peer-listen', peer, '--http-listen', http];
-    await this.#cluster.startNode(name, addresses, launcher);
+    const process = this.#cluster.respawn(name, [], launcher);
+    const ready = whenReady(this.#stage, name, process);
+    await Promise.race([ready, process.line(/warming up/)]);
+    // At the full rate, each warm-up would last its whole 20 s.
+    await this.load.easedDuring(ready);
     await this.#cluster.settled();
     await this.load.more(100);
   }
@@ -67,8 +70,7 @@ export class RollingUpgrade {
 
   /** Runs the command line of the earlier release. */
   async oldCommand(args: readonly string[]): Promise<CommandEnd> {
-    const run = this.#stage.run([process.execPath, this.#launcher, ...args]);
-    return { ...(await run.ended), stdout: run.stdout, stderr: run.stderr };
+    return await this.#stage.command(args, { launcher: this.#launcher });
   }
 
   /** Stops the load, and checks that no operation failed and no write is lost. */

@@ -1,15 +1,15 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { FeedCopy } from '../../../bench/availability/feed-copy.js';
+import { EARLIER_RELEASES } from '../../../src/core/releases.js';
 import { RELEASES } from '../../support/processes/earlier-build.js';
 import { Stage } from '../../support/processes/stage.js';
 import { formats, RollingUpgrade } from './rolling-upgrade.js';
 
-/** Each release, and the metadata and data formats of its nodes. */
-const FORMATS = [
-  ['0.2.0', '6/2'],
-  ['0.3.0', '7/2'],
-  ['0.4.0', '8/2'],
-] as const;
+/** Each release after the first, and the metadata and data formats of its nodes. */
+const FORMATS = EARLIER_RELEASES.slice(0, -1).map(
+  ({ release, metadata }) => [release, `${metadata}/2`] as const,
+);
 
 let stage: Stage;
 let backups: string;
@@ -38,6 +38,9 @@ async function restart(name: string, commit?: string): Promise<void> {
 
 describe.each(FORMATS)('a rolling upgrade from release %s under load', (release, format) => {
   const commit = RELEASES[release];
+  const hasFeed = release >= '0.5.0';
+  const following = new AbortController();
+  let copy: FeedCopy;
 
   beforeAll(async () => {
     stage = new Stage();
@@ -56,17 +59,25 @@ describe.each(FORMATS)('a rolling upgrade from release %s under load', (release,
     await restart('n1');
     for (const view of await Promise.all([upgrade.progress('n1'), upgrade.progress('n2')])) {
       expect(formats(view)).toEqual(['9/2', format, format]);
+      expect(view.nodes.map((node) => node.upgrade === 'done')).toEqual([true, false, false]);
       expect(view.code).toBe(5);
     }
     expect(await old('status', 'n1')).toContain('3 up');
   });
 
-  it('turns no change feed on while an older node runs', async () => {
-    const line = `namespace alter default --changes 1h -e ${upgrade.at('n1')}`;
-    const end = await stage.command(line.split(' '));
-    expect(end.code).not.toBe(0);
-    expect(end.stderr).toMatch(/upgrade/);
-  });
+  if (hasFeed)
+    it('turns a change feed on while both releases run', async () => {
+      await kv('namespace alter default --changes 1h', 'n1');
+      copy = new FeedCopy(upgrade.client, 'default', following);
+      await expect.poll(() => copy.changes, { timeout: 60_000 }).toBeGreaterThan(0);
+    });
+  else
+    it('turns no change feed on while an older node runs', async () => {
+      const line = `namespace alter default --changes 1h -e ${upgrade.at('n1')}`;
+      const end = await stage.command(line.split(' '));
+      expect(end.code).not.toBe(0);
+      expect(end.stderr).toMatch(/upgrade/);
+    });
 
   it.each(['n1', 'n2'])('lets %s drive a repair and a backup of both releases', async (driver) => {
     expect(await kv('repair -n default', driver)).toMatch(/ 0 failed; 0 partial/);
@@ -92,4 +103,10 @@ describe.each(FORMATS)('a rolling upgrade from release %s under load', (release,
     const { code, stderr } = await stage.command(['backup', 'verify', backups]);
     expect(code, stderr).toBe(0);
   });
+
+  if (hasFeed)
+    it('gives a consumer every change through all restarts', async () => {
+      expect(await copy.differences()).toEqual([]);
+      expect(following.signal.reason).toBeUndefined();
+    });
 });

@@ -1,7 +1,6 @@
 import { once } from 'node:events';
 import { connect as dial, createServer, type AddressInfo } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { Client, credentials, status, type ServiceError } from '@grpc/grpc-js';
+import { Client, credentials } from '@grpc/grpc-js';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../src/client/grpc/connect.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
@@ -9,11 +8,7 @@ import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { startRouter, type RealRouter } from '../../support/processes/real-router.js';
 import { Stage } from '../../support/processes/stage.js';
-import { addressed, unaryCall } from './api-suite.js';
-
-const OVERLOAD_ATTEMPTS = 10;
-/** The longest wait that a node asks for. */
-const OVERLOAD_WAIT_MS = 1_000;
+import { addressed, unaryCall } from '../router/api-suite.js';
 
 const stage = new Stage();
 
@@ -47,22 +42,6 @@ async function loadBalancer(routers: ReadonlyMap<string, RealRouter>): Promise<s
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/**
- * A node refuses calls while other tests take its processor time, and a router passes that on.
- * The protocol tells the caller to wait and repeat. Every other error fails the call.
- */
-async function repeatIfOverloaded<R>(call: () => Promise<R>): Promise<R> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await call();
-    } catch (error) {
-      const { code } = error as ServiceError;
-      if (code !== status.RESOURCE_EXHAUSTED || attempt === OVERLOAD_ATTEMPTS) throw error;
-      await sleep(OVERLOAD_WAIT_MS);
-    }
-  }
-}
-
 /** Writes a value and reads it back. */
 type Caller = (key: string, value: string) => Promise<string | undefined>;
 
@@ -80,13 +59,14 @@ async function callersAt(address: string): Promise<Record<string, Caller>> {
     },
     unary: async (key, value) => {
       const write = { ...addressed(key), value: utf8Encode(value), version: new Uint8Array(0) };
-      await repeatIfOverloaded(() => unaryCall(grpc, KvService.put, write));
-      const read = await repeatIfOverloaded(() => unaryCall(grpc, KvService.get, addressed(key)));
+      await unaryCall(grpc, KvService.put, write);
+      const read = await unaryCall(grpc, KvService.get, addressed(key));
       return read.value && utf8Decode(read.value);
     },
   };
 }
 
+// Each node may warm up for 20 s.
 it('fails no operation while two routers, and then the nodes, restart in turn', async () => {
   const cluster = await RealCluster.start(stage, 3);
   const routers = new Map<string, RealRouter>();
@@ -116,21 +96,12 @@ it('fails no operation while two routers, and then the nodes, restart in turn', 
   }
   for (const { ready, process } of cluster.running()) {
     state.step = `the restart of ${ready.name}`;
-    process.signal('SIGTERM');
-    await process.ended;
-    const ports = [
-      '--listen',
-      ready.listen,
-      '--peer-listen',
-      ready.peer,
-      '--http-listen',
-      ready.http,
-    ];
-    await cluster.startNode(ready.name, ports);
+    await process.stop();
+    await cluster.restart(ready.name);
     await cluster.settled();
   }
   state.step = 'done';
   const counts = await Promise.all(load);
   expect(problems).toEqual([]);
   expect(Math.min(...counts)).toBeGreaterThan(20);
-});
+}, 180_000);

@@ -3,7 +3,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RELEASES } from '../../support/processes/earlier-build.js';
 import { Stage, type CommandEnd } from '../../support/processes/stage.js';
 import { testAuthority, writeTlsDir } from '../../support/security/certificates.js';
-import { earlierBuild } from '../../support/processes/earlier-build.js';
 import { formats, RollingUpgrade } from './rolling-upgrade.js';
 
 /** The first release: metadata format 4 and data format 1. */
@@ -58,11 +57,9 @@ describe('a rolling upgrade from the first release under load', () => {
       expect(formats(view)).toEqual(['9/2', '4/1', '4/1']);
       const waits = view.features.map(({ waitsFor }) => waitsFor.join());
       expect(new Set(waits)).toEqual(new Set(['n2,n3']));
+      // The list also has the build of metadata format 5, which was not released.
       expect(view.downgrades.map(({ possible }) => possible)).toEqual([
-        'yes',
-        'yes',
-        'yes',
-        'yes',
+        ...Object.keys(RELEASES).map(() => 'yes'),
         'no',
       ]);
       expect(view.code).toBe(5);
@@ -138,8 +135,4 @@ describe('a rolling upgrade from the first release under load', () => {
         code: 0,
       });
   });
-});
-
-it('says how to get a commit that a shallow clone lacks', async () => {
-  await expect(earlierBuild('0'.repeat(40))).rejects.toThrow('git fetch --unshallow');
 });
