@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { kill, runKv, startKv } from '../../support/processes/kv-process.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { FAST_GOSSIP } from '../../support/processes/real-node.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 import { drainSuite } from './drain-suite.js';
 import { eventsSuite } from './events-suite.js';
 import { namespaceSuite } from './namespace-suite.js';
@@ -30,7 +30,7 @@ interface Document {
 }
 
 describe('commands against three nodes', () => {
-  const stage = new Stage();
+  const stage = new WarmStage();
   const folder = stage.dir;
   let cluster: RealCluster;
 
@@ -44,7 +44,7 @@ describe('commands against three nodes', () => {
 
   const listen = (name: string): string => cluster.node(name).ready.listen;
   const env = (): NodeJS.ProcessEnv => ({ KV_ENDPOINTS: listen('n1') });
-  const kv = (...args: readonly string[]) => runKv(args, { env: env() });
+  const kv = (...args: readonly string[]) => stage.command(args, { env: env() });
 
   async function json(...args: readonly string[]): Promise<Document> {
     const { stdout, stderr } = await kv(...args, '--json');
@@ -58,8 +58,8 @@ describe('commands against three nodes', () => {
       const puts = [runKv(['put', 'bytes', '-'], input), runKv(['put', 'implied'], input)];
       expect((await Promise.all(puts)).map(({ code }) => code)).toEqual([0, 0]);
 
-      for (const got of await Promise.all([kv('get', 'bytes'), kv('get', 'implied')]))
-        expect(got.bytes).toEqual(Buffer.from(everyByte));
+      const gets = ['bytes', 'implied'].map((key) => runKv(['get', key], { env: env() }));
+      for (const got of await Promise.all(gets)) expect(got.bytes).toEqual(Buffer.from(everyByte));
     });
 
     /** `$1` is Node.js. */
@@ -378,7 +378,7 @@ describe('commands against three nodes', () => {
       expect(seenFrom).not.toBe('n1');
 
       const other = { KV_ENDPOINTS: `${listen('n1')},${listen('n2')}` };
-      const run = (...args: readonly string[]) => runKv(args, { env: other });
+      const run = (...args: readonly string[]) => stage.command(args, { env: other });
       const all = await run('put', 'cart:9', 'v', '-c', 'all');
       expect(all.code).toBe(75);
       expect(all.stderr).toMatch(/^Error: cart:9 was not written: .* needs 3 of 3 replicas, 2 /);

@@ -1,10 +1,13 @@
 import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { createServer, type AddressInfo, type Server } from 'node:net';
-import { describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import { ERRORS } from '../../../src/core/errors.js';
-import { runKv } from '../../support/processes/kv-process.js';
 import { unusedAddress } from '../../support/processes/unused-address.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
+
+const stage = new WarmStage();
+afterAll(() => stage.clear());
 
 interface ErrorDocument {
   readonly schemaVersion: number;
@@ -17,10 +20,8 @@ interface ErrorDocument {
  */
 async function refused(args: readonly string[], env: NodeJS.ProcessEnv = {}) {
   const end = args.includes('--') ? args.indexOf('--') : args.length;
-  const [text, json] = await Promise.all([
-    runKv(args, { env }),
-    runKv([...args.slice(0, end), '--json', ...args.slice(end)], { env }),
-  ]);
+  const text = await stage.command(args, { env });
+  const json = await stage.command(args.toSpliced(end, 0, '--json'), { env });
   expect(text.stdout).toBe('');
   expect(text.stderr).toMatch(/^Error: .+\n/);
   expect(text.stderr).not.toMatch(/^ +at .*:\d+/m);
@@ -109,8 +110,8 @@ describe('an invalid invocation', () => {
   it('warns once that KV_ENDPOINTS is empty, except with -q', async () => {
     // An empty key is rejected before any node is contacted.
     const run = async (...flags: readonly string[]): Promise<string> =>
-      (await runKv(['get', '', ...flags], { env: { KV_ENDPOINTS: ' ' } })).stderr;
-    const [text, json, quiet] = await Promise.all([run(), run('--json'), run('-q')]);
+      (await stage.command(['get', '', ...flags], { env: { KV_ENDPOINTS: ' ' } })).stderr;
+    const [text, json, quiet] = [await run(), await run('--json'), await run('-q')];
 
     for (const stderr of [text, json]) {
       expect(stderr).toMatch(/^KV_ENDPOINTS is set but empty: using .* 127\.0\.0\.1:7400\nError: /);
@@ -127,6 +128,15 @@ describe('an invalid invocation', () => {
   });
 });
 
+it.each(['get k', '-q status now', 'statsu', 'help statsu', 'get --help', 'explain unavailable'])(
+  'kv %s ends in a process of its own as it does in a reused one',
+  async (line) => {
+    const [args, env] = [line.split(' '), { KV_ENDPOINTS: await unusedAddress() }];
+
+    expect(await stage.fresh(args, { env })).toEqual(await stage.command(args, { env }));
+  },
+);
+
 describe('an unknown command', () => {
   it.each([
     [['statsu'], 'kv status'],
@@ -142,7 +152,7 @@ describe('an unknown command', () => {
   });
 
   it('is also rejected by kv help', async () => {
-    const { code, stderr } = await runKv(['help', 'statsu']);
+    const { code, stderr } = await stage.command(['help', 'statsu']);
 
     expect(code).toBe(2);
     expect(stderr).toContain('kv status');
@@ -196,7 +206,7 @@ describe('help', () => {
   it.each(['get', 'put', 'delete', 'exists', 'status', 'dashboard', 'explain', 'ring show'])(
     'of %s has examples, and fits 80 columns',
     async (command) => {
-      const { code, stdout } = await runKv([...command.split(' '), '--help']);
+      const { code, stdout } = await stage.command([...command.split(' '), '--help']);
 
       expect(code).toBe(0);
       expect(stdout).toContain(`EXAMPLES\n  $ kv ${command}`);
@@ -207,8 +217,8 @@ describe('help', () => {
 
 describe('explain', () => {
   it('prints the entry for an error code', async () => {
-    const text = await runKv(['explain', 'unavailable']);
-    const json = await runKv(['explain', 'KV_UNAVAILABLE', '-o', 'ndjson']);
+    const text = await stage.command(['explain', 'unavailable']);
+    const json = await stage.command(['explain', 'KV_UNAVAILABLE', '-o', 'ndjson']);
 
     expect(text.stdout).toMatch(/^KV_UNAVAILABLE\n {2}means {4}Too few replicas/);
     expect(JSON.parse(json.stdout)).toMatchObject({

@@ -1,10 +1,11 @@
 import { createInterface } from 'node:readline';
 import { describe, expect, it } from 'vitest';
-import { kill, startKv, type KvRun } from '../../support/processes/kv-process.js';
+import { kill, startKv } from '../../support/processes/kv-process.js';
+import type { CommandEnd } from '../../support/processes/stage.js';
 
 /** The command runner and the environment for the cluster under test. */
 export interface EventsSuiteParts {
-  readonly kv: (...args: readonly string[]) => Promise<KvRun>;
+  readonly kv: (...args: readonly string[]) => Promise<CommandEnd>;
   readonly env: () => NodeJS.ProcessEnv;
 }
 

@@ -1,14 +1,20 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { deadRack, StatusCluster } from '../../../bench/size/status-cluster.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
-import { runKv, type KvRun } from '../../support/processes/kv-process.js';
+import type { CommandEnd } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 import { temporaryDir } from '../../support/temporary-dir.js';
 import { serve, type ServedCluster } from './large-cluster.js';
+
+const stage = new WarmStage();
+afterAll(() => stage.clear());
 
 it('kv status works for a cluster that holds more than 2^53 bytes', async () => {
   const served = await serve(new StatusCluster({ members: 1_200, vnodes: 1 }, systemEnv().clock));
   const endpoint = ['-e', `127.0.0.1:${served.port}`, '--timeout', '100s'];
-  const { code, stdout, stderr } = await runKv(['status', ...endpoint]).finally(served.close);
+  const { code, stdout, stderr } = await stage
+    .command(['status', ...endpoint])
+    .finally(served.close);
   expect(code, stderr).toBe(0);
   expect(stdout).toContain('load 8.0 PiB');
 });
@@ -19,9 +25,11 @@ it('kv debug bundle asks 300 nodes, 16 at a time, in a small heap', async () => 
     cluster.events.emit({ kind: 'gossip', severity: 'info', message: 'n2 is up'.repeat(20) });
   const served = await serve(cluster);
   const endpoint = ['-e', `127.0.0.1:${served.port}`, '--timeout', '100s'];
-  const { stdout, stderr } = await runKv(['debug', 'bundle', `${temporaryDir()}/b`, ...endpoint], {
-    env: { NODE_OPTIONS: '--max-old-space-size=64' },
-  }).finally(served.close);
+  const { stdout, stderr } = await stage
+    .command(['debug', 'bundle', `${temporaryDir()}/b`, ...endpoint], {
+      env: { NODE_OPTIONS: '--max-old-space-size=64' },
+    })
+    .finally(served.close);
   expect(stdout, stderr).toContain('from 300 of 300 nodes');
   expect(served.forwarded.calls).toBe(5 * 300);
   expect(served.forwarded.maxAtOnce).toBeLessThanOrEqual(5 * 16);
@@ -30,8 +38,8 @@ it('kv debug bundle asks 300 nodes, 16 at a time, in a small heap', async () => 
 describe('with 1,200 members on 300 hosts, and a dead rack', () => {
   let served: ServedCluster;
   let cluster: StatusCluster;
-  const kv = (line: string): Promise<KvRun> =>
-    runKv([...line.split(' '), '-e', `127.0.0.1:${served.port}`, '--timeout', '100s']);
+  const kv = (line: string): Promise<CommandEnd> =>
+    stage.command([...line.split(' '), '-e', `127.0.0.1:${served.port}`, '--timeout', '100s']);
 
   beforeAll(async () => {
     const shape = { members: 1_200, nodesPerHost: 4, vnodes: 2, sees: deadRack(4) };

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { KvRun } from '../../support/processes/kv-process.js';
+import type { CommandEnd } from '../../support/processes/stage.js';
 
 /** Runners for commands against the cluster, with text or JSON output. */
 export interface NamespaceSuiteParts {
-  readonly kv: (...args: readonly string[]) => Promise<KvRun>;
+  readonly kv: (...args: readonly string[]) => Promise<CommandEnd>;
   readonly json: (
     ...args: readonly string[]
   ) => Promise<{ readonly result: Readonly<Record<string, unknown>> }>;

@@ -4,9 +4,9 @@ import { DashboardSource } from '../../../src/cli/cluster/dashboard-source.js';
 import { connect } from '../../../src/cli/connect.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { Semaphore } from '../../../src/stdx/semaphore.js';
-import { Stage, type CommandEnd } from '../../support/processes/stage.js';
+import type { CommandEnd } from '../../support/processes/stage.js';
 import { ROOT } from '../../support/processes/staged-process.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 import { HiddenCluster, openTunnel } from './hidden-cluster.js';
 
 /**
@@ -172,7 +172,7 @@ const ELSEWHERE =
 const TIMEOUT_MS = 240_000;
 
 describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, () => {
-  const stage = new Stage();
+  const stage = new WarmStage();
   const cluster = new HiddenCluster(stage);
   const named = { JOB: 'p-?', REPAIR: 'r-?' };
   let tunnel: Awaited<ReturnType<typeof openTunnel>>;
@@ -214,11 +214,9 @@ describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, (
     expect(cluster.dials, command).toBe(0);
   }
 
-  // More commands at once would starve the nodes of a slow machine, until one is suspected.
-  const turns = new Semaphore({ permits: 2, maxWaiting: SIDE_BY_SIDE.length });
   for (const rows of SIDE_BY_SIDE)
     it.concurrent(`supports kv ${rows.map(([command]) => command).join(', ')}`, async () => {
-      for (const row of rows) await turns.run(() => check(row));
+      for (const row of rows) await check(row);
     });
 
   for (const row of IN_TURN) it(`supports kv ${row[0]}`, () => check(row));

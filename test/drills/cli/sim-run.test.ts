@@ -3,8 +3,12 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runKv, startKv } from '../../support/processes/kv-process.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
+
+const stage = new WarmStage();
+afterAll(() => stage.clear());
 
 const SHORT = ['--nodes', '3', '--clients', '2', '--minutes', '0.5'];
 
@@ -123,7 +127,7 @@ describe('kv sim run', () => {
       /--faults takes none, light, heavy, or a scenario file; file "nowhere\.txt" not found/,
     ],
   ])('refuses %j in one line', async (args, message) => {
-    const run = await runKv(['sim', 'run', ...args]);
+    const run = await stage.command(['sim', 'run', ...args]);
     expect(run.code).toBe(2);
     expect(run.stderr.split('\n')[0]).toMatch(message);
     expect(run.stdout).toBe('');
@@ -132,7 +136,7 @@ describe('kv sim run', () => {
   it('rejects flags that exclude a machine the scenario needs', async () => {
     const file = join(folder, 'small.txt');
     await writeFile(file, 'nodes 5\nminutes 0.5\nat 5s crash n5 for 3s\n');
-    const run = await runKv(['sim', 'run', '--faults', file, '--nodes', '3']);
+    const run = await stage.command(['sim', 'run', '--faults', file, '--nodes', '3']);
     expect(run.code).toBe(2);
     expect(run.stderr).toContain('needs n5, but the run has 3 nodes');
   });
@@ -140,7 +144,7 @@ describe('kv sim run', () => {
   it('rejects an invalid scenario with the line number', async () => {
     const file = join(folder, 'bad.txt');
     await writeFile(file, 'nodes 5\nat 12s crash n9 for 5s\n');
-    const run = await runKv(['sim', 'run', '--faults', file]);
+    const run = await stage.command(['sim', 'run', '--faults', file]);
     expect(run.code).toBe(2);
     expect(run.stderr).toContain(`${file}: line 2: "n9" is not valid`);
   });

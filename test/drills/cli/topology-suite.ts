@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import type { KvRun } from '../../support/processes/kv-process.js';
+import type { CommandEnd } from '../../support/processes/stage.js';
 import type { RealNode } from '../../support/processes/real-node.js';
 
 /** Functions that run commands against the cluster, as text or JSON, and add nodes to it. */
 export interface TopologySuiteParts {
-  readonly kv: (...args: readonly string[]) => Promise<KvRun>;
+  readonly kv: (...args: readonly string[]) => Promise<CommandEnd>;
   readonly json: (
     ...args: readonly string[]
   ) => Promise<{ readonly result: Readonly<Record<string, unknown>> }>;

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { startNode, type RealNode } from '../../support/processes/real-node.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 
-let stage: Stage;
+let stage: WarmStage;
 let nodes: readonly RealNode[];
 
 beforeAll(async () => {
-  stage = new Stage();
+  stage = new WarmStage();
   // An operator error: each node creates its own cluster, and both have the default name.
   nodes = [await startNode(stage, 'n1', ['--init']), await startNode(stage, 'n2', ['--init'])];
 });

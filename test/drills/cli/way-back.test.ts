@@ -1,10 +1,10 @@
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../src/cli/connect.js';
 import { startNode } from '../../support/processes/real-node.js';
-import { Stage } from '../../support/processes/stage.js';
 import { TerminalSession } from '../../support/processes/terminal-session.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 
-const stage = new Stage();
+const stage = new WarmStage();
 afterAll(() => stage.clear());
 
 const LIMIT = {

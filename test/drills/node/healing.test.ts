@@ -1,9 +1,9 @@
 import { afterAll, expect, it } from 'vitest';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { FAST_GOSSIP, spawnNode } from '../../support/processes/real-node.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 
-const stage = new Stage();
+const stage = new WarmStage();
 const cluster = new RealCluster(stage, FAST_GOSSIP);
 
 afterAll(() => stage.clear());

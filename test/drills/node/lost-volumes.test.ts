@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { FAST_GOSSIP, spawnNode } from '../../support/processes/real-node.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 
-const stage = new Stage();
+const stage = new WarmStage();
 const LOST = ['n2', 'n3'];
 
 afterAll(() => stage.clear());

@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { AuditRecord } from '../../../src/core/security/audit-views.js';
 import { startNode, type RealNode } from '../../support/processes/real-node.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 import { testAuthority, writeTlsDir, type TlsFiles } from '../../support/security/certificates.js';
 import { SocketClient } from '../../support/redis/socket-client.js';
 
 const PASSWORD = 'correct-horse-battery';
 
-const stage = new Stage();
+const stage = new WarmStage();
 let n1: RealNode;
 let admin: TlsFiles;
 

@@ -8,14 +8,14 @@ import {
   type ScanResponse,
 } from '../../../src/generated/kv/v1/kv.js';
 import { shellWords } from '../../../src/stdx/shell-words.js';
-import { runKv, startKv } from '../../support/processes/kv-process.js';
+import { startKv } from '../../support/processes/kv-process.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 import { collect, keysOf } from '../../support/scan/scan-cluster.js';
 
 const KEYS = keysOf(1_500);
 const VALUE = 'v'.repeat(1_000);
-const stage = new Stage();
+const stage = new WarmStage();
 let cluster: RealCluster;
 let client: KvClient;
 
@@ -27,7 +27,7 @@ interface ScanDocument {
 }
 
 const argv = (line: string) => [...line.split(' '), '-e', cluster.endpoints()];
-const kv = (line: string) => runKv(argv(line));
+const kv = (line: string) => stage.command(argv(line));
 const linesOf = (text: string) => text.split('\n').slice(0, -1);
 
 beforeAll(async () => {
@@ -69,7 +69,9 @@ it('prints one harmless line per key, and exact bytes as JSON', async () => {
 
 it('prints the command that continues a limited scan', async () => {
   const first = await kv('scan k --keys --limit 1000');
-  const second = await runKv(shellWords(/^try: kv (.+)$/m.exec(first.stderr)?.[1] ?? '') ?? []);
+  const second = await stage.command(
+    shellWords(/^try: kv (.+)$/m.exec(first.stderr)?.[1] ?? '') ?? [],
+  );
   expect(linesOf(first.stdout + second.stdout)).toEqual(KEYS);
   expect(second).toMatchObject({ code: 0, stderr: '' });
 });

@@ -6,12 +6,13 @@ import { connect } from '../../../src/client/grpc/connect.js';
 import type { AuditRecord } from '../../../src/core/security/audit-views.js';
 import { ACTIVE_TEXT, TOOK_EFFECT } from '../../support/active-text.js';
 import { startNode, type RealNode } from '../../support/processes/real-node.js';
-import { Stage, type CommandEnd } from '../../support/processes/stage.js';
+import type { CommandEnd } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 import { testAuthority, writeTlsDir } from '../../support/security/certificates.js';
 
 const CANARY = 'canary-7f3a91c2e8';
 
-const stage = new Stage();
+const stage = new WarmStage();
 /** Everything that commands have printed. */
 const printed: string[] = [];
 let n1: RealNode;

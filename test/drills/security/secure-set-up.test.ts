@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Contexts } from '../../../src/cli/security/contexts.js';
 import { startNode, type RealNode } from '../../support/processes/real-node.js';
-import { Stage } from '../../support/processes/stage.js';
 import { TerminalSession } from '../../support/processes/terminal-session.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 
 const PASSWORD = 'correct horse battery';
-const stage = new Stage();
+const stage = new WarmStage();
 const config = join(stage.dir, '.config');
 const certs = join(config, 'kv/certs/prod');
 const tlsDir = join(stage.dir, 'tls');

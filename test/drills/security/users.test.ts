@@ -2,12 +2,12 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startNode, type RealNode } from '../../support/processes/real-node.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 
 const PASSWORD = 'canary-password';
 
 describe('users on a secured cluster', { timeout: 240_000 }, () => {
-  const stage = new Stage();
+  const stage = new WarmStage();
   const file = (name: string): string => join(stage.dir, name);
   const NEW_PASSWORD = `--new-password-file ${file('password')}`;
   const as = (user: string): string => `--user ${user} --password-file ${file('password')}`;

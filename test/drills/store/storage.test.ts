@@ -5,14 +5,14 @@ import { ERRORS } from '../../../src/core/errors.js';
 import { LOG_FOLDER, SHARD_FOLDER } from '../../../src/store/format.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { nodeArguments } from '../../support/processes/real-node.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 
-let stage: Stage;
+let stage: WarmStage;
 let cluster: RealCluster;
 let at: readonly string[];
 
 beforeAll(async () => {
-  stage = new Stage();
+  stage = new WarmStage();
   cluster = await RealCluster.start(stage, 3);
   at = ['-e', cluster.node('n1').ready.listen];
   for (let i = 0; i < 5; i++) await stage.command(['put', `k${i}`, `v${i}`, '-c', 'all', ...at]);

@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RELEASES } from '../../support/processes/earlier-build.js';
-import { Stage, type CommandEnd } from '../../support/processes/stage.js';
+import type { CommandEnd } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 import { testAuthority, writeTlsDir } from '../../support/security/certificates.js';
 import { formats, RollingUpgrade } from './rolling-upgrade.js';
 
@@ -10,7 +11,7 @@ const FIRST = RELEASES['0.1.0'];
 /** The last commit with metadata format 5. */
 const PREVIOUS = 'e0a01598447d35a8d5f31712d159f77337ef09e6';
 
-const stage = new Stage();
+const stage = new WarmStage();
 let upgrade: RollingUpgrade;
 
 beforeAll(async () => {

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FeedCopy } from '../../../bench/availability/feed-copy.js';
 import { EARLIER_RELEASES } from '../../../src/core/releases.js';
 import { RELEASES } from '../../support/processes/earlier-build.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 import { formats, RollingUpgrade } from './rolling-upgrade.js';
 
 /** Each release after the first, and the metadata and data formats of its nodes. */
@@ -11,7 +11,7 @@ const FORMATS = EARLIER_RELEASES.slice(0, -1).map(
   ({ release, metadata }) => [release, `${metadata}/2`] as const,
 );
 
-let stage: Stage;
+let stage: WarmStage;
 let backups: string;
 let upgrade: RollingUpgrade;
 let additions: number;
@@ -43,7 +43,7 @@ describe.each(FORMATS)('a rolling upgrade from release %s under load', (release,
   let copy: FeedCopy;
 
   beforeAll(async () => {
-    stage = new Stage();
+    stage = new WarmStage();
     backups = join(stage.dir, 'backups');
     additions = 0;
     upgrade = await RollingUpgrade.from(commit, stage);

@@ -6,7 +6,8 @@ import { systemEnv } from '../../../src/client/grpc/system-env.js';
 import { securitySummary } from '../../../src/core/security/security-summary.js';
 import { QuorumLoad } from '../../support/processes/quorum-load.js';
 import { nodeArguments, startNode, type RealNode } from '../../support/processes/real-node.js';
-import { Stage, type CommandEnd } from '../../support/processes/stage.js';
+import type { CommandEnd } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 import { testAuthority, writeTlsDir, type TlsFiles } from '../../support/security/certificates.js';
 
 const NAMES = ['n1', 'n2', 'n3'];
@@ -14,7 +15,7 @@ const WAIT = { timeout: 60_000, interval: 100 };
 const first = await testAuthority();
 const second = await testAuthority();
 const both = first.ca + second.ca;
-const stage = new Stage();
+const stage = new WarmStage();
 const nodes: RealNode[] = [];
 let admin: TlsFiles = { ...(await first.user('admin')), ca: both };
 

@@ -110,7 +110,8 @@ class RingKills {
     await this.#cluster.node(name).process.kill();
     this.kills.push(`${name} in ${now.step}`);
     await this.#under.load.more(this.#under.between);
-    await this.#cluster.startNode(name);
+    // The plan could end during the warm-up, before the other kills.
+    await this.#cluster.respawn(name).line(/serving clients on/);
     await this.#cluster.until(name, ({ nodes }) => nodes.every(({ state }) => ALIVE.has(state)));
     await this.#under.load.more(this.#under.between);
   }
