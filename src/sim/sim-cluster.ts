@@ -351,7 +351,8 @@ export class SimCluster {
     const disk = machine.disk.session((step) => this.#holdDisk(process, step));
     const log = machine.log.logger(name);
     const buggify: NodeEnv['buggify'] = (point) => this.buggify(point);
-    const records = new LogDisk({ disk, clock: process, random, log, buggify }, this.logLimits);
+    const logEnv = { disk, clock: process, random, log, buggify, costlyChecks: true };
+    const records = new LogDisk(logEnv, this.logLimits);
     const env: NodeEnv = {
       clock: process,
       random,

@@ -1,7 +1,7 @@
 import { KvError } from '../core/errors.js';
 import type { SentCopy } from '../core/repair/repair-messages.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
-import { DATA_PREFIX, decodeDataKey, type DataKey } from '../core/version/data-key.js';
+import { decodeDataKey, isStorableKey, type DataKey } from '../core/version/data-key.js';
 import { decodeRecord } from '../core/version/record-codec.js';
 import { plainRecord } from '../core/version/plain-record.js';
 import { type Clock } from '../env/clock.js';
@@ -41,7 +41,7 @@ export function checkServed(outcome: ApplyOutcome | ReadOutcome): void {
 /** Verifies a record from another store. @throws KvError KV_CORRUPT, KV_FORMAT_UNKNOWN */
 export function checkCopy(copy: SentCopy): CheckedRecord {
   const { dataKey } = copy;
-  if (dataKey[0] !== DATA_PREFIX) throw garbled();
+  if (!isStorableKey(dataKey)) throw garbled();
   const plain = plainRecord(copy);
   const record = decodeRecord(dataKey, plain);
   if (typeof record === 'string') throw record === 'corrupt' ? garbled() : newerFormat();

@@ -4,6 +4,7 @@ import type { ExpiryTimes } from '../core/version/expiry.js';
 import type { HlcService } from '../core/version/hlc.js';
 import type { Clock } from '../env/clock.js';
 import type { BatchOperation } from '../env/storage.js';
+import { assert } from '../stdx/assert.js';
 import { writeSystemKeys } from './background-store.js';
 import type { HlcParts } from './hlc-service.js';
 import type { Store } from './store.js';
@@ -114,6 +115,11 @@ export class ExpiryClock implements ExpiryTimes {
     // Cover everything that has expired so far, so that reads of those values need no write.
     const ms = Math.max(minMs, hlc.isCompared() ? this.earliestMs() : 0);
     const formerMs = this.#formerMs;
+    assert(
+      Math.max(ms, formerMs) >= this.#watermarkMs,
+      'the expiry watermark falls only if the former watermark covers it',
+    );
+    assert(formerMs >= this.#storedFormerMs, 'the former expiry watermark never falls');
     const operations = [putOf(EXPIRED_KEY, ms)];
     if (formerMs > this.#storedFormerMs) operations.push(putOf(FORMER_EXPIRED_KEY, formerMs));
     const outcome = await writeSystemKeys(store, { operations, priority: 'live' });

@@ -2,6 +2,7 @@ import { SlotMap, type SlotRun, type ValuedRun } from '../core/repair/slot-map.j
 import { slotOf } from '../core/ring/token.js';
 import { namespaceOfData, tokenOfData } from '../core/version/data-key.js';
 import type { BatchOperation, Storage } from '../env/storage.js';
+import { assert } from '../stdx/assert.js';
 import { sealRuns, unsealRuns } from './sealed-runs.js';
 import { WATERMARKS, watermarkKey, namespaceOfKey } from './system-keys.js';
 
@@ -69,7 +70,11 @@ export class PurgeWatermarks {
    */
   async raise(namespace: number, runs: readonly SlotRun[], watermarkMs: number): Promise<void> {
     const map = this.#mapOf(namespace);
-    for (const run of runs) map.raise(run, watermarkMs);
+    for (const run of runs) {
+      const lowestMs = Math.max(map.lowest(run), watermarkMs);
+      map.raise(run, watermarkMs);
+      assert(map.lowest(run) === lowestMs, 'a purge watermark rises to the confirmed time only');
+    }
     await this.#store(namespace);
   }
 
@@ -112,7 +117,8 @@ export class PurgeWatermarks {
 
   async #store(namespace: number): Promise<void> {
     const key = watermarkKey(namespace);
-    await this.#write?.(() => [
+    assert(this.#write !== undefined, 'a changed purge watermark can be stored');
+    await this.#write(() => [
       { type: 'put', key, value: sealRuns(key, this.#mapOf(namespace).runs()) },
     ]);
   }

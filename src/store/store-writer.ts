@@ -3,6 +3,7 @@ import type { Buggify } from '../env/buggify.js';
 import type { Clock } from '../env/clock.js';
 import type { BatchOperation, RecordStorage, ValueHead } from '../env/storage.js';
 import { StoreDamage } from '../env/store-damage.js';
+import { assert } from '../stdx/assert.js';
 import { Deferred } from '../stdx/deferred.js';
 import { whenReady, type Eventually } from '../stdx/eventually.js';
 import { MutationQueue } from './mutation-queue.js';
@@ -13,6 +14,7 @@ import type { SequenceMarkers } from './sequence-markers.js';
 import type { StoreMetrics } from './store-metrics.js';
 import { CEILING_KEY, sealU48 } from './system-keys.js';
 import { WriteBatch, type BatchRules, type Slot } from './write-batch.js';
+import { assertChange, assertNoRecord, assertPending } from './write-invariants.js';
 
 export interface WriterParts {
   readonly storage: RecordStorage;
@@ -94,6 +96,7 @@ export class StoreWriter {
    * is rejected.
    */
   enqueue(pending: PendingMutation, priority: Mutation['priority']): void {
+    assertPending(pending);
     if (this.#failed !== undefined) pending.done({ kind: 'failed', error: this.#failed });
     else if (!this.#queue.push(pending, priority)) pending.done({ kind: 'overloaded' });
     else this.#wake();
@@ -131,7 +134,8 @@ export class StoreWriter {
     if (this.#scheduled) return;
     this.#scheduled = true;
     const { clock } = this.#parts;
-    if (clock.afterSends === undefined) queueMicrotask(this.#woken);
+    // With a promise, the simulator sees a failed assertion as an unhandled rejection.
+    if (clock.afterSends === undefined) void Promise.resolve().then(this.#woken);
     else clock.afterSends(this.#woken);
   }
 
@@ -252,16 +256,21 @@ export class StoreWriter {
     const sequence = markers.last + 1;
     if (changes.length > 0)
       for (const one of derivations)
-        for (const derived of one.derive(changes, sequence)) operations.push(derived);
+        for (const derived of one.derive(changes, sequence)) {
+          assertNoRecord(derived);
+          operations.push(derived);
+        }
     // Piggybacked operations alone do not trigger a write, unless a caller requested a batch.
     const isWritten = operations.length + this.#ceilings.length > 0 || batch.isWanted;
     if (isWritten)
       for (const one of derivations) operations.push(...(one.extraOperations?.(sequence) ?? []));
+    for (const change of changes) assertChange(change);
     return operations;
   }
 
   #sync(operations: BatchOperation[], ceilings: readonly PendingCeiling[]): void {
     const { storage, markers, clock } = this.#parts;
+    assert(markers.last === this.#sequence, 'a batch is written after the previous one is durable');
     const sizeBytes = sizeOf(operations);
     operations.push(...markers.stamp());
     const sequence = markers.last;

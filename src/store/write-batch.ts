@@ -117,6 +117,7 @@ export class WriteBatch implements BatchLoad {
     { pending, priority }: { pending: PendingMutation; priority: Mutation['priority'] },
     before: WriteBatch | undefined,
   ): void {
+    assert(this.#changes === undefined, 'a batch does not grow after its changes are derived');
     this.#sizeBytes += pending.sizeBytes;
     if (pending.kind === 'update') this.#sizeBytes += pending.heldBytes;
     if (priority === 'live') this.#liveBytes += pending.sizeBytes;
@@ -199,6 +200,7 @@ export class WriteBatch implements BatchLoad {
   /** Decides the mutations added since the last call. All their keys must have been read. */
   decide(): void {
     for (const slot of this.#undecided) {
+      assert(slot.held !== 'unread', 'a record is read before a change to it is decided');
       for (const pending of slot.waiting)
         this.#decided.push({
           pending,
@@ -257,6 +259,7 @@ export class WriteBatch implements BatchLoad {
   }
 
   #changesOf(): RecordChange[] {
+    assert(this.#undecided.length === 0, 'a batch is written after all its changes are decided');
     const changes: RecordChange[] = [];
     for (const { changed, dataKey, before, held, merged, isCold } of this.#slots.values()) {
       if (!changed || typeof held === 'string') continue;
@@ -351,6 +354,10 @@ function merge(slot: Slot, pending: PendingMerge, watermarkMs: number): ApplyOut
     // A client that still wants the write restamps it.
     return repair ? WRITTEN : { kind: 'superseded', version: highestOf(watermarkMs) };
   }
+  assert(
+    typeof held !== 'object' || compareVersions(record.version, held.version) >= 0,
+    'a merge never lowers the version of a key',
+  );
   slot.held = record;
   slot.merged = pending;
   slot.changed = true;

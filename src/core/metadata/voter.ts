@@ -1,7 +1,9 @@
+import { assert } from '../../stdx/assert.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { KvError } from '../errors.js';
 import type { MetaReply, MetaRequest } from '../messages.js';
 import { accept, FRESH_ACCEPTOR, prepare, type AcceptorState } from '../paxos/acceptor.js';
+import { compareBallots, type Ballot } from '../paxos/ballot.js';
 import type { MetadataEntry, NodeId } from './cluster-metadata.js';
 import { appendEntry, entryAt, epochOf, type MetadataLog } from './metadata-log.js';
 import { applyEntry } from './transformations.js';
@@ -48,6 +50,31 @@ export function vote(state: VoterState, self: NodeId, request: VoteRequest): Vot
  */
 export function learn(state: VoterState, entry: MetadataEntry): VoterState {
   return { log: appendEntry(state.log, entry), acceptor: FRESH_ACCEPTOR };
+}
+
+/** Asserts that a voter's next state takes back no epoch, promise or vote. */
+export function assertVoterAdvances(before: VoterState, after: VoterState): void {
+  const epoch = epochOf(after.log);
+  assert(epoch >= epochOf(before.log), 'the epoch never falls');
+  if (epoch > epochOf(before.log)) {
+    const { base, entries, state } = after.log;
+    const { clusterId } = before.log.state ?? {};
+    assert((base?.epoch ?? 0) + entries.length === epoch, 'the log has one entry for each epoch');
+    assert(clusterId === undefined || clusterId === state?.clusterId, 'a log keeps its cluster');
+    assert(after.acceptor === FRESH_ACCEPTOR, 'a new epoch begins without votes');
+    return;
+  }
+  const { promised, accepted } = after.acceptor;
+  assert(after.log.state === before.log.state, 'the metadata changes only with its epoch');
+  assert(isAtLeast(promised, before.acceptor.promised), 'a promised ballot never falls');
+  if (accepted === before.acceptor.accepted) return;
+  assert(accepted?.entry.epoch === epoch + 1, 'a vote is replaced only by one for the same epoch');
+  assert(isAtLeast(accepted.ballot, promised), 'a vote breaks no promise');
+  assert(isAtLeast(promised, accepted.ballot), 'a vote is also a promise');
+}
+
+function isAtLeast(a: Ballot | undefined, b: Ballot | undefined): boolean {
+  return b === undefined || (a !== undefined && compareBallots(a, b) >= 0);
 }
 
 function handle(state: VoterState, request: VoteRequest): ReturnType<typeof prepare> {

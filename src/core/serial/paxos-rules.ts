@@ -1,3 +1,4 @@
+import { assert } from '../../stdx/assert.js';
 import { compareVersions, type Version } from '../version/version.js';
 import type { AcceptorState, OpenProposal, Proposal, Vote } from './serial-messages.js';
 
@@ -56,6 +57,19 @@ export function afterCommit(
   const highest = higherOf(ballot, head?.ballot);
   // Heads stay in memory, so equal ballots share one object.
   return { head: { ballot: isSame(highest, version) ? version : highest, version }, open: left };
+}
+
+/** Asserts that an acceptor's next state takes back no decision or vote. */
+export function assertAcceptorAdvances({ head, open }: AcceptorState, next: AcceptorState): void {
+  if (head !== undefined) {
+    assert(
+      !isAbove(head.version, next.head?.version),
+      'the decision of a partition never goes back',
+    );
+    assert(!isAbove(head.ballot, next.head?.ballot), 'a committed ballot never falls');
+  }
+  if (open !== undefined && isAbove(open.ballot, next.open?.ballot))
+    assert(!isAbove(open.ballot, next.head?.ballot), 'a vote never gives way to a lower ballot');
 }
 
 /** Whether the replicas that pass a test form a quorum. */

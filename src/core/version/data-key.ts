@@ -33,6 +33,15 @@ export function encodeDataKey(parts: DataKey, allocate = ownBytes): Uint8Array {
   return bytes;
 }
 
+/** Far above any key of a client, and within the 16 bits that the log has for a derived key. */
+const STORABLE_BYTES = 32 * 1024;
+
+/** Whether bytes from a peer are a data key that a store can hold. */
+export function isStorableKey(bytes: Uint8Array): boolean {
+  const { length } = bytes;
+  return bytes[0] === DATA_PREFIX && length >= DATA_KEY_HEADER && length <= STORABLE_BYTES;
+}
+
 /** Decodes a data key; `key` is a view of `bytes`. Passing any other kind of key is a bug. */
 export function decodeDataKey(bytes: Uint8Array): DataKey {
   assert(bytes.length >= DATA_KEY_HEADER && bytes[0] === DATA_PREFIX, 'not a data key');

@@ -42,6 +42,7 @@ export class Hlc {
   issue(wallMs: number): Stamp {
     const next = this.peek(wallMs);
     assert(next.ms < MS_END, 'the clock passed 48 bits of milliseconds');
+    assert(compareStamps(next, this.#last) > 0, 'a timestamp is above all earlier ones');
     this.#last = next;
     return next;
   }

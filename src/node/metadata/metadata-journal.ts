@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { VoterState } from '../../core/metadata/voter.js';
+import { assertVoterAdvances, type VoterState } from '../../core/metadata/voter.js';
 import { pause } from '../../env/pause.js';
 import type { Storage } from '../../env/storage.js';
 import { Semaphore } from '../../stdx/semaphore.js';
@@ -60,6 +60,7 @@ export class MetadataJournal {
     return await this.#turn.run(async () => {
       if (this.#failed !== undefined) throw this.#failed;
       const { state, result } = await change(this.#state);
+      assertVoterAdvances(this.#state, state);
       await this.#persist(state);
       this.#state = state;
       return result;

@@ -5,6 +5,7 @@ import type { ValuedRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
 import type { Clock } from '../../env/clock.js';
 import { Pacer } from '../../env/pacer.js';
+import { assert } from '../../stdx/assert.js';
 import { purgeTombstones, type ReadLimit } from '../../store/api/access.js';
 import type { RepairStore } from './repair-store.js';
 
@@ -38,6 +39,11 @@ export type PurgeRuns = (namespace: number, request: PurgeRequest) => Promise<Pu
 export function purgeOf({ store, clock, limit }: PurgeRunParts, stopping: AbortSignal): PurgeRuns {
   const pace = new Pacer({ clock }, PACE.purge);
   return async (namespace, { watermarks, after }) => {
+    for (const run of watermarks)
+      assert(
+        store.watermarks.within(namespace, run).every(({ value }) => value >= run.value),
+        'tombstones are purged only up to the purge watermark',
+      );
     const pressed = new AbortController();
     const press = (): void => {
       pressed.abort();

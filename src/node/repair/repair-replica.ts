@@ -16,6 +16,7 @@ import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import type { PageReply, PageRequest } from '../../core/scan/scan-messages.js';
 import {
   decodeDataKey,
+  isStorableKey,
   namespaceOfData,
   tokenOfData,
   type DataKey,
@@ -303,6 +304,7 @@ export class RepairReplica {
   }
 
   async #drop({ dataKey, digest }: DroppedCopy, deadlineMs: number): Promise<void> {
+    if (!isStorableKey(dataKey)) throw new KvError('KV_CORRUPT', 'received an invalid data key');
     const change = { expected: digest, by: undefined, deadlineMs, ...decodeDataKey(dataKey) };
     expectDone(await swapCopy(this.#parts.store, change));
   }

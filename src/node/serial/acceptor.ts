@@ -1,6 +1,7 @@
 import { expected, KvError } from '../../core/errors.js';
 import {
   afterCommit,
+  assertAcceptorAdvances,
   higherOf,
   highestBallot,
   isAbove,
@@ -35,16 +36,18 @@ import {
   type Head,
   type PartitionAddress,
 } from '../../core/serial/state-format.js';
-import { highestOf, type HlcService } from '../../core/version/hlc.js';
+import { highestOf } from '../../core/version/hlc.js';
 import { isTombstoneRecord, versionOfRecord } from '../../core/version/record-codec.js';
 import type { Version } from '../../core/version/version.js';
 import type { BatchOperation } from '../../env/storage.js';
+import { assert } from '../../stdx/assert.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
 import {
   takeEntries,
   type DecidedRecord,
   type DiskReserve,
+  type DurableHlc,
   type SpaceUse,
   type Store,
   type SystemWrite,
@@ -58,7 +61,7 @@ import { SERIAL_LIMITS } from './serial-limits.js';
 import { verifyRecords, type StateStore } from './state-store.js';
 
 export interface AcceptorParts extends ContextParts<'clock' | 'events'> {
-  readonly hlc: HlcService;
+  readonly hlc: Pick<DurableHlc, 'observe' | 'read' | 'isReserved'>;
   readonly store: Pick<Store, 'scan' | 'sequence'>;
   readonly reserve: Pick<DiskReserve, 'refuse'>;
   readonly state: StateStore;
@@ -297,6 +300,7 @@ export class Acceptor {
     gate.admit(request.ballot);
     const rejection = this.#rejectionOf(lane, request.ballot);
     if (rejection !== undefined) return rejection;
+    this.#assertMayVote(lane, request.ballot);
     lane.promised = request.ballot;
     return reply;
   }
@@ -342,6 +346,12 @@ export class Acceptor {
     return isAbove(highest, ballot) ? { kind: 'rejected', ballot: highest } : undefined;
   }
 
+  #assertMayVote({ isLoaded, promised }: Lane, ballot: Version): void {
+    assert(isLoaded, 'a replica reads its earlier votes before it votes');
+    assert(!isAbove(promised, ballot), 'a ballot of a partition breaks no promise');
+    assert(this.#parts.hlc.isReserved(ballot), 'a restart cannot forget a promise');
+  }
+
   #accept(lane: Lane, open: RequestOf<'accept'>): SerialReplyBody | Change {
     const { store, lanes, gate, clock } = this.#parts;
     const { address } = lane;
@@ -362,13 +372,16 @@ export class Acceptor {
       head = { ballot: higherOf(before.version, head?.ballot), version: before.version };
       operations = commitOperations(this.#parts.filter, address, headOf(head, before));
     }
+    const next = { head, open: { ballot, proposal } };
+    this.#assertMayVote(lane, ballot);
+    assertAcceptorAdvances(lane, next);
     const key = stateKey(STATE_KIND.open, address);
     operations.push({ type: 'put', key, value: encodeOpen(key, open) });
     return {
       kind: 'change',
       write: { operations, priority: 'live', records: before && recordsOf(lane, before) },
       applied: () => {
-        lanes.update(lane, { head, open: { ballot, proposal } }, clock.monotonicMs());
+        lanes.update(lane, next, clock.monotonicMs());
         if (lane.open?.proposal === proposal) lane.openRecords = openRecords;
         return { kind: 'accepted', sequence: store.sequence() };
       },
@@ -421,6 +434,7 @@ export class Acceptor {
     // Only a decision that started after the damage makes the unreadable votes obsolete.
     const isHealed = damagedBelow !== undefined && isAbove(version, damagedBelow);
     if (next === undefined) return DONE;
+    assertAcceptorAdvances(lane, next);
     const operations = commitOperations(this.#parts.filter, address, {
       ballot: next.head.ballot,
       version,

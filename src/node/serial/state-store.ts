@@ -3,7 +3,7 @@ import { slotOf } from '../../core/ring/token.js';
 import type { KeyValue, PartitionState } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
-import { encodeDataKey, type DataKey } from '../../core/version/data-key.js';
+import { encodeDataKey, isStorableKey, type DataKey } from '../../core/version/data-key.js';
 import { decodeRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { KeyRange } from '../../env/storage.js';
@@ -137,7 +137,7 @@ export function verifyRecords(
   return records.map(({ key, value }) => {
     const dataKey = encodeDataKey({ namespace, token, key }, transientBytes);
     const record = decodeRecord(dataKey, value);
-    if (typeof record === 'string') throw garbled();
+    if (typeof record === 'string' || !isStorableKey(dataKey)) throw garbled();
     return { dataKey, record };
   });
 }

@@ -1,5 +1,6 @@
 import type { Clock } from '../../env/clock.js';
 import type { Storage } from '../../env/storage.js';
+import { assert } from '../../stdx/assert.js';
 import { TaskQueue } from '../../stdx/task-queue.js';
 import type { LogLimits } from './log-limits.js';
 import { CHECKPOINT_KEY, encodeCheckpoint, type Checkpoint } from './own-keys.js';
@@ -70,6 +71,8 @@ export class Checkpoints {
         ms: env.clock.monotonicMs(),
       };
       atRest(() => {
+        assert(!log.isAppending, 'a checkpoint is taken between frames');
+        assert(log.end.segment >= this.#checkpointed.last, 'a checkpoint never moves back');
         resolve({ ...log.end, table: table.encode() });
       }).catch(reject);
     });

@@ -1,5 +1,6 @@
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
+import { assert, AssertionFailure } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { sizeOf } from '../store-writer.js';
 import { seal, sealU48 } from '../system-keys.js';
@@ -9,6 +10,7 @@ import type { Checkpoints } from './checkpoints.js';
 import type { Collector } from './collector.js';
 import type { Compression } from './compression.js';
 import type { BackgroundWrite } from './evacuation.js';
+import { assertOperation } from './frame-invariants.js';
 import type { OnPlaced } from './frame-writer.js';
 import { logBytesOf, NOTHING_REPLACED, type ReplacedRecord } from './frame.js';
 import type { Place } from './index-entry.js';
@@ -16,6 +18,7 @@ import { Locator, type LocatedKey, type LocatorParts } from './locator.js';
 import { APPLIED_KEY, SEGMENTS_KEY } from './own-keys.js';
 import type { RecordLog } from './record-log.js';
 import type { SegmentTable } from './segment-table.js';
+import { SEGMENT_HEADER } from './segment.js';
 
 interface CommitLoopParts {
   readonly index: Storage;
@@ -137,15 +140,22 @@ export class CommitLoop {
     this.#failed ??= asError(error);
     this.#parts.onFailed(error);
     for (const { done } of [...writes, ...this.#queue.splice(0)]) done.reject(error);
+    // A bug must end the process under its own name, and not pass for a fault of the disk.
+    if (error instanceof AssertionFailure) void Promise.reject(error);
   }
 
   /** Counts each operation as the frame is encoded, and adds the entries of raw keys to `entries`. */
   #placeOperations({ records }: Locator, entries: BatchOperation[]): OnPlaced {
-    const { log, table, carried } = this.#parts;
+    const { log, table, carried, checkpoints } = this.#parts;
     const { segment } = log.end;
     let next = 0;
     return (operation, place) => {
       const record = records[next++];
+      assertOperation(operation, table, checkpoints.safeSegment);
+      assert(
+        (record !== undefined) === (operation.kind === 'put' || operation.kind === 'remove'),
+        'each change of a record knows the record that it replaces',
+      );
       const replaced = record === undefined ? NOTHING_REPLACED : this.#replace(record, place);
       const entry = applyOperation(table, segment, { operation, replaced, place });
       if (record !== undefined) record.entry = entry;
@@ -157,6 +167,7 @@ export class CommitLoop {
 
   /** Completes the index's batch for the frame that has just become durable. */
   #completeIndexBatch(locator: Locator, entries: BatchOperation[]): readonly BatchOperation[] {
+    assert(!this.#parts.log.isAppending, 'a frame is durable before it reaches the index');
     locator.addEntries(entries);
     const value = sealU48(APPLIED_KEY, this.#parts.log.end.number);
     entries.push({ type: 'put', key: APPLIED_KEY, value });
@@ -187,6 +198,7 @@ export class CommitLoop {
 
   async writeFirstFrame(): Promise<void> {
     const { carried, log, table } = this.#parts;
+    assert(log.end.position === SEGMENT_HEADER, 'a first frame begins its segment');
     const value = seal(SEGMENTS_KEY, table.encode());
     const segments = { kind: 'put-raw', key: SEGMENTS_KEY, value } as const;
     await log.append([...carried.all(), segments], () => NOTHING_REPLACED);

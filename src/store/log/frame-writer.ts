@@ -44,6 +44,7 @@ export class FrameWriter {
     for (const operation of operations)
       if (operation.kind === 'put') this.#writePut(target, operation, placed);
       else this.#writeOther(operation, placed(operation, undefined));
+    assert(this.#entryAt === codec.FRAME_HEADER + directoryBytes, 'the directory ends at the body');
     assert(this.#bodyAt === frame.length, 'the frame has its computed length');
     writeU32be(frame, 0, codec.MAGIC);
     writeU16be(frame, 4, target.isFirst === true ? codec.FLAG_FIRST : 0);

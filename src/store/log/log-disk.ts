@@ -12,11 +12,8 @@ import {
   openLogStorage,
   type OpenLogParts,
 } from './open-log-storage.js';
-import type { ProgressEnv } from './rebuild/progress.js';
 
-type LogDiskEnv = Pick<NodeEnv, 'disk' | 'random'> &
-  ProgressEnv &
-  Partial<Pick<NodeEnv, 'buggify'>>;
+type LogDiskEnv = OpenLogParts['env'] & Partial<Pick<NodeEnv, 'buggify'>>;
 
 /**
  * Opens the record log and its index in a data directory. Opening a format 1 store adds a

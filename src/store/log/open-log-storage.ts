@@ -27,14 +27,16 @@ import { findNewest, rebuildIndex, rebuildRanges, type RebuiltIndex } from './re
 import type { ProgressEnv } from './rebuild/progress.js';
 import type { RebuildParts } from './rebuild/rebuild.js';
 import { RECORD_RANGES } from './record-keys.js';
-import { createSegment, RecordLog, type LogEnd } from './record-log.js';
+import { createSegment, RecordLog, type LogEnd, type RecordLogParts } from './record-log.js';
 import type { SegmentReader } from './segment-reader.js';
 import { SegmentTable } from './segment-table.js';
 import { SEGMENT_HEADER } from './segment.js';
 import { isWholeInLog } from './value-reader.js';
 
 export interface OpenLogParts {
-  readonly env: Pick<NodeEnv, 'disk' | 'random' | 'clients'> & ProgressEnv;
+  readonly env: Pick<NodeEnv, 'disk' | 'random' | 'clients'> &
+    Pick<RecordLogParts, 'costlyChecks'> &
+    ProgressEnv;
   /** The folders of the index and of the segments. */
   readonly folder: string;
   readonly logFolder: string;
@@ -279,7 +281,8 @@ async function storageOf(
   const carried = await CarriedKeys.read(index);
   const compression = new Compression({ env, carried, ...options });
   const keyFiles = new KeyFiles({ files, limits, compression, lengths: segments.keyFileLengths });
-  const log = new RecordLog({ files, keyFiles, random: env.random, table, end, limits });
+  const { random, costlyChecks } = env;
+  const log = new RecordLog({ files, keyFiles, random, costlyChecks, table, end, limits });
   return new LogStorage({
     env,
     folder,

@@ -2,6 +2,7 @@ import type { NodeEnv } from '../../env/env.js';
 import type { LogFolder } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
 import { assert } from '../../stdx/assert.js';
+import { assertReadsBack } from './frame-invariants.js';
 import { FrameWriter, type OnPlaced } from './frame-writer.js';
 import { headOfFrame, type FrameOperation } from './frame.js';
 import type { KeyFiles } from './key-files.js';
@@ -49,6 +50,8 @@ export interface RecordLogParts {
   readonly table: SegmentTable;
   readonly end: LogEnd;
   readonly limits: LogLimits;
+  /** Also runs the assertions that read every frame back. The simulator sets it. */
+  readonly costlyChecks?: boolean | undefined;
 }
 
 /** Creates the file of a new segment. @throws KvError KV_STORE_FAILED */
@@ -74,6 +77,7 @@ export class RecordLog {
   /** Settles when `#next` is set, or the log has failed. */
   #making: Promise<void> | undefined;
   #isSealWanted = false;
+  #isAppending = false;
   #failed: Error | undefined;
   #writtenBytes = 0;
   /** Length of the most recently written first frame. */
@@ -89,6 +93,11 @@ export class RecordLog {
   get end(): LogEnd {
     const { number: segment, bytes: position } = this.#active;
     return { segment, position, number: this.#number };
+  }
+
+  /** Whether a frame has begun that is not durable. */
+  get isAppending(): boolean {
+    return this.#isAppending;
   }
 
   /** Frame bytes written since startup. */
@@ -130,6 +139,7 @@ export class RecordLog {
    */
   turn(): void {
     if (this.#next === undefined) return;
+    assert(this.#next.number === this.#active.number + 1, 'segments are numbered without gaps');
     this.#parts.keyFiles.seal(this.#active.number);
     this.#active = this.#parts.table.add(this.#next, SEGMENT_HEADER);
     this.#next = this.#making = undefined;
@@ -142,19 +152,19 @@ export class RecordLog {
    */
   async append(operations: readonly FrameOperation[], placed: OnPlaced): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed;
+    assert(!this.#isAppending, 'a frame is appended after the previous one is durable');
+    this.#isAppending = true;
     const { files, keyFiles, table } = this.#parts;
     const active = this.#active;
-    const frame = this.#writer.write(
-      {
-        segment: active.number,
-        seed: active.seed,
-        position: active.bytes,
-        number: this.#number + 1,
-        isFirst: active.bytes === SEGMENT_HEADER,
-      },
-      operations,
-      placed,
-    );
+    const target = {
+      segment: active.number,
+      seed: active.seed,
+      position: active.bytes,
+      number: this.#number + 1,
+      isFirst: active.bytes === SEGMENT_HEADER,
+    };
+    const frame = this.#writer.write(target, operations, placed);
+    if (this.#parts.costlyChecks === true) assertReadsBack(frame, target, operations);
     if (active.bytes === SEGMENT_HEADER) {
       this.#firstBytes = frame.length;
       keyFiles.begin(this.#maxBytes());
@@ -163,6 +173,7 @@ export class RecordLog {
     await files.write(segmentName(active.number), active.bytes, frame);
     table.count(active.number, 'bytes', frame.length);
     this.#number += 1;
+    this.#isAppending = false;
     this.#writtenBytes += frame.length;
     if (active.bytes >= this.#maxBytes() * NEXT_AT) this.#makeNext();
     if (active.bytes >= OVERGROWN_BYTES) await this.#making;

@@ -181,8 +181,11 @@ it('a run that does not fit the queue is refused whole', async () => {
   expect(kinds).toEqual([['written'], ['overloaded']]);
 });
 
-it('a record under another kind of key is refused, although its checksum fits', () => {
-  const dataKey = dataKeyOf().with(0, HINT_KEYS.gte[0]!);
+it.each([
+  ['another kind of key', dataKeyOf().with(0, HINT_KEYS.gte[0]!)],
+  ['a key without a token', dataKeyOf().slice(0, 5)],
+  ['a key too long for the log', dataKeyOf('k'.repeat(70_000))],
+])('a record under %s is refused, although its checksum fits', (_, dataKey) => {
   const record = encodeRecord(dataKey, copyOf({ ms: 5 }));
   expect(() => checkCopy({ dataKey, record })).toThrow('checksum');
 });

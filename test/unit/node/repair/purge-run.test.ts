@@ -13,6 +13,7 @@ let under: StoreUnderTest;
 beforeEach(async () => {
   under = await StoreUnderTest.open();
   await Promise.all(KEYS.map((key, i) => under.apply({ key, ms: 1 + i, tombstone: true })));
+  await under.store.watermarks.raise(1, [ALL], ALL.value);
 });
 
 function purging(signal: AbortSignal, after?: Uint8Array): Promise<PurgeEnd> {
@@ -49,6 +50,14 @@ describe('a tombstone purge during repair', () => {
     expect(ends.length).toBeGreaterThan(1);
     expect(ends.reduce((sum, { dropped }) => sum + dropped, 0)).toBe(KEYS.length);
     expect(await under.textOf('k599')).toBe('(missing)');
+  });
+
+  it('asserts that the watermark covers what it purges', async () => {
+    await under.store.watermarks.resetRun(1, ALL);
+    await expect(purging(new AbortController().signal)).rejects.toThrow(
+      'up to the purge watermark',
+    );
+    expect(await under.read('k1')).toMatchObject({ kind: 'found' });
   });
 
   it('fails if it is aborted', async () => {

@@ -5,6 +5,7 @@ import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { Deferred } from '../../../../src/stdx/deferred.js';
 import { LOG_FOLDER } from '../../../../src/store/format.js';
 import { HashTree } from '../../../../src/store/hash-tree/hash-tree.js';
+import { NOTHING_REPLACED } from '../../../../src/store/log/frame.js';
 import { LogDisk } from '../../../../src/store/log/log-disk.js';
 import { LOG_LIMITS } from '../../../../src/store/log/log-limits.js';
 import { CHECKPOINT_KEY } from '../../../../src/store/log/own-keys.js';
@@ -83,7 +84,9 @@ it('a rebuild keeps a segment whose drop is in a torn frame', async () => {
   // The collector's drop shares a frame with a client's write, whose value misses the disk.
   const append = vi.spyOn(RecordLog.prototype, 'append');
   append.mockImplementationOnce(function (this: RecordLog, operations, placed) {
-    return this.append([...operations, { kind: 'drop', segment: 1 }], placed);
+    return this.append([...operations, { kind: 'drop', segment: 1 }], (one, place) =>
+      one.kind === 'drop' ? NOTHING_REPLACED : placed(one, place),
+    );
   });
   await put(storage, 'dtorn', 1);
   changeInLog(disk, 'dtorn');
