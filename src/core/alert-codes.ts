@@ -197,6 +197,14 @@ export const ALERTS = {
       'An imported file, or a key that looks like hex, can be read in two ways and the command chose one, or a part of it is ignored.',
     next: 'Check the result, and pass the flag that the message names.',
   },
+  KV_COPY_DIFFERS: {
+    means: 'A mirror has applied all changes, but its target differs from its source.',
+    next: 'Repeat the command with --mend, unless the target is meant to hold other keys too.',
+  },
+  KV_MIRROR_LOOP: {
+    means: 'Another mirror has copied the target of this one into its source.',
+    next: 'If that mirror still runs, stop one of the two.',
+  },
   KV_AUDIT_INCOMPLETE: {
     means: 'Audit records are delayed or missing; the node keeps serving.',
     next: 'Free space in its data directory, or audit fewer data operations.',

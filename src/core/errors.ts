@@ -93,7 +93,7 @@ export const ERRORS = {
   KV_CHANGES_GAP: row(
     [65, 'DATA_LOSS', false],
     'The change feed cannot continue from the cursor: it is too old, or its history is lost.',
-    'Discard the cursor and the copy, and start again with --snapshot.',
+    'Repeat a mirror with --mend. Other consumers discard the cursor and the copy, and take a new snapshot.',
   ),
   KV_WRONG_MODE: row(
     [2, 'FAILED_PRECONDITION', false],

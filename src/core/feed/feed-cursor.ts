@@ -3,7 +3,8 @@ import { readU32be, utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { badUsage } from '../errors.js';
 import { FieldWriter, readFields, type FieldReader } from '../fields.js';
-import type { NotePosition } from './feed-messages.js';
+import { RING_SIZE } from '../ring/token.js';
+import type { ChangesRequest, NotePosition } from './feed-messages.js';
 
 /** How far a consumer has read one member's notes. */
 export interface MemberPosition {
@@ -64,6 +65,32 @@ export function decodeFeedCursor(text: string): FeedCursor {
   const cursor = isIntact ? readFields(bytes.subarray(1, end), readCursor) : undefined;
   if (cursor !== undefined) return cursor;
   throw badUsage('the cursor is incomplete or damaged; pass it exactly as the feed returned it');
+}
+
+/** Returns the checksums that tie a cursor to its request. */
+export function feedIdentity(
+  clusterId: string,
+  {
+    namespace,
+    prefix,
+    worker,
+    workers,
+  }: Pick<ChangesRequest, 'namespace' | 'prefix' | 'worker' | 'workers'>,
+): Pick<FeedCursor, 'scope' | 'filter'> {
+  const filter = crc32c(
+    new FieldWriter()
+      .u32(worker || 1)
+      .u32(workers || 1)
+      .raw(prefix)
+      .view(),
+  );
+  return { scope: crc32c(utf8Encode(`${clusterId} ${namespace}`)), filter };
+}
+
+/** Returns the tokens of a worker's share, which ends before `toToken`. */
+export function shareBounds(worker = 1, workers = 1): Record<'fromToken' | 'toToken', number> {
+  const boundOf = (shares: number): number => Math.floor((shares * RING_SIZE) / workers);
+  return { fromToken: boundOf(worker - 1), toToken: boundOf(worker) };
 }
 
 function readCursor(fields: FieldReader): FeedCursor {

@@ -2,18 +2,17 @@ import { badUsage, KvError } from '../../core/errors.js';
 import {
   decodeFeedCursor,
   encodeFeedCursor,
+  feedIdentity,
+  shareBounds,
   type FeedCursor,
 } from '../../core/feed/feed-cursor.js';
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import type { ChangesRequest, ChangesResult } from '../../core/feed/feed-messages.js';
-import { FieldWriter } from '../../core/fields.js';
+import { hasMarkPrefix, withoutMarks } from '../../core/feed/mirror-marks.js';
 import { LIMITS } from '../../core/limits.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import { RING_SIZE } from '../../core/ring/token.js';
 import type { Timer } from '../../env/clock.js';
 import type { Counter } from '../../env/metrics.js';
-import { utf8Encode } from '../../stdx/bytes.js';
-import { crc32c } from '../../stdx/crc32c.js';
 import { quoted } from '../../stdx/nearest.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
 import { joinedView } from '../joined-view.js';
@@ -88,7 +87,7 @@ export class FeedCoordinator {
     const { clock, context, random } = this.#parts;
     const share = shareOf(request);
     const cursor = request.cursor === '' ? undefined : decodeFeedCursor(request.cursor);
-    const identity = identityOf(joinedView(this.#parts.metadata).metadata.clusterId, request);
+    const identity = feedIdentity(joinedView(this.#parts.metadata).metadata.clusterId, request);
     if (cursor !== undefined) await this.#admitCursor(cursor, identity, deadlineMs);
     const first = this.#scopeOf(request.namespace, cursor?.feed);
     const limited = context.limiter.admit(first.namespace, undefined, clock.monotonicMs());
@@ -113,7 +112,8 @@ export class FeedCoordinator {
     const next = encodeFeedCursor({ feed, nonce, ...identity, ...stream.positions() });
     const { isCaughtUp } = stream;
     if (request.follow || !isCaughtUp) this.#park(next, stream);
-    return { changes, cursor: next, isCaughtUp, clusterId: first.state.clusterId };
+    const wanted = hasMarkPrefix(request.prefix) ? changes : withoutMarks(changes);
+    return { changes: wanted, cursor: next, isCaughtUp, clusterId: first.state.clusterId };
   }
 
   /** Checks a cursor, and waits for the epochs that it has seen. @throws KvError */
@@ -193,20 +193,6 @@ export class FeedCoordinator {
   }
 }
 
-function identityOf(
-  clusterId: string,
-  { namespace, prefix, worker, workers }: ChangesRequest,
-): Pick<FeedCursor, 'scope' | 'filter'> {
-  const filter = crc32c(
-    new FieldWriter()
-      .u32(worker || 1)
-      .u32(workers || 1)
-      .raw(prefix)
-      .view(),
-  );
-  return { scope: crc32c(utf8Encode(`${clusterId} ${namespace}`)), filter };
-}
-
 /** @throws KvError KV_USAGE */
 function shareOf(request: ChangesRequest): Pick<NoteFilter, 'fromToken' | 'toToken'> {
   const isAll = request.worker === 0 && request.workers === 0;
@@ -219,8 +205,7 @@ function shareOf(request: ChangesRequest): Pick<NoteFilter, 'fromToken' | 'toTok
     throw badUsage(
       `worker ${worker} of ${workers} is not a share: count from 1, up to ${FEED_LIMITS.workers}`,
     );
-  const boundOf = (shares: number): number => Math.floor((shares * RING_SIZE) / workers);
-  return { fromToken: boundOf(worker - 1), toToken: boundOf(worker) };
+  return shareBounds(worker, workers);
 }
 
 /** @throws KvError KV_USAGE */
