@@ -8,7 +8,7 @@ import {
   type ClientResult,
 } from '../../core/operations.js';
 import type { RetryBudget } from '../../core/retry/retry-budget.js';
-import { RetryState, type RestampRules } from '../../core/retry/retry-state.js';
+import { RetryState, type RestampRules, type RetryStep } from '../../core/retry/retry-state.js';
 import { HandshakeError } from '../../core/security/handshake-error.js';
 import { formatVersion, type Stamp, type Version } from '../../core/version/version.js';
 import type { TraceStep } from '../../core/views/trace-views.js';
@@ -89,6 +89,13 @@ const WAITING_BYTES_MAX = 256 * 1024 * 1024;
 const WAITING_BYTES_PER_MS = 24 * 1024;
 /** An operation stops waiting for a rate limit at most this long before its deadline. */
 const LAST_ATTEMPT_MS = 500;
+/** Errors that may pass at any moment, and whose retries add little load. */
+const TURNED_AWAY: ReadonlySet<KvError['code']> = new Set([
+  'KV_UNAVAILABLE',
+  'KV_UNREACHABLE',
+  'KV_NOT_READY',
+  'KV_EPOCH_CHANGED',
+]);
 
 /**
  * Runs one operation to completion once the window has room. Each attempt goes to a different node,
@@ -96,7 +103,8 @@ const LAST_ATTEMPT_MS = 500;
  *
  * Attempts are sequential, but each can have a hedge: if a node stalls, its request also goes to another
  * node. Either success ends the operation. A failure waits for the other attempt, which may still
- * apply. If both fail, the operation continues as if the hedge had been a retry of the first.
+ * apply, but a hedge that a node turned away is retried meanwhile. If both fail, the operation
+ * continues as if the hedge had been a retry of the first.
  * `RetryState` has the rules for retrying and restamping.
  */
 export function runOperation(
@@ -125,6 +133,8 @@ class Operation implements Sendable, AttemptOwner {
   /** Attempts that await a reply: two while a hedge runs. */
   #inFlight = 0;
   #hedge: Attempt | undefined;
+  /** The connection of the attempt beside the hedge. */
+  #stalled: ClientConnection | undefined;
   /** The hedge's error, until the attempt beside it has ended too. */
   #hedgeError: KvError | undefined;
   #timer: Timer | undefined;
@@ -196,10 +206,30 @@ class Operation implements Sendable, AttemptOwner {
     const [from, to] = [formatAddress(connection.endpoint), formatAddress(other.endpoint)];
     this.#trace('hedge', `to ${to}, because ${from} was silent for ${silence}`);
     this.#state.markAsRetry();
-    this.#tried.push(other);
-    this.#hedge = this.#watch(other);
-    this.#send(this.#hedge);
+    this.#stalled = connection;
+    this.#sendHedge(other);
     return false;
+  }
+
+  #sendHedge(connection: ClientConnection): void {
+    this.#tried.push(connection);
+    this.#hedgeError = undefined;
+    this.#hedge = this.#watch(connection);
+    this.#send(this.#hedge);
+  }
+
+  /** Retries beside the stalled attempt, which may take the rest of the operation's time. */
+  #retryHedge(hedge: Attempt, error: KvError): void {
+    const { clock, isClosed, sources } = this.#context;
+    if (!TURNED_AWAY.has(error.code) || !this.#state.hasRoomForHedge) return;
+    const step = this.#stepAfter(hedge, error);
+    if (step.kind !== 'retry') return;
+    this.#timer = clock.after(step.delayMs, () => {
+      if (isClosed() || clock.monotonicMs() >= this.#state.deadlineMs) return;
+      const tried = [...this.#tried, this.#stalled!];
+      const other = retryRoute(hedge.request, sources, { tried, isWaiting: true });
+      this.#sendHedge(other === undefined || other === this.#stalled ? hedge.connection : other);
+    });
   }
 
   /** Reports `not_applied` only when that is certain. */
@@ -314,6 +344,7 @@ class Operation implements Sendable, AttemptOwner {
       this.#end(error);
       return;
     }
+    this.#timer?.cancel();
     if (this.#state.restampsFreely(error)) {
       if (this.#inFlight > 0) this.#state.record(unanswered());
       this.#hedge = this.#hedgeError = undefined;
@@ -325,9 +356,9 @@ class Operation implements Sendable, AttemptOwner {
     if (this.#inFlight > 0) {
       if (error.supersededBy !== undefined && !this.#state.ownsVersion)
         this.#returnInTime(attempt, error);
+      else if (attempt === hedge) this.#retryHedge(hedge, error);
       return;
     }
-    this.#timer?.cancel();
     // The hedge's error decides. A refusal of the first attempt does not rule out the hedge.
     const hedgeError = this.#hedgeError;
     this.#hedge = this.#hedgeError = undefined;
@@ -372,8 +403,8 @@ class Operation implements Sendable, AttemptOwner {
 
   /** Holds back an operation that a rate limit refused, and otherwise follows the retry rules. */
   #continueAfter(attempt: Attempt, error: KvError): void {
-    const { clock, gates, isClosed, waiting } = this.#context;
-    const { connection, request, sentMs } = attempt;
+    const { clock, gates, isClosed } = this.#context;
+    const { connection, request } = attempt;
     if (isClosed() || this.#isForCaller(error)) {
       this.#giveUp(error);
       return;
@@ -383,17 +414,22 @@ class Operation implements Sendable, AttemptOwner {
         this.#giveUp(error);
       return;
     }
+    const step = this.#stepAfter(attempt, error);
+    if (step.kind === 'give-up') this.#giveUp(step.error);
+    else if (step.kind === 'restamp') this.#restamp(connection, error, step.above);
+    else if (step.kind === 'retry') this.#retryAfter(step.delayMs);
+    else this.#timer = clock.after(step.delayMs, () => this.#continueAfter(attempt, error));
+  }
+
+  #stepAfter({ sentMs }: Attempt, error: KvError): RetryStep {
+    const { clock, waiting } = this.#context;
     const nowMs = clock.monotonicMs();
-    const step = this.#state.next(error, {
+    return this.#state.next(error, {
       nowMs,
       wallMs: clock.wallMs(),
       tookMs: nowMs - sentMs,
       spacingMs: waiting.bytes / WAITING_BYTES_PER_MS,
     });
-    if (step.kind === 'give-up') this.#giveUp(step.error);
-    else if (step.kind === 'restamp') this.#restamp(connection, error, step.above);
-    else if (step.kind === 'retry') this.#retryAfter(step.delayMs);
-    else this.#timer = clock.after(step.delayMs, () => this.#continueAfter(attempt, error));
   }
 
   /** Abandons any attempt in flight: its success would acknowledge less than the highest version. */

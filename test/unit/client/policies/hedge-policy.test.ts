@@ -135,6 +135,24 @@ describe('an operation on a stalled node', () => {
     expect(stage.nodes.client.stats()).toMatchObject({ hedges: 1, hedgesWon: 0 });
   });
 
+  it.each(['KV_UNAVAILABLE', 'KV_NOT_READY', 'KV_UNREACHABLE', 'KV_EPOCH_CHANGED'] as const)(
+    'retries a hedge that failed with %s on the other nodes, without waiting',
+    async (code) => {
+      const stage = await new HedgingClient().warm(put);
+      const refused = { afterMs: 1, result: new KvError(code, 'refused') };
+      const { asked, result, tookMs } = await stage.run(put, NEVER, refused, refused, refused);
+      expect(result).toMatchObject({ version: versionOf(asked[0]!.request) });
+      expect(asked.filter(({ node }) => node === asked[0]!.node)).toHaveLength(1);
+      expect(tookMs).toBeLessThan(200);
+    },
+  );
+
+  it('does not retry a hedge that met an overload', async () => {
+    const stage = await new HedgingClient().warm(put);
+    const refused = { afterMs: 1, result: new KvError('KV_OVERLOADED', 'busy') };
+    expect((await stage.run(put, { afterMs: 500 }, refused)).asked).toHaveLength(2);
+  });
+
   it('shows the hedge in its trace', async () => {
     const stage = await new HedgingClient().warm(put);
     const { result, asked } = await stage.run((kv) => kv.put('k', 'v', { trace: true }), NEVER);
