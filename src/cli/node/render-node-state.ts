@@ -39,8 +39,8 @@ export function stateText(state: ShownState, forMs: number): string {
 }
 
 /**
- * Returns a node's marker: `!` if it is up but drained, not ready or not responding, `*` if it provided the
- * view.
+ * Returns a node's marker: `!` if it is up but drained, not ready, warming up or not responding,
+ * `*` if it provided the view.
  */
 export function nodeMark(node: NodeView): string {
   if (node.maintenance && node.membership === 'normal') return '~';
@@ -56,6 +56,7 @@ export function nodeStateText(node: NodeView): string {
   if (node.state === 'up' && node.report?.drained === true && !node.maintenance) return 'drained';
   if (node.state === 'up' && node.report?.ready === false) return 'not ready';
   if (node.state === 'up' && node.maintenance) return 'maintenance';
+  if (node.state === 'up' && node.report?.warmingUp === true) return 'warming up';
   const moved = node.state === 'joining' ? node.report?.planReport : undefined;
   if (moved !== undefined && moved.ranges > 0)
     return `${node.state} ${percent(moved.progress?.share ?? moved.rangesDone / moved.ranges)}`;
@@ -78,5 +79,6 @@ export function countStates(nodes: readonly NodeView[], paint: Paint): string {
 }
 
 function isHealthy(node: NodeView): boolean {
+  if (node.report?.warmingUp === true) return false;
   return node.report?.ready !== false && node.report?.drained !== true && node.error === undefined;
 }

@@ -54,7 +54,7 @@ export function stopCheck(survey: Survey, ownLock?: string): StopCheck {
   const claimed = claimedNodes(survey, ownLock);
   const out = new Map<NodeId, StopProblem['unavailable'][number]>();
   for (const node of nodes) {
-    const reason = faults.get(node.nodeId) ?? plannedStop(node, claimed);
+    const reason = faults.get(node.nodeId) ?? doubtOf(node, claimed);
     if (reason !== undefined) out.set(node.nodeId, { node: node.name, reason });
   }
   const voters = nodes.filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
@@ -97,10 +97,11 @@ export function problemsText(problems: readonly StopProblem[]): string {
   return namesText(messages, { max: 2, separator: '; ' });
 }
 
-/** Such a node is still a replica, but may stop at any moment. */
-function plannedStop(node: NodeView, claimed: ReadonlySet<NodeId>): string | undefined {
+/** Such a node is still a replica, but may stop at any moment, or is too busy to stand in for a peer. */
+function doubtOf(node: NodeView, claimed: ReadonlySet<NodeId>): string | undefined {
   if (claimed.has(node.nodeId)) return 'is being restarted';
   if (node.maintenance) return 'is in maintenance';
+  if (node.report?.warmingUp === true) return 'is warming up';
   return node.report?.drained === true ? 'is drained' : undefined;
 }
 

@@ -26,7 +26,7 @@ interface Verdict {
 export default class NodeSafeToStop extends ClientCommand {
   static override readonly summary = 'check that nodes can stop without the loss of a quorum';
 
-  static override readonly description = `Checks the voters, and the nodes' ranges in every namespace and data centre. It does not count on another node that any peer doubts, or that is not ready, full, recovering, drained, in maintenance or being restarted. It changes and reserves nothing.
+  static override readonly description = `Checks the voters, and the nodes' ranges in every namespace and data centre. It does not count on another node that any peer doubts, or that is not ready, full, recovering, warming up, drained, in maintenance or being restarted. It changes and reserves nothing.
 
 Exits with 0 if stopping is safe, 5 if it is not safe now, and 6 if waiting cannot help. With --wait, --timeout sets how long to wait (default: 10m), and the exit code after that is 124.`;
 

@@ -61,6 +61,8 @@ export function nodeStateSpan(node: NodeView, elapsedMs: number): Span {
   const { state, forMs, maintenance, report } = node;
   if (shownWord(node) !== state) return span(shownWord(node), 'bad');
   if (state === 'up' && report?.ready === false) return span('not ready', 'warn');
+  if (state === 'up' && report?.warmingUp === true && !maintenance)
+    return span('warming up', 'warn');
   const word = stateSpan(state, forMs + elapsedMs);
   if (!maintenance) return word;
   return span(state === 'up' ? 'maintenance' : word.text, 'warn');

@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { failureOf } from '../../../src/cli/errors/exit-codes.js';
 import { FailoverClient } from '../../../src/cli/failover-client.js';
+import { nodeStateText } from '../../../src/cli/node/render-node-state.js';
 import { RollingRestart, type RestartParts } from '../../../src/cli/restart/rolling-restart.js';
 import { stopCheck, stopWarnings } from '../../../src/cli/restart/stop-safety.js';
 import { takeSurvey, timedOut, type Survey } from '../../../src/cli/restart/survey.js';
@@ -270,6 +271,16 @@ describe('a rolling restart', () => {
     expect(namespaces).toHaveLength(1);
     // The first release reads format 4.
     expect(minFormat).toBeLessThanOrEqual(4);
+  });
+
+  it('does not count on a node that warms up, and the status shows it', async () => {
+    const operator = await Operator.of(3);
+    const { cluster } = operator;
+    cluster.at('n3').node.readiness.isWarmingUp = true;
+    expect(await operator.problems('n2')).toMatchObject(lacking('n3', 'is warming up'));
+    expect(await operator.problems('n3')).toEqual([]);
+    const { nodes } = await cluster.run(cluster.at('n1').node.admin.status());
+    expect(nodes.map(nodeStateText)).toEqual(['up', 'up', 'warming up']);
   });
 
   it('stops no further node while the last one warms up', async () => {
