@@ -21,6 +21,7 @@ const HARMFUL: ReadonlySet<string> = new Set([
   'cluster discard',
   'cluster recover',
   'cluster restart',
+  'compact cancel',
   'compact stop',
   'context remove',
   'dc abandon',

@@ -47,7 +47,10 @@ interface JobOrder extends Pick<StorageJobRequest, 'kind' | 'range'> {
   readonly onInterrupt: (nodes: string, count: number) => string;
 }
 
-/** Runs a job on all nodes, a few at a time, or only on the named node, and prints progress. */
+/**
+ * Runs a job on all nodes, a few at a time, or only on the named node, and prints progress. Once one
+ * is cancelled, it starts no more.
+ */
 export async function runStorageJob(
   command: ClientCommand,
   flags: JobFlags,
@@ -63,6 +66,7 @@ export async function runStorageJob(
       const total = status.nodes.filter(({ report }) => report !== undefined).length;
       const isCounted = flags.node === undefined && (isLarge || atOnce > 1);
       let ended = 0;
+      let cancelled: string | undefined;
       const seen = async (job: StorageJobView): Promise<void> => {
         // One line follows the job that started first.
         if (job.node !== [...working][0]) return;
@@ -72,13 +76,17 @@ export async function runStorageJob(
       const selection = { among: status.nodes, name: flags.node, atOnce };
       const found = await queryEach(selection, async ({ name, endpoint }) => {
         if (signal.aborted) throw new Interrupted();
+        if (cancelled !== undefined)
+          throw new KvError('KV_CANCELLED', `not started, because ${cancelled} was cancelled`);
         working.add(name);
         const call = (action: StorageJobRequest['action']): Promise<StorageJobView> =>
           client.askNode(endpoint, (node, ms) => node.storageJob({ ...request, action }, ms));
-        return await followJob({ range: request.range, call }, signal, seen).finally(() => {
+        const job = await followJob({ range: request.range, call }, signal, seen).finally(() => {
           if (!signal.aborted) working.delete(name);
           ended += 1;
         });
+        if (job.state === 'stopped') cancelled ??= storageJob(job).job;
+        return job;
       });
       return { status, ...found };
     });
@@ -143,6 +151,11 @@ export async function followJob(
   for (let action: StorageJobRequest['action'] = 'start'; ; action = 'status') {
     if (signal.aborted) throw new Interrupted();
     const job = await call(action);
+    if (job.state === 'none')
+      throw new KvError(
+        'KV_UNAVAILABLE',
+        `${job.node} restarted during its job: run the command again`,
+      );
     refuseOther(job, range);
     if (job.state !== 'running') return job;
     await seen(job);
@@ -155,10 +168,10 @@ export async function followJob(
  * started after ours finished.
  */
 function refuseOther(
-  { node, kind, state, range: at }: StorageJobView,
+  { node, kind, range: at }: StorageJobView,
   range: StorageJobRequest['range'],
 ): void {
-  if (state === 'none' || (at?.start === range?.start && at?.end === range?.end)) return;
+  if (at?.start === range?.start && at?.end === range?.end) return;
   throw new KvError(
     'KV_NOT_READY',
     `${node} is running a ${kind} job on another range: try again later`,

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { missingExit } from '../../cli/each-node.js';
-import { adviceLines } from '../../cli/output/lines.js';
+import { adviceLines, document } from '../../cli/output/lines.js';
 import { renderJobs } from '../../cli/storage/render-storage-jobs.js';
 import {
   NODE_FLAG,
@@ -20,7 +20,7 @@ export default class Compact extends ClientCommand {
 
   static override readonly description = `Nodes reclaim space automatically as data is written. Use this command to reclaim it now, for example after many deletes. It garbage-collects the record log, applies each namespace's compression to older values, and compacts the index; with --range, it only compacts the index.
 
-Nodes compact one at a time, or 16 at a time above 32 members. Ctrl-C detaches; only the nodes that have started continue.`;
+Nodes compact one at a time, or 16 at a time above 32 members. Ctrl-C detaches; only the nodes that have started continue. If one node's compaction is cancelled, the command starts no further node.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --node n2',
@@ -52,13 +52,15 @@ Nodes compact one at a time, or 16 at a time above 32 members. Ctrl-C detaches; 
           onInterrupt: (nodes, count) =>
             [
               `Detached; ${nodes} ${count === 1 ? 'continues' : 'continue'}.`,
-              ...adviceLines(['kv compact status'], this.noteOptions),
+              ...adviceLines(['kv job list'], this.noteOptions),
             ].join('\n'),
         });
     await this.print({
       ...storageFacts(found, { detached: flags.detach, jobs: found.responses.map(withProgress) }),
       exit: failedExit(found.responses) ?? missingExit(found.missing),
-      text: (options) => renderJobs(found.responses, options),
+      text: (options) =>
+        renderJobs(found.responses, options) +
+        (flags.detach ? document(adviceLines(['kv job list'], options)) : ''),
     });
   }
 }

@@ -5,7 +5,7 @@ import type { StorageJobView } from '../../core/views/storage-views.js';
 
 /** Stops running compactions. */
 export default class CompactStop extends ClientCommand {
-  static override readonly summary =
+  static override readonly summary: string =
     'stop compactions after the current part, keeping finished work';
 
   static override readonly examples = [

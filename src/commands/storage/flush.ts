@@ -45,7 +45,7 @@ const WORDING: OutcomeWording = {
   lines: ({ node, state, tookMs, afterBytes, reason }) => [
     state === 'done'
       ? `${node} flushed in ${formatDuration(tookMs)}; ${formatSize(afterBytes)} in tables`
-      : `${node} ${state}: ${reason}`,
+      : `${node} ${state}${reason && `: ${reason}`}`,
   ],
   summary: (jobs) => {
     const bytes = jobs.reduce((sum, { afterBytes }) => sum + afterBytes, 0);

@@ -1,5 +1,6 @@
 import { RING_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
+import { DATA_KEYS } from '../../core/version/data-key.js';
 import type { LogFigures } from '../../core/views/log-views.js';
 import type { TokenSpan } from '../../core/views/storage-views.js';
 import type { Clock } from '../../env/clock.js';
@@ -29,7 +30,7 @@ export async function compact(
 ): Promise<void> {
   // Flush first, or data still in memory would count as growth.
   await engine.flush();
-  const parts = await planCompaction(engine, scope);
+  const parts = await withTableSizes(engine, await planCompaction(engine, scope));
   // Segments mix all tokens, so a compaction of one range leaves the log alone.
   const log = scope.range === undefined ? engine.logFigures() : undefined;
   job.plan(
@@ -47,6 +48,17 @@ export async function compact(
     if (part !== parts.at(-1)) await pause(clock, restMs, job.signal);
   }
   job.note({ afterBytes: await storeBytes(engine) });
+}
+
+/** The engine's size of a range of records includes their values, which a part does not rewrite. */
+async function withTableSizes(
+  engine: StoreEngine,
+  parts: readonly CompactionPart[],
+): Promise<readonly CompactionPart[]> {
+  const tables = tableBytes(await engine.figures());
+  const planned = parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  const scale = tables / Math.max(1, planned, tables + engine.logFigures().neededBytes);
+  return parts.map((part) => ({ ...part, sizeBytes: Math.floor(part.sizeBytes * scale) }));
 }
 
 const RECLAIM_POLL_MS = 200;
@@ -152,7 +164,8 @@ function allCells({ namespaces }: CompactionScope): readonly Cell[] {
   const cuts = namespaces.flatMap((namespace) =>
     Array.from({ length: CELLS }, (_, i) => dataBound(namespace, (i * RING_SIZE) / CELLS)),
   );
-  return cellsBetween([FIRST, ...cuts.sort(compareBytes), LAST]);
+  // The engine would weigh a cell that reaches beyond the records as if all its keys had values.
+  return cellsBetween([FIRST, ...cuts.sort(compareBytes), DATA_KEYS.lt, LAST]);
 }
 
 /** Returns the cells for a token range's records and tombstone index entries. */

@@ -77,8 +77,8 @@ export class StorageJob implements JobProgress {
   async #run(work: (job: JobProgress) => Promise<void>): Promise<void> {
     try {
       await work(this);
-      this.#state.state =
-        this.signal.aborted && this.#state.doneParts < this.#state.parts ? 'stopped' : 'done';
+      // A stop during the last part counts too, or the command would go on to the next node.
+      this.#state.state = this.signal.aborted ? 'stopped' : 'done';
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       this.#state.state = this.signal.aborted ? 'stopped' : 'failed';

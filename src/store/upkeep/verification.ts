@@ -67,7 +67,7 @@ export async function verify(
       unknown: verdict.unknown + found.unknown,
     };
     job.note({ verdict });
-    job.step(sizeBytes);
+    if (!job.signal.aborted) job.step(sizeBytes);
     const upkeep = engine.logUpkeep();
     if (found.differingCount > 0 && upkeep.isRebuildable()) {
       // Recomputing the hash tree from an index that hides records would make their loss permanent.

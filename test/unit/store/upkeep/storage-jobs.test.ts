@@ -98,6 +98,24 @@ describe('a compaction', () => {
     expect(status('compact')).toMatchObject({ state: 'done', ...sizes });
   });
 
+  it('counts no more bytes than the store has', async () => {
+    start('compact');
+    await under.scheduler.advance(300_000);
+    const { totalBytes, doneBytes, beforeBytes } = status('compact');
+    expect(doneBytes).toBe(totalBytes);
+    expect(totalBytes / beforeBytes).toBeCloseTo(1);
+  });
+
+  it('counts as stopped also during its last part', async () => {
+    start('compact');
+    const left = (): number => status('compact').parts - compacted.length;
+    do await under.scheduler.advance(500);
+    while (left() > 0);
+    stop('compact');
+    await under.scheduler.advance(2_000);
+    expect(status('compact').state).toBe('stopped');
+  });
+
   it('is not started again while it runs', async () => {
     start('compact');
     await under.scheduler.advance(3_000);
