@@ -29,7 +29,9 @@ export default class Restore extends ClientCommand {
 
   static override readonly description = `Reads DIR on this machine, verifies the whole backup, writes its keys to the cluster and checks that each one arrived. The cluster can have any size and replication. A restore never overwrites data: each target namespace must be missing or empty.
 
-To resume an interrupted restore, run the same command again. It keeps its progress in --temp-dir. Writes and deletes made in the meantime are kept. Retention spares the backup meanwhile, if this command may write to DIR.
+To resume an interrupted restore, run the same command again. It keeps its progress in --temp-dir. Writes and deletes made in the meantime are kept. Retention spares the backup meanwhile, if this command may write to DIR. Repeating a complete restore does not undo later writes or deletes either: to start afresh, drop the namespace first.
+
+From the first write, \`kv job list\` shows the progress, and \`kv job cancel\` stops the restore.
 
 --jobs uses several cores. --worker divides the restore among machines, which must share DIR and --temp-dir and run at the same time. The cluster's status lists the workers that are not done.
 
@@ -164,10 +166,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
         {
           ...options,
           onWarning: (warning) => this.warnOnce(warning),
-          onProgress: (step, done, total) => {
-            signal.throwIfAborted();
-            progress.update(step, done, total);
-          },
+          onProgress: (step, done, total) => progress.update(step, done, total),
           onWaiting: (workers, folder) =>
             progress.note(cleanText(`waiting for ${workersText(workers)} to write to ${folder}`)),
         },

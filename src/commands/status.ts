@@ -18,7 +18,7 @@ import type { ClusterOptions } from '../cli/connect.js';
 import { EXIT, ExitWith } from '../cli/errors/exit-codes.js';
 import { FailoverClient } from '../cli/failover-client.js';
 import { durationFlag } from '../cli/flags.js';
-import { withRecordedJobs } from '../cli/job/job-records.js';
+import { withAllJobs } from '../cli/job/job-records.js';
 import { FILTER_FLAGS, filteredStatus, type NodeFilter } from '../cli/node/node-filter.js';
 import type { Warning } from '../cli/output/envelope.js';
 import { otherClusters, statusFacts } from '../cli/output/results.js';
@@ -126,7 +126,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
   }
 
   async #fetch(client: KvClient): Promise<StatusView> {
-    return await withRecordedJobs(client, await client.status({ complete: this.wantsJson }));
+    return await withAllJobs(client, await client.status({ complete: this.wantsJson }));
   }
 
   /** The client does not poll the default endpoints itself. */
@@ -166,7 +166,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
           {
             fetch: async () => {
               const view = await client.status({ complete: this.wantsJson });
-              return await client.use((one) => withRecordedJobs(one, view));
+              return await client.use((one) => withAllJobs(one, view));
             },
             intervalMs: flags.interval ?? INTERVAL_MS,
             until,

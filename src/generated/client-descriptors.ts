@@ -1280,6 +1280,28 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
         {
+          name: "ReportedJobs",
+          field: [
+            {"name":"rows","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.JobProgress","jsonName":"rows"},
+            {"name":"workers","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.RestoreWorker","jsonName":"workers"},
+          ],
+        },
+        {
+          name: "RestoreWorker",
+          field: [
+            {"name":"job","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"job"},
+            {"name":"worker","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"worker"},
+            {"name":"step","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"step"},
+            {"name":"share","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"share"},
+            {"name":"moved_bytes","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"movedBytes"},
+            {"name":"left_ms","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"leftMs","proto3Optional":true},
+            {"name":"age_ms","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"ageMs"},
+          ],
+          oneofDecl: [
+            {"name":"_left_ms"},
+          ],
+        },
+        {
           name: "JobProgress",
           field: [
             {"name":"job","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"job"},
@@ -1293,9 +1315,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"about","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"about"},
             {"name":"node","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"node"},
             {"name":"problem","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"problem"},
+            {"name":"moved_bytes","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":1,"jsonName":"movedBytes","proto3Optional":true},
+            {"name":"left_ms","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":2,"jsonName":"leftMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_share"},
+            {"name":"_moved_bytes"},
+            {"name":"_left_ms"},
           ],
         },
         {
@@ -1532,14 +1558,15 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"audit_problem","number":41,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":18,"jsonName":"auditProblem","proto3Optional":true},
             {"name":"disk_stalled","number":87,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":19,"jsonName":"diskStalled","proto3Optional":true},
             {"name":"warming_up","number":122,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":20,"jsonName":"warmingUp","proto3Optional":true},
-            {"name":"usage","number":42,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Usage","oneofIndex":21,"jsonName":"usage","proto3Optional":true},
-            {"name":"disk_reserve_bytes","number":45,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":22,"jsonName":"diskReserveBytes","proto3Optional":true},
+            {"name":"jobs","number":130,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ReportedJobs","oneofIndex":21,"jsonName":"jobs","proto3Optional":true},
+            {"name":"usage","number":42,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Usage","oneofIndex":22,"jsonName":"usage","proto3Optional":true},
+            {"name":"disk_reserve_bytes","number":45,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":23,"jsonName":"diskReserveBytes","proto3Optional":true},
             {"name":"pinned","number":46,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PinnedSpace","jsonName":"pinned"},
-            {"name":"scrub_age_ms","number":60,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":23,"jsonName":"scrubAgeMs","proto3Optional":true},
-            {"name":"scrub_overdue_ms","number":61,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":24,"jsonName":"scrubOverdueMs","proto3Optional":true},
-            {"name":"redis","number":71,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RedisReport","oneofIndex":25,"jsonName":"redis","proto3Optional":true},
-            {"name":"hot_key","number":72,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.HotKeyReport","oneofIndex":26,"jsonName":"hotKey","proto3Optional":true},
-            {"name":"client_limit","number":77,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ClientLimitReport","oneofIndex":27,"jsonName":"clientLimit","proto3Optional":true},
+            {"name":"scrub_age_ms","number":60,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":24,"jsonName":"scrubAgeMs","proto3Optional":true},
+            {"name":"scrub_overdue_ms","number":61,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":25,"jsonName":"scrubOverdueMs","proto3Optional":true},
+            {"name":"redis","number":71,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RedisReport","oneofIndex":26,"jsonName":"redis","proto3Optional":true},
+            {"name":"hot_key","number":72,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.HotKeyReport","oneofIndex":27,"jsonName":"hotKey","proto3Optional":true},
+            {"name":"client_limit","number":77,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ClientLimitReport","oneofIndex":28,"jsonName":"clientLimit","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_clock_offset_ms"},
@@ -1563,6 +1590,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_audit_problem"},
             {"name":"_disk_stalled"},
             {"name":"_warming_up"},
+            {"name":"_jobs"},
             {"name":"_usage"},
             {"name":"_disk_reserve_bytes"},
             {"name":"_scrub_age_ms"},
@@ -2108,9 +2136,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"resumed_at_ms","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"resumedAtMs","proto3Optional":true},
             {"name":"bytes_per_second","number":23,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"bytesPerSecond"},
             {"name":"slowed_by","number":24,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"slowedBy"},
+            {"name":"namespace","number":25,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"namespace","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_resumed_at_ms"},
+            {"name":"_namespace"},
           ],
         },
         {
@@ -3019,6 +3049,22 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"workers","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"workers"},
             {"name":"worker","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"worker"},
             {"name":"epoch","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
+            {"name":"progress","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.WorkerProgress","oneofIndex":0,"jsonName":"progress","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_progress"},
+          ],
+        },
+        {
+          name: "WorkerProgress",
+          field: [
+            {"name":"step","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"step"},
+            {"name":"share","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"share"},
+            {"name":"moved_bytes","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"movedBytes"},
+            {"name":"left_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"leftMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_left_ms"},
           ],
         },
         {
@@ -3036,6 +3082,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"namespace_id","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"namespaceId"},
             {"name":"version","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"version"},
             {"name":"records","number":4,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.LoadedRecord","jsonName":"records"},
+            {"name":"epoch","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"epoch","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_epoch"},
           ],
         },
         {

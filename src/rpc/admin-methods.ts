@@ -160,12 +160,20 @@ const ROWS: Rows = {
   repair: {
     access: ({ action, namespace }) => {
       if (action === 'jobs' || action === 'plan') return VIEW;
+      if (action === 'cancel') return { inAnyNamespace: true, ...operating() };
       return operating(action === 'start' ? namespace : undefined);
     },
     repeatable: ({ action }) => action !== 'start',
     request: (call, ms) => [repairCallToMessage(call), ms],
-    serve: (request, { admin, ms }) =>
-      admin.repair(repairCallFromMessage(request), ms).then(repairResultToMessage),
+    serve: async (request, { admin, ms, by }) => {
+      const call = repairCallFromMessage(request);
+      if (call.action === 'cancel' && authorize(by.caller, 'change-cluster') !== undefined) {
+        const { jobs } = await admin.repair({ action: 'jobs', job: call.job }, ms);
+        const refusal = authorize(by.caller, 'change-cluster', jobs[0]?.namespace);
+        if (refusal !== undefined) throw refusal;
+      }
+      return repairResultToMessage(await admin.repair(call, ms));
+    },
     result: repairResultFromMessage,
   },
   hints: {

@@ -1,5 +1,5 @@
 import { bytesLeft, type BackupJobView } from '../core/backup/backup-views.js';
-import { workersText } from '../core/backup/restore-state.js';
+import { progressIntervalMs, workersText } from '../core/backup/restore-state.js';
 import type { NamespaceRestore, NodeId } from '../core/metadata/cluster-metadata.js';
 import { restartId, restartRecordOf, stepKey } from '../core/metadata/restart-lease.js';
 import type { RestartRecord } from '../core/metadata/restart-lease.js';
@@ -7,7 +7,12 @@ import { planProgress } from '../core/rebalance/plan-progress.js';
 import { jobOf } from '../core/rebalance/topology-plan.js';
 import type { PlanView, TopologyView } from '../core/rebalance/topology-views.js';
 import type { RepairJobView } from '../core/repair/repair-views.js';
-import { isActive, type JobView, type NodeJobs } from '../core/views/job-views.js';
+import {
+  isActive,
+  type JobView,
+  type NodeJobs,
+  type ReportedWorker,
+} from '../core/views/job-views.js';
 import type { NodeView } from '../core/views/node-views.js';
 import type { StorageJobView } from '../core/views/storage-views.js';
 import { hex32, utf8Encode } from '../stdx/bytes.js';
@@ -26,6 +31,8 @@ import { repairProblem, repairState } from './repair-text.js';
 const BAR = 10;
 /** Below this share, an estimate of the time left is mostly noise. */
 const ESTIMATE_FROM = 0.02;
+/** A worker of a restore counts as stopped once its report is this late. */
+const SILENT_MS = 30_000;
 
 /** Words progress: `r-7c1e sync [######....] 62%  402 of 640 ranges  38 MiB  eta 2m  every range`. */
 export function jobLine(view: JobView): string {
@@ -46,6 +53,16 @@ export function jobLine(view: JobView): string {
   ]
     .filter((part) => part !== '')
     .join('  ');
+}
+
+/** Like `jobLine`, with the kind in front unless the id names it. */
+export function kindAndLine(view: JobView): string {
+  return `${view.job.startsWith(view.kind) ? '' : `${view.kind} `}${jobLine(view)}`;
+}
+
+/** Every node may be compacting or repairing at once, which must not push out the cluster's own jobs. */
+export function jobRank({ kind }: JobView): number {
+  return kind === 'repair' ? 1 : ['flush', 'compact', 'verify'].includes(kind) ? 0 : 2;
 }
 
 /** Adds the share, and the time left if the job is running freely. */
@@ -186,7 +203,9 @@ export function recordedJobs(records: JobRecords): readonly JobView[] {
   }
   return [
     ...(run === undefined ? [] : [restartJob(run, records)]),
-    ...[...restores.values()].map(({ restore, names }) => restoreJob(restore, names)),
+    ...[...restores.values()].map(({ restore, names }) =>
+      withWorkers(restoreJob(restore, names), restore, records.nodes),
+    ),
   ];
 }
 
@@ -213,7 +232,7 @@ export function restartJob(run: RestartRecord, { members, nodes, atMs }: JobReco
 }
 
 /** The version identifies a restore, through all its workers and runs. */
-export function restoreId({ version }: NamespaceRestore): string {
+export function restoreId({ version }: Pick<NamespaceRestore, 'version'>): string {
   return `restore-${hex32(crc32c(utf8Encode(version))).slice(-4)}`;
 }
 
@@ -227,11 +246,37 @@ function restoreJob(restore: NamespaceRestore, names: readonly string[]): JobVie
     state: missing.length === 0 ? 'done' : 'unfinished',
     step: '',
     done: isShared ? workers - missing.length : 0,
-    // Only its own process knows how far a single worker has come.
     total: isShared ? workers : 0,
     unit: 'share',
     about: `${namesText(names, { separator: ', ' })} from backup ${backup}${waits}`,
     node: '',
     problem: '',
   });
+}
+
+/** Adds what the unfinished workers have told the nodes. The step is that of the slowest. */
+function withWorkers(
+  view: JobView,
+  { workers, missing }: NamespaceRestore,
+  nodes: readonly NodeView[],
+): JobView {
+  const latest = new Map<number, ReportedWorker>();
+  for (const { report } of nodes)
+    for (const one of report?.jobs?.workers ?? [])
+      if (one.job === view.job && one.ageMs < (latest.get(one.worker)?.ageMs ?? Infinity))
+        latest.set(one.worker, one);
+  const heard = missing.flatMap((worker) => latest.get(worker) ?? []);
+  if (heard.length === 0) return view;
+  const silent = heard.filter(({ ageMs }) => ageMs > SILENT_MS + progressIntervalMs(workers));
+  const who = workers === 1 ? 'its command' : workersText(silent.map(({ worker }) => worker));
+  const isSteady = silent.length === 0 && heard.length === missing.length;
+  const { step, leftMs } = heard.reduce((a, b) => (b.share < a.share ? b : a));
+  return {
+    ...view,
+    step: silent.length === heard.length ? '' : step,
+    share: heard.reduce((sum, { share }) => sum + share, workers - missing.length) / workers,
+    movedBytes: [...latest.values()].reduce((sum, { movedBytes }) => sum + movedBytes, 0),
+    leftMs: isSteady ? leftMs : undefined,
+    problem: silent.length === 0 ? '' : `${who} stopped reporting: run the restore again`,
+  };
 }

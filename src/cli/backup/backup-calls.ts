@@ -170,7 +170,7 @@ async function findAgain(
   throw new KvError(
     'KV_ANSWER_LOST',
     `lost contact with ${driver}, which drove backup ${id}, and found no node that continues it`,
-    { outcome: 'unknown', hints: ['kv backup status', 'kv status'] },
+    { outcome: 'unknown', hints: [`kv job show ${id}`, 'kv status'] },
   );
 }
 
@@ -187,7 +187,7 @@ export function throwIfFailed({ error }: BackupJobView): void {
   // The endpoint did respond, so advice about endpoints would mislead.
   const code = error.code === 'KV_UNREACHABLE' ? 'KV_UNAVAILABLE' : error.code;
   const hints =
-    code === 'KV_PLAN_REFUSED' || code === 'KV_CANCELLED' ? ['kv backup status'] : ['kv status'];
+    code === 'KV_PLAN_REFUSED' || code === 'KV_CANCELLED' ? ['kv job list'] : ['kv status'];
   throw new KvError(
     isErrorCode(code) ? code : 'KV_INTERNAL',
     `no backup was made: ${error.message}`,

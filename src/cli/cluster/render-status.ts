@@ -8,7 +8,7 @@ import type { NodeView, OperationView } from '../../core/views/node-views.js';
 import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { usageTexts } from '../../core/views/usage-views.js';
-import { jobLine } from '../../wording/job-progress.js';
+import { jobRank, kindAndLine } from '../../wording/job-progress.js';
 import {
   centreVerdicts,
   operationsVerdict,
@@ -127,10 +127,15 @@ function verdictLines(view: StatusView, options: RenderOptions): readonly string
   ];
 }
 
-/** A restore has an alert, so only a restart needs a line. */
-function jobLines({ jobs }: StatusView, { width }: RenderOptions): readonly string[] {
-  const restarts = jobs?.rows.filter(({ kind }) => kind === 'restart') ?? [];
-  return restarts.flatMap((job) => wrapText(cleanText(jobLine(job)), width));
+/** Number of jobs to list, unless the output is wide. */
+const MAX_JOBS_SHOWN = 4;
+
+function jobLines({ jobs }: StatusView, { width, wide }: RenderOptions): readonly string[] {
+  const all = (jobs?.rows ?? []).toSorted((a, b) => jobRank(b) - jobRank(a)).map(kindAndLine);
+  const more = wide ? 0 : all.length - MAX_JOBS_SHOWN;
+  const shown =
+    more > 0 ? [...all.slice(0, MAX_JOBS_SHOWN), `and ${more} more in kv job list`] : all;
+  return shown.flatMap((line) => wrapText(cleanText(line), width));
 }
 
 /** Number of namespaces to list, unless the output is wide. */

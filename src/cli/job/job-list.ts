@@ -7,6 +7,7 @@ import { UNKNOWN, formatKnownSize } from '../../stdx/figures.js';
 import {
   backupJob,
   interruptedJobs,
+  jobRank,
   nodeJobs,
   planJob,
   recordedJobs,
@@ -28,6 +29,8 @@ import { recordsOf } from './job-records.js';
 export interface JobListing {
   readonly topology: TopologyView;
   readonly jobs: readonly JobView[];
+  /** The ended jobs that nodes remember, as in the dashboard. Those with a problem come first. */
+  readonly recent: readonly JobView[];
   readonly missing: readonly MissingPart[];
   readonly warnings: readonly Warning[];
 }
@@ -47,7 +50,10 @@ export async function listJobs(client: KvClient): Promise<JobListing> {
   });
   const recorded = recordedJobs(recordsOf(ring)).filter(({ state }) => state !== 'done');
   const jobs = [...planJobs(topology), ...recorded, ...responses.flat().filter(isActive)];
-  return { topology, jobs, missing, warnings: missingWarnings([...missing, ...refused]) };
+  const recent = responses
+    .flatMap((ofNode) => ofNode.filter((job) => !isActive(job)).reverse())
+    .sort((a, b) => Number(b.problem !== '') - Number(a.problem !== ''));
+  return { topology, jobs, recent, missing, warnings: missingWarnings([...missing, ...refused]) };
 }
 
 /** Returns the running plan, and the one that it has interrupted. */
@@ -91,11 +97,13 @@ export function renderJobRows(
     const unknown = missing.length === 0 ? '' : `; ${cleanText(silentText(missing))}`;
     return document([`no running jobs${unknown}`]);
   }
-  // Every node may be compacting at once, and must not push out the cluster's own jobs.
-  const rank = ({ job, node }: JobView): number => Number(node === '' || !job.endsWith(`-${node}`));
   const problems = rows.filter(({ problem }) => problem !== '');
   return document([
-    ...renderLongTable({ columns: COLUMNS, rank, first: "the cluster's own" }, rows, options),
+    ...renderLongTable(
+      { columns: COLUMNS, rank: jobRank, first: "the cluster's own" },
+      rows,
+      options,
+    ),
     ...fewOf(
       problems.map(({ job, problem }) => [cleanText(`! ${job}: ${problem}`)]),
       options,

@@ -38,7 +38,7 @@ async function find({ client, id }: JobCall): Promise<FoundJob> {
 }
 
 function endedAs(job: JobView, state: 'done' | 'cancelled'): JobView {
-  return { ...job, state, step: '', problem: '' };
+  return { ...job, state, step: '', problem: '', leftMs: undefined };
 }
 
 /** Follows a job. Its record may vanish, and `ending` then judges it from the responses before and after. */
@@ -56,6 +56,9 @@ function following(
         return foundIn(before, jobIn(before, id), id);
       const job = jobIn(ring, id);
       if (job !== undefined) before = ring;
+      // A restore whose command has stopped would never end.
+      if (job?.state === 'unfinished' && job.problem !== '')
+        return foundIn(ring, { ...job, state: 'interrupted' }, id);
       return foundIn(ring, job ?? (before && ending(id, before, ring)), id);
     });
   };
@@ -115,7 +118,7 @@ export const RESTORE_DRIVER: JobDriver = {
     const { client, command, flags, id } = call;
     const found = await find(call);
     if (found.progress.state === 'done') return found;
-    const what = `Abandon the restore of ${found.progress.about} (stop its commands first)`;
+    const what = `Cancel the restore of ${found.progress.about}`;
     await askYes(command, cleanText(what), flags);
     // The restore may have finished during the prompt.
     const { namespaces, epoch } = await client.namespaces();

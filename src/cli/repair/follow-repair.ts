@@ -137,7 +137,7 @@ async function awaitNode(
 
 /** Appends the command that reattaches to the repair. */
 function withWatchAdvice(printer: Printer, text: string, id: string): string {
-  return [text, ...adviceLines([`kv repair watch ${id}`], printer.noteOptions)].join('\n');
+  return [text, ...adviceLines([`kv job watch ${id}`], printer.noteOptions)].join('\n');
 }
 
 /**
@@ -158,7 +158,7 @@ async function pollRepair(
     throw error;
   }
   throw new KvError('KV_UNAVAILABLE', `${job.node} no longer has a record of repair ${job.id}`, {
-    hints: ['kv repair list', 'kv repair'],
+    hints: ['kv job list', 'kv repair'],
   });
 }
 
@@ -219,6 +219,6 @@ function lost({ id, node }: RepairJobView): KvError {
   return new KvError(
     'KV_UNREACHABLE',
     `${node}, which drives repair ${id}, has not responded for ${LOST_MS / 1000} s; the repair will resume when it is back`,
-    { hints: [`kv repair watch ${id}`, 'kv status'] },
+    { hints: [`kv job watch ${id}`, 'kv status'] },
   );
 }

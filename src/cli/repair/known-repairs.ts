@@ -27,11 +27,11 @@ export function knownRepair({ found, missing }: KnownRepairs, id: string | undef
   if (missing.length > 0) {
     const none = id === undefined ? 'no repair found' : `repair ${id} not found`;
     throw new KvError('KV_UNAVAILABLE', `${none}; ${silentText(missing)}`, {
-      hints: ['kv status', 'kv repair list'],
+      hints: ['kv status', 'kv job list'],
     });
   }
   const none = id === undefined ? 'no repair has been requested' : `repair ${id} not found`;
-  throw new KvError('KV_USAGE', none, { hints: ['kv repair list', 'kv repair'] });
+  throw new KvError('KV_USAGE', none, { hints: ['kv job list', 'kv repair'] });
 }
 
 /** Names the unreachable nodes: `n1 n2 did not respond`. */

@@ -6,7 +6,7 @@ import { countOf } from '../../stdx/wording.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
-import type { RestoredNamespace, RestoreReport } from './restore-run.js';
+import { START_AFRESH, type RestoredNamespace, type RestoreReport } from './restore-run.js';
 
 /** The result of `kv restore`, as in its JSON. */
 export interface RestoreResult extends Omit<RestoreReport, 'cluster' | 'files' | 'warnings'> {
@@ -23,8 +23,8 @@ type Count = 'keys' | 'verified' | 'changed' | 'expired' | 'unreadable';
 export function renderRestore(result: RestoreResult, options: RenderOptions): string {
   const { backup, namespaces, dryRun, resumed, tookMs, worker, workers, missing } = result;
   const { nodes = 0, segments = 0, bytes } = backup;
-  if (bytes === undefined)
-    return `${cleanText(`the restore of backup ${backup.id} is already complete`)}\n`;
+  const complete = `${cleanText(`the restore of backup ${backup.id} is already complete, so nothing was written`)}\n${START_AFRESH}`;
+  if (bytes === undefined) return `${complete}\n`;
   const total = (count: Count): number => namespaces.reduce((sum, row) => sum + row[count], 0);
   const counts = (['verified', 'changed'] as const).filter((count) => total(count) > 0);
   const columns: readonly Column<RestoredNamespace>[] = [
@@ -38,6 +38,10 @@ export function renderRestore(result: RestoreResult, options: RenderOptions): st
     total(count) === 0 ? [] : [`${countOf(total(count), 'key')} ${text}`];
   const share = workers === 1 ? '' : ` as worker ${worker} of ${workers}`;
   const keys = `${countOf(total('keys'), 'key')}${share}`;
+  const some = total('changed') === 0 ? '' : `${total('verified')} of `;
+  const outcome = dryRun
+    ? `dry run: would ${resumed ? 'resume restoring' : 'restore'} ${keys}; nothing was written`
+    : `${resumed ? 'resumed and ' : ''}restored ${some}${keys} in ${formatDuration(tookMs)}`;
   const whole =
     missing.length === 0
       ? 'all shares are done: the restore is complete'
@@ -50,10 +54,8 @@ export function renderRestore(result: RestoreResult, options: RenderOptions): st
     '',
     ...note('expired', 'left out: expired'),
     ...note('unreadable', 'left out: corrupt'),
-    ...note('changed', 'changed or expired after the restore began, and stayed that way'),
-    dryRun
-      ? `dry run: would ${resumed ? 'resume restoring' : 'restore'} ${keys}; nothing was written`
-      : `${resumed ? 'resumed and ' : ''}restored ${keys} in ${formatDuration(tookMs)}`,
+    ...note('changed', 'left alone: written, deleted or expired since the restore began'),
+    result.alreadyComplete ? complete : outcome,
     ...(workers === 1 || dryRun ? [] : [whole]),
   ];
   return `${lines.join('\n')}\n`;

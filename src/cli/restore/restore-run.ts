@@ -1,6 +1,11 @@
 import type { KvClient } from '../../client/client.js';
 import type { RestoreChange, RestoreChanged } from '../../core/backup/restore-calls.js';
-import { hasWriter, unfinishedRestore, versionOfRestore } from '../../core/backup/restore-state.js';
+import {
+  hasWriter,
+  restoreCancelled,
+  unfinishedRestore,
+  versionOfRestore,
+} from '../../core/backup/restore-state.js';
 import type {
   KeyCounts,
   NamespaceSnapshot,
@@ -19,6 +24,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import { countOf } from '../../stdx/wording.js';
 import { describedEndpoint } from '../member-caller.js';
 import type { Warning } from '../output/envelope.js';
+import { RestoreReporter } from './restore-reporter.js';
 import { callRestore, RestoreWriter, type BatchLimits, type RestoreEnv } from './restore-writer.js';
 import { probe, writerOf, type Writer } from './restored-keys.js';
 import {
@@ -27,7 +33,13 @@ import {
   type TargetCluster,
   type TargetPlan,
 } from './target-namespaces.js';
-import { ownKeys, writeShare, type CheckedCounts, type WritePlan } from './write-share.js';
+import {
+  ownBytes,
+  ownKeys,
+  writeShare,
+  type CheckedCounts,
+  type WritePlan,
+} from './write-share.js';
 
 /** The worker's other processes. They report a failure through the signal of the run. */
 export interface OtherJobs {
@@ -62,6 +74,8 @@ export interface RestoreReport {
   /** Undefined if the workers had completed the restore before this run. */
   readonly files: Snapshot['files'] | undefined;
   readonly resumed: boolean;
+  /** An earlier run had completed the restore, so this one restored nothing. */
+  readonly alreadyComplete: boolean;
   /** The keys that this run sent. */
   readonly written: number;
   /** The workers whose shares were not done when this one ended. */
@@ -75,12 +89,17 @@ interface Inspection {
   readonly cluster: TargetCluster;
   /** The version of an earlier run, or of another worker. */
   readonly earlier: Version | undefined;
+  /** Names the namespaces that record this restore, finished or not. */
+  readonly recorded?: RestoreChange | undefined;
   readonly isComplete: boolean;
 }
 
 type WrittenCounts = Pick<RestoreReport, 'written' | 'missing'> & {
   checked: readonly CheckedCounts[];
 };
+
+export const START_AFRESH =
+  'to start afresh, drop its namespaces first, or choose a new name with -n NAME --as NEW';
 
 /** The tolerated difference between the clocks of this machine, the cluster and the backup. */
 const CLOCK_SLACK_MS = 60_000;
@@ -95,6 +114,7 @@ export class RestoreRun {
   readonly #env: RestoreEnv;
   readonly #options: RestoreOptions;
   readonly #writer: RestoreWriter;
+  readonly #reporter: RestoreReporter;
   readonly #writerId: Writer;
   #folder: string | undefined;
   /** Set once the cluster may have changed. */
@@ -102,9 +122,16 @@ export class RestoreRun {
 
   constructor(env: RestoreEnv, options: RestoreOptions) {
     const { id, atMs, namespaces, share } = options.source;
-    this.#env = env;
-    this.#options = options;
-    this.#writer = new RestoreWriter(env, share, options.batchLimits);
+    this.#reporter = new RestoreReporter(env);
+    const signal = AbortSignal.any([env.signal, this.#reporter.signal]);
+    const onProgress: OnProgress = (step, done, total) => {
+      signal.throwIfAborted();
+      this.#reporter.update(step, done, total);
+      options.onProgress(step, done, total);
+    };
+    this.#env = { ...env, signal };
+    this.#options = { ...options, onProgress };
+    this.#writer = new RestoreWriter(this.#env, share, options.batchLimits);
     this.#writerId = writerOf([id, atMs, ...namespaces.map((one) => one.id)]);
   }
 
@@ -133,6 +160,8 @@ export class RestoreRun {
         hints,
         cause,
       });
+    } finally {
+      this.#reporter.stop();
     }
   }
 
@@ -149,23 +178,38 @@ export class RestoreRun {
     if (before.isComplete && source.share.workers > 1) {
       source.complete();
       const nothing = { files: undefined, written: 0, missing: [], namespaces: [], warnings: [] };
-      return { cluster, resumed, ...nothing };
+      return { cluster, resumed, alreadyComplete: true, ...nothing };
     }
+    if (before.recorded && !before.isComplete && !dryRun) this.#reporter.start(before.recorded);
     this.#options.jobs?.start(target, atMs);
     const snapshot = await this.#read(atMs, folder);
     const damage = damageOf(snapshot, this.#options);
     const after = await this.#writer.retrying((client) => this.#inspect(client));
+    // Beginning now would revive a restore that was cancelled while this run was reading.
+    const wasBegun = before.recorded
+      ? !before.isComplete
+      : source.share.workers > 1 && !resumed && after.earlier !== undefined;
+    if (wasBegun && after.recorded === undefined && !dryRun) throw restoreCancelled();
     const plans = snapshot.namespaces.map((one) =>
       planTarget(one.namespace, after.cluster, this.#options),
     );
+    // With --at, only the snapshot shows which namespaces the restore has.
+    const { recorded } = after;
+    const isComplete =
+      recorded !== undefined &&
+      plans.every(
+        ({ existing }) =>
+          existing?.restore?.version === recorded.version && !unfinishedRestore(existing),
+      );
     const { checked, ...written } = dryRun
       ? { written: 0, missing: [], checked: [] }
-      : await this.#restore(snapshot, plans, { resumed, ...after });
+      : await this.#restore(snapshot, plans, { ...after, resumed, isComplete });
     const coded = (code: string) => (message: string) => ({ code, message });
     return {
       cluster,
       files: snapshot.files,
       resumed,
+      alreadyComplete: isComplete && written.written === 0,
       ...written,
       namespaces: snapshot.namespaces.map((one, at) => ({
         ...rowOf(one, plans[at]!, before.cluster),
@@ -211,9 +255,13 @@ export class RestoreRun {
     const check = (version: Version): Promise<unknown> =>
       this.#check(client, { epoch, ...this.#changeOf('check', targets, version) });
     await check({ ms: described.atMs ?? this.#env.clock.wallMs(), logical: 0, ...this.#writerId });
+    const begun = (earlier: Version, isComplete: boolean): Inspection => {
+      const ours = targets.filter(({ restore }) => restore?.version === formatVersion(earlier));
+      const recorded = ours[0] && { epoch, ...this.#changeOf('check', ours, earlier) };
+      return { cluster, earlier, recorded, isComplete };
+    };
     const running = targets.flatMap((one) => unfinishedRestore(one) ?? [])[0];
-    if (running !== undefined)
-      return { cluster, earlier: versionOfRestore(running), isComplete: false };
+    if (running !== undefined) return begun(versionOfRestore(running), false);
     let occupied: string | undefined;
     for (const namespace of targets) {
       const found = await probe({ client, namespace, signal: this.#env.signal }, this.#writerId);
@@ -221,8 +269,9 @@ export class RestoreRun {
       if (typeof found !== 'object') continue;
       const ours = targets.filter(({ restore }) => restore && hasWriter(restore, this.#writerId));
       const isComplete = ours.length === names.size;
-      if (!isComplete || source.share.workers === 1) await check(found);
-      return { cluster, earlier: found, isComplete };
+      if (!isComplete) await check(found);
+      else if (source.share.workers === 1) await check(found).catch(refuseRepeat);
+      return begun(found, isComplete);
     }
     if (occupied !== undefined)
       throw new KvError(
@@ -271,7 +320,7 @@ export class RestoreRun {
   async #restore(
     snapshot: Snapshot,
     plans: readonly TargetPlan[],
-    { cluster, earlier, resumed }: Inspection & { readonly resumed: boolean },
+    { cluster, earlier, resumed, isComplete }: Inspection & { readonly resumed: boolean },
   ): Promise<WrittenCounts> {
     const { source, jobs } = this.#options;
     const writer = this.#writer;
@@ -286,10 +335,16 @@ export class RestoreRun {
     const fresh = { ...stamp, ...this.#writerId };
     const begin = { epoch: 0, ...this.#changeOf('begin', targets, earlier ?? fresh) };
     const begun = await this.#record(writer.call((calls, ms) => calls.change(begin, ms)));
-    await this.#hold(cluster, begun?.epoch ?? 0);
+    const epoch = begun?.epoch;
+    await this.#hold(cluster, epoch ?? 0);
     const version = versionOfRestore(begun ?? begin);
+    this.#reporter.sizeBytes = ownBytes(snapshot);
+    this.#reporter.update('writing', 0, 0);
+    if (epoch !== undefined && targets.length > 0)
+      this.#reporter.start({ epoch, ...this.#changeOf('check', targets, version) });
     const { clusterId } = cluster.described;
-    const plan = { clusterId, targets, version, isResumed: resumed, runId: formatVersion(fresh) };
+    const runId = formatVersion(fresh);
+    const plan = { clusterId, targets, version, epoch, isResumed: resumed, isComplete, runId };
     jobs?.write(plan);
     const onProgress: OnProgress = (now, done, total) => {
       keys.done = now === 'verifying' ? total : done;
@@ -297,7 +352,8 @@ export class RestoreRun {
     };
     const written = await writeShare({ writer, snapshot, onProgress, ...plan });
 
-    const finish = { epoch: begun?.epoch ?? 0, ...this.#changeOf('finish', targets, version) };
+    this.#reporter.stop();
+    const finish = { epoch: epoch ?? 0, ...this.#changeOf('finish', targets, version) };
     const { missing } = begun
       ? await writer.call((calls, ms) => calls.change(finish, ms))
       : { missing: [] };
@@ -338,6 +394,13 @@ export class RestoreRun {
       throw new KvError('KV_RESTORE_REFUSED', `${name} has just been created in another mode`);
     });
   }
+}
+
+/** The node's refusal of an old restore speaks of continuing it. */
+function refuseRepeat(cause: unknown): never {
+  if (!(cause instanceof KvError) || cause.code !== 'KV_RESTORE_REFUSED') throw cause;
+  const message = `the restore is already complete, and repeating it could undo later deletes: ${START_AFRESH}`;
+  throw new KvError(cause.code, message, { cause });
 }
 
 function rowOf(

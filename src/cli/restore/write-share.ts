@@ -14,7 +14,11 @@ export interface WritePlan {
   /** The target of each namespace of the snapshot. */
   readonly targets: readonly NamespaceView[];
   readonly version: Version;
+  /** Undefined if a node is too old to record the restore. */
+  readonly epoch: number | undefined;
   readonly isResumed: boolean;
+  /** A complete restore is written again only if the cluster has lost a key. */
+  readonly isComplete: boolean;
   /** Distinguishes this run's results from those of earlier runs. */
   readonly runId: string;
 }
@@ -37,6 +41,13 @@ export async function writeShare(
   task: ShareTask,
 ): Promise<{ readonly written: number; readonly checked: readonly CheckedCounts[] }> {
   const { snapshot, targets, version, runId } = task;
+  if (task.isComplete) {
+    const found = await snapshot.eachPiece(`repeat-${runId}`, (piece) =>
+      comparePiece(task, piece, 'verifying'),
+    );
+    if (found.flat().every(({ missing }) => missing === undefined))
+      return { written: 0, checked: sumOfPieces(targets, found) };
+  }
   // A namespace that was dropped and created again has none of the earlier results.
   const ids = hex32(crc32c(utf8Encode(targets.map(({ id }) => id).join())));
   const stage = `write-${formatVersion(version)}-${ids}`;
@@ -57,21 +68,25 @@ export async function writeShare(
       { hints: ['kv status'] },
     );
   });
-  const sum = (at: number, count: keyof CheckedCounts): number =>
-    checks.reduce((total, piece) => total + piece[at]![count], 0);
   return {
     written: writes.reduce((total, one) => total + (one.runId === runId ? one.keys : 0), 0),
-    checked: targets.map((_, at) => ({
-      verified: sum(at, 'verified'),
-      changed: sum(at, 'changed'),
-    })),
+    checked: sumOfPieces(targets, checks),
   };
 }
 
+function sumOfPieces(
+  targets: WritePlan['targets'],
+  pieces: readonly (readonly CheckedCounts[])[],
+): readonly CheckedCounts[] {
+  const sum = (at: number, count: keyof CheckedCounts): number =>
+    pieces.reduce((total, piece) => total + piece[at]![count], 0);
+  return targets.map((_, at) => ({ verified: sum(at, 'verified'), changed: sum(at, 'changed') }));
+}
+
 async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
-  const { writer, snapshot, clusterId, targets, version, isResumed, onProgress } = task;
+  const { writer, snapshot, clusterId, targets, version, epoch, isResumed, onProgress } = task;
   const found = isResumed && !snapshot.streamed ? await comparePiece(task, piece, 'resuming') : [];
-  const totalBytes = snapshot.namespaces.reduce((sum, { own }) => sum + own.sizeBytes, 0);
+  const totalBytes = ownBytes(snapshot);
   let [done, doneBytes, written] = [piece.keysBefore, piece.bytesBefore, 0];
   const onKeys = (count: number, sizeBytes: number): void => {
     written += count;
@@ -90,7 +105,15 @@ async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
     // The last keys of the earlier run may lack replicas or siblings.
     const skip = Math.max(0, (found[at]?.reached ?? 0) - writer.windowKeys);
     done += skip;
-    await writer.write({ clusterId, namespaceIds, version, keys: read(piece), skip, onKeys });
+    await writer.write({
+      clusterId,
+      namespaceIds,
+      version,
+      epoch,
+      keys: read(piece),
+      skip,
+      onKeys,
+    });
   }
   return written;
 }
@@ -118,4 +141,8 @@ function comparePiece(
 /** Returns the number of keys in this worker's share. */
 export function ownKeys({ namespaces }: Snapshot): number {
   return namespaces.reduce((sum, { own }) => sum + own.keys, 0);
+}
+
+export function ownBytes({ namespaces }: Snapshot): number {
+  return namespaces.reduce((sum, { own }) => sum + own.sizeBytes, 0);
 }

@@ -52,10 +52,9 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
       const status = await client.status();
       const call = await viewerBackupCaller(client, status);
       signal.throwIfAborted();
-      outcome = [
-        'the backup continues',
-        ...adviceLines(['kv backup status'], this.noteOptions),
-      ].join('\n');
+      outcome = ['the backup continues', ...adviceLines(['kv job list'], this.noteOptions)].join(
+        '\n',
+      );
       const { job: started } = await call({ action: 'create', order: spec });
       assert(started !== undefined, 'a node returns the backup that it starts');
       const ended = flags.detach
@@ -76,7 +75,7 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
       text: (options) =>
         document(
           flags.detach
-            ? [`backup ${job.id} started`, ...adviceLines(['kv backup status'], options)]
+            ? [`backup ${job.id} started`, ...adviceLines([`kv job watch ${job.id}`], options)]
             : jobLines(job, options),
         ),
     });

@@ -95,7 +95,7 @@ export default class Repair extends ClientCommand {
         text: (options) =>
           document([
             `Repair ${job.id} started on ${job.node}.`,
-            ...adviceLines([`kv repair watch ${job.id}`], options),
+            ...adviceLines([`kv job watch ${job.id}`], options),
           ]),
       });
       return;

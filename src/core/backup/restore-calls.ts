@@ -1,6 +1,7 @@
 import type { NamespaceRestore } from '../metadata/cluster-metadata.js';
 import type { Requester } from '../security/requester.js';
 import type { Stamp, Version } from '../version/version.js';
+import type { WorkerProgress } from '../views/job-views.js';
 
 /** The most records in one `load`. */
 export const LOAD_RECORDS_MAX = 1024;
@@ -23,6 +24,8 @@ export interface RestoreChange extends Omit<NamespaceRestore, 'missing'> {
   readonly worker: number;
   /** An epoch that the node must know before it decides. */
   readonly epoch: number;
+  /** A `check` that reports progress fails if the restore was cancelled. Older nodes ignore it. */
+  readonly progress?: WorkerProgress | undefined;
 }
 
 /** The version that all workers must use, and those whose shares are not done. */
@@ -47,6 +50,8 @@ export interface LoadBatch {
    */
   readonly version: Version;
   readonly records: readonly LoadedRecord[];
+  /** The epoch at which the cluster recorded the restore, if it did. */
+  readonly epoch?: number | undefined;
 }
 
 /** The calls that `kv restore` makes. Any node serves them, and all are safe to repeat. */

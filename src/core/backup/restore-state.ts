@@ -15,6 +15,19 @@ export function unfinishedRestore({
   return restore !== undefined && restore.missing.length > 0 ? restore : undefined;
 }
 
+/** How often each worker reports. Together they make at most 200 calls a second. */
+export function progressIntervalMs(workers: number): number {
+  return Math.max(500, 5 * workers);
+}
+
+export function restoreCancelled(): KvError {
+  return new KvError(
+    'KV_RESTORE_REFUSED',
+    'the restore was cancelled, and the keys that it has written stay: to continue it, run the command again',
+    { hints: ['kv job list'] },
+  );
+}
+
 /** @throws KvError KV_FORMAT_UNKNOWN */
 export function versionOfRestore({ version }: Pick<NamespaceRestore, 'version'>): Version {
   const parsed = parseVersion(version);

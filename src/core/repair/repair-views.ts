@@ -81,6 +81,8 @@ export interface RepairJobView {
   readonly node: string;
   /** The scope, as text. */
   readonly scope: string;
+  /** Present if the scope is limited to one namespace. Absent from older nodes. */
+  readonly namespace?: string | undefined;
   readonly state: RepairJobState;
   readonly startedAtMs: number;
   /** Running time, excluding the driver's downtime. */

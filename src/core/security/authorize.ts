@@ -10,6 +10,8 @@ export interface Need {
   readonly action: Action;
   /** If absent, the role must cover all namespaces. */
   readonly namespace?: string | undefined;
+  /** A role in any namespace admits the request. Its handler must then check the right one. */
+  readonly inAnyNamespace?: boolean;
   /** A user who needs no role for this request after logging in with a password. */
   readonly owner?: string | undefined;
   /** The rate limits that the request gives the namespace. One that is left out stays as it is. */
@@ -49,7 +51,13 @@ export function authorize(caller: Caller, action: Action, namespace?: string): K
 export function authorizeNeed(caller: Caller, need: Need): KvError | undefined {
   const isOwner =
     caller.auth === 'password' && caller.user === need.owner && caller.router === undefined;
-  const refusal = authorize(caller, isOwner ? 'view-cluster' : need.action, need.namespace);
+  const namespace =
+    need.inAnyNamespace === true
+      ? caller
+          .metadata()
+          ?.namespaces.find(({ name }) => permits(caller.rights(), need.action, name))?.name
+      : need.namespace;
+  const refusal = authorize(caller, isOwner ? 'view-cluster' : need.action, namespace);
   if (refusal !== undefined || !changesLimits(caller, need)) return refusal;
   // A limit protects the other namespaces, so the operator of the limited one must not lift it.
   if (permits(caller.rights(), need.action, undefined)) return undefined;

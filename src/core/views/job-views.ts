@@ -9,7 +9,7 @@ type JobKind = (typeof JOB_KINDS)[number];
 
 /**
  * `resumed`: running again after its driver restarted. `interrupted`: stopped before its end.
- * `unfinished`: running or stopped, which the cluster cannot tell apart for a restore.
+ * `unfinished`: a restore, whether its commands run or have stopped.
  */
 export const JOB_STATES = [
   ...['running', 'resumed', 'paused', 'interrupted', 'unfinished'],
@@ -46,6 +46,27 @@ export interface JobView {
 /** The unfinished jobs that a command drives and the metadata records: restarts and restores. */
 export interface RecordedJobs {
   readonly rows: readonly JobView[];
+}
+
+/** How far one worker of a restore has come with its share. */
+export interface WorkerProgress {
+  readonly step: string;
+  readonly share: number;
+  readonly movedBytes: number;
+  readonly leftMs?: number | undefined;
+}
+
+/** What a worker of an unfinished restore last told a node. */
+export interface ReportedWorker extends WorkerProgress {
+  readonly job: string;
+  readonly worker: number;
+  readonly ageMs: number;
+}
+
+/** The progress in a node's report. `rows` are the running jobs that the node drives. */
+export interface ReportedJobs {
+  readonly rows: readonly JobView[];
+  readonly workers: readonly ReportedWorker[];
 }
 
 /** The jobs that one node drives or has driven. Only that node knows them. */

@@ -7,6 +7,7 @@ import type { SecurityReport } from '../security/security-views.js';
 import type { ClientLimitReport } from './client-limit.js';
 import type { DamageReport } from './damage-views.js';
 import type { HintReport } from './hint-views.js';
+import type { ReportedJobs } from './job-views.js';
 import { isRefusal, type LinkFailureView } from './link-failures.js';
 import type { LogFigures } from './log-views.js';
 import type { PinnedSpace } from './pinned-views.js';
@@ -150,6 +151,8 @@ export interface NodeReport extends RepairReport {
   readonly diskStalled?: boolean | undefined;
   /** True if the node serves, but is still too busy after its start to stand in for a peer. */
   readonly warmingUp?: boolean | undefined;
+  /** Absent if the node knows of no running job, and from older nodes. */
+  readonly jobs?: ReportedJobs | undefined;
   /** Time since the last full scrub ended. Undefined before the first, and from older nodes. */
   readonly scrubAgeMs?: number | undefined;
   /** How long ago the current scrub should have ended. Undefined unless it is late. */
@@ -268,7 +271,9 @@ export function countByWord(
 /** Whether a node is anything but a normal member that is up and serving. */
 export function isUnusual({ state, maintenance, report }: NodeView): boolean {
   if (state !== 'up' || maintenance || report === undefined) return true;
-  return !report.ready || report.drained || report.writesRefused !== '';
+  return (
+    !report.ready || report.drained || report.writesRefused !== '' || report.warmingUp === true
+  );
 }
 
 /** The view for `kv node show N`: the node's row, plus details that only it can report. */

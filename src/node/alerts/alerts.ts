@@ -269,7 +269,7 @@ function restoreAlerts({ namespaces }: ClusterMetadata): AlertView[] {
   }
   return [...byText].map(([text, names]) => {
     const message = `the restore of ${names.join(', ')} is ${text}`;
-    const hints = ['kv help restore'];
+    const hints = ['kv job list', 'kv help restore'];
     return alert('warn', 'KV_RESTORE_UNFINISHED', { node: undefined, message, hints });
   });
 }

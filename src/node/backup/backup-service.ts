@@ -1,5 +1,5 @@
 import { checkBackupSpec, usesBucket, type BackupSpec } from '../../core/backup/backup-spec.js';
-import type { BackupResult, BackupCall } from '../../core/backup/backup-views.js';
+import type { BackupResult, BackupCall, BackupJobView } from '../../core/backup/backup-views.js';
 import { checkSchedule, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
 import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
@@ -122,6 +122,12 @@ export class BackupService {
     const driver = metadata.members.find(({ nodeId }) => nodeId === part?.driver)?.name ?? '';
     const running = part && { id: part.id, driver };
     return { job: job?.view(), running, scheduled: scheduleView(metadata, clock.wallMs()) };
+  }
+
+  /** Returns the backup that this node drives now, if any. */
+  running(): readonly BackupJobView[] {
+    const job = this.#jobOf(undefined);
+    return job?.isRunning === true ? [job.view()] : [];
   }
 
   /** Answers a peer's encoded step. @throws KvError */

@@ -236,7 +236,7 @@ export function stillRunning(id: string): KvError {
     'KV_PLAN_REFUSED',
     `backup ${id} is still running: wait for it, or cancel it`,
     {
-      hints: ['kv backup status'],
+      hints: [`kv job watch ${id}`],
     },
   );
 }

@@ -1,5 +1,10 @@
 import type { RestoreChange } from '../../core/backup/restore-calls.js';
-import { hasWriter, unfinishedRestore, versionOfRestore } from '../../core/backup/restore-state.js';
+import {
+  hasWriter,
+  restoreCancelled,
+  unfinishedRestore,
+  versionOfRestore,
+} from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import type {
   ClusterMetadata,
@@ -8,6 +13,7 @@ import type {
   NamespaceRestore,
 } from '../../core/metadata/cluster-metadata.js';
 import { countOf } from '../../stdx/wording.js';
+import { restoreId } from '../../wording/job-progress.js';
 
 /**
  * Returns the metadata change for a step of a restore; undefined if the step is already recorded.
@@ -28,12 +34,13 @@ export function decideRestore(
   });
   const running = targets.flatMap((one) => unfinishedRestore(one) ?? [])[0];
   if (step === 'abandon') return running?.version === version ? set() : undefined;
+  if (change.progress !== undefined && targets.some(({ restore }) => restore?.version !== version))
+    throw restoreCancelled();
   for (const target of targets) refuseOther(target, change);
   const kept = running?.version ?? version;
   const isRecorded = targets.every(({ restore }) => restore?.version === kept);
   if (step === 'finish') {
-    if (!isRecorded || kept !== version)
-      throw new KvError('KV_RESTORE_REFUSED', 'the restore was abandoned while it was running');
+    if (!isRecorded || kept !== version) throw restoreCancelled();
     if (running?.missing.includes(worker) !== true) return undefined;
     return set({ ...running, missing: running.missing.filter((one) => one !== worker) });
   }
@@ -64,7 +71,7 @@ function refuseOther(target: Namespace, change: RestoreChange): void {
       : `backup ${running.backup}, not ${change.backup}`;
   throw new KvError(
     'KV_RESTORE_REFUSED',
-    `the unfinished restore of ${target.name} uses ${difference}: repeat its options, or abandon it`,
-    { hints: [`kv namespace abandon-restore ${target.name}`] },
+    `the unfinished restore of ${target.name} uses ${difference}: repeat its options, or cancel it`,
+    { hints: [`kv job show ${restoreId(running)}`, `kv job cancel ${restoreId(running)}`] },
   );
 }

@@ -10,6 +10,7 @@ import {
   type RestoreMark,
 } from '../../core/backup/restore-calls.js';
 import {
+  restoreCancelled,
   unfinishedRestore,
   versionOfRestore,
   WORKERS_MAX,
@@ -48,6 +49,7 @@ import { notJoined } from '../joined-view.js';
 import { refuseUnreadable, type OtherMembers } from '../metadata/older-members.js';
 import type { ContextParts } from '../services.js';
 import { decideRestore, restoredNamespace } from './restore-changes.js';
+import { RestoreWorkers } from './restore-workers.js';
 import { writeRestored, type RestoredRecord, type RestoredRunsParts } from './restored-runs.js';
 
 interface RestoreParts
@@ -57,6 +59,7 @@ interface RestoreParts
     RestoredRunsParts {
   readonly coordinator: Pick<Coordinator, 'context' | 'admitRestored' | 'restore'>;
   readonly hlc: HlcService;
+  readonly syncWithVoters: (remainingMs: number) => Promise<void>;
 }
 
 const STEPS = new Map([
@@ -75,11 +78,15 @@ const REQUEST_HASH_KEY = { hi: 0x6b762d72, lo: 0x73746f72 };
 
 /** The node's side of a restore: it encodes records for their new namespace and replicates them. */
 export class RestoreService implements RestoreCalls {
+  readonly workers: RestoreWorkers;
   readonly #parts: RestoreParts;
   readonly #loaded: Counter;
+  /** By namespace, the version of the last recorded restore that sent a batch here. */
+  readonly #recorded = new Map<number, string>();
 
   constructor(parts: RestoreParts) {
     this.#parts = parts;
+    this.workers = new RestoreWorkers(parts);
     this.#loaded = parts.metrics.counter({
       name: 'kv_restore_records_total',
       help: 'Records from a backup that this node wrote to their replicas.',
@@ -115,6 +122,7 @@ export class RestoreService implements RestoreCalls {
       );
     let state = this.#metadata();
     if (step === 'check') decide(state);
+    this.workers.note(change);
     await refuseUnreadable(this.#parts, state, 'restoreShares');
     if (step === 'check') this.#checkVoters(state);
     else state = (await metadata.change((view) => decide(view.metadata), remainingMs, by)).metadata;
@@ -133,7 +141,8 @@ export class RestoreService implements RestoreCalls {
       throw new KvError('KV_CLUSTER_MISMATCH', 'the endpoints belong to different clusters');
     checkRecords(records);
     // A namespace's id is the epoch that created it.
-    await this.#catchUp(namespaceId, remainingMs);
+    await this.#catchUp(Math.max(namespaceId, batch.epoch ?? 0), remainingMs);
+    await this.#refuseCancelled(batch, remainingMs);
     const namespace = restoredNamespace(this.#metadata(), namespaceId);
     if (unfinishedRestore(namespace)?.version !== formatVersion(version)) this.#checkAge(version);
     await coordinator.admitRestored({ namespace, values: records }, remainingMs, () =>
@@ -144,6 +153,27 @@ export class RestoreService implements RestoreCalls {
       ),
     );
     this.#loaded.inc(records.length);
+  }
+
+  /**
+   * Refuses a batch whose restore has lost its record. Commands before 0.6.0 do not say whether
+   * they made one, so the node goes by their earlier batches.
+   */
+  async #refuseCancelled(batch: LoadBatch, remainingMs: number): Promise<void> {
+    const { namespaceId, epoch } = batch;
+    const version = formatVersion(batch.version);
+    const isRecorded = (): boolean =>
+      restoredNamespace(this.#metadata(), namespaceId).restore?.version === version;
+    if (isRecorded()) {
+      if (this.#recorded.size > LIMITS.namespaces) this.#recorded.clear();
+      this.#recorded.set(namespaceId, version);
+      return;
+    }
+    if (epoch !== undefined) throw restoreCancelled();
+    if (this.#recorded.get(namespaceId) !== version) return;
+    // The restore may have begun again through another node.
+    await this.#parts.syncWithVoters(remainingMs);
+    if (!isRecorded()) throw restoreCancelled();
   }
 
   async #catchUp(epoch: number, remainingMs: number): Promise<void> {

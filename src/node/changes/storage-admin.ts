@@ -42,6 +42,11 @@ export class StorageAdmin {
     return isPlain ? DATA_FORMAT_NUMBER : COMPRESSED_FORMAT_NUMBER;
   }
 
+  /** Returns the latest job of each kind. */
+  jobs(): readonly StorageJobView[] {
+    return this.#parts.jobs.list();
+  }
+
   /** Starts, stops or reports on a storage job. */
   job(request: StorageJobRequest): StorageJobView {
     return this.#parts.jobs.handle(request);

@@ -69,6 +69,7 @@ export class JobProgress {
       id,
       node,
       scope: this.scope,
+      namespace: this.#record.scope.namespace,
       state,
       startedAtMs,
       tookMs: this.#tookMs(),

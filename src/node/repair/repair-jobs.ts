@@ -65,17 +65,21 @@ export class RepairJobs {
     await this.#loadOnce();
     const groups = await this.#planGroups(scope);
     const plan = await this.#planOf(groups);
-    const running = [...this.#jobs.values()].filter(({ isRunning }) => isRunning);
+    const running = this.running();
     if (running.length >= REPAIR_LIMITS.jobs)
       throw new KvError(
         'KV_OVERLOADED',
         `${running.length} repairs are already running on this node; wait for one, or cancel it`,
-        { hints: ['kv repair list'] },
+        { hints: ['kv job list'] },
       );
     const record = this.#newRecord(scope, groups);
     const job = this.#add({ number: this.#nextNumber, record });
     await this.#begin(job, groups);
     return { plan, job: job.view() };
+  }
+
+  running(): readonly RepairJobView[] {
+    return [...this.#jobs.values()].filter((job) => job.isRunning).map((job) => job.view());
   }
 
   /** Lists all jobs, oldest first, or only the one with `id`. @throws KvError KV_STORE_FAILED */

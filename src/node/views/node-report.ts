@@ -48,6 +48,7 @@ export interface ReportParts extends ContextParts<'ownId' | 'clock' | 'facts' | 
   readonly clientReport: () => ClientReport;
   readonly redis?: (() => NodeReport['redis']) | undefined;
   readonly hot: { report(): NodeReport['hotKey'] };
+  readonly jobs: () => NodeReport['jobs'];
   readonly pinned: () => NodeReport['pinned'];
   /** The last measured free space, and the error if the disk is too full for writes. */
   readonly reserve: {
@@ -114,6 +115,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       claims: metadata.claims.report(),
       startedRack: parts.startedRack,
       redis: parts.redis?.(),
+      jobs: parts.jobs(),
       hotKey: parts.hot.report(),
       ...parts.repairReport(),
       ...(hasSiblings ? { keysWithSiblings: store.keysWithSiblings() } : {}),

@@ -1,5 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { isActive } from '../../core/views/job-views.js';
+import { backupJob, repairJob, storageJob } from '../../wording/job-progress.js';
 import { AdminService, type AdminServiceParts } from '../admin/admin-service.js';
 import { PART_METHOD } from '../backup/part-messages.js';
 import type { HandleAdminCall } from '../services.js';
@@ -43,6 +45,15 @@ export function wireReport(
     damage: () => storage.damage(),
     scrub: () => storage.scrubber.report(),
     pinned: () => storage.pinned.all(),
+    jobs: () => {
+      const rows = [
+        ...(late.services.backups?.running() ?? []).map(backupJob),
+        ...repair.jobs.running().map(repairJob),
+        ...storage.admin.jobs().map(storageJob).filter(isActive),
+      ];
+      const workers = data.restore.workers.report();
+      return rows.length + workers.length === 0 ? undefined : { rows, workers };
+    },
     plan: () => late.services.topology.report(),
     stats: () => data.coordinator.stats(),
     queuedBytes: () => data.budget.usedBytes,

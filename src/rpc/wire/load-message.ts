@@ -7,7 +7,13 @@ const FIELDS_BYTES = 128;
 /** `LoadRecords`, with an encoder that copies each value once. The generated one does so four times. */
 export const LOAD_METHOD = { ...RestoreService.loadRecords, requestSerialize: encodeLoad };
 
-function encodeLoad({ clusterId, namespaceId, version, records }: LoadRecordsRequest): Buffer {
+function encodeLoad({
+  clusterId,
+  namespaceId,
+  version,
+  records,
+  epoch,
+}: LoadRecordsRequest): Buffer {
   const writer = new ProtoWriter(
     records.reduce(
       (sum, { key, value }) => sum + key.length + value.length + FIELDS_BYTES,
@@ -25,5 +31,6 @@ function encodeLoad({ clusterId, namespaceId, version, records }: LoadRecordsReq
     writer.uint(4, sibling);
     writer.end(start);
   }
+  if (epoch !== undefined) writer.uintAlways(5, epoch);
   return writer.finish();
 }

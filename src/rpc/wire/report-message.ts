@@ -1,4 +1,5 @@
 import type { DamageReport } from '../../core/views/damage-views.js';
+import { JOB_KINDS, JOB_STATES, JOB_UNITS, type JobView } from '../../core/views/job-views.js';
 import type {
   NodeReport,
   NodeView,
@@ -7,6 +8,7 @@ import type {
 } from '../../core/views/node-views.js';
 import type { RouterReport } from '../../core/views/router-views.js';
 import type {
+  JobProgress,
   NodeReport as ReportMessage,
   NodeRow,
   OperationRate,
@@ -49,10 +51,19 @@ export function reportFromMessage(message: ReportMessage): NodeReport {
     claims: message.claims && {
       nodes: message.claims.nodes.map((one) => ({ ...one, addresses: required(one.addresses) })),
     },
+    jobs: message.jobs && { ...message.jobs, rows: message.jobs.rows.flatMap(jobFromMessage) },
     damage: message.damage ?? NO_DAMAGE,
     sightings: message.sightings.map(peerLivenessFromMessage),
     hints: message.hints.map((one) => ({ ...one, state: hintStateOf(one.state) })),
   };
+}
+
+/** Skips a job of a later release, which must not make the whole status unreadable. */
+export function jobFromMessage(row: JobProgress): readonly JobView[] {
+  const kind = JOB_KINDS.find((one) => one === row.kind);
+  const state = JOB_STATES.find((one) => one === row.state);
+  const unit = JOB_UNITS.find((one) => one === row.unit);
+  return kind && state && unit ? [{ ...row, kind, state, unit }] : [];
 }
 
 /** Parses a row of the node table. @throws BadFrame for an unknown state */

@@ -1,15 +1,10 @@
 import { EVENT_KINDS, type EventView } from '../../core/views/event-views.js';
-import { JOB_KINDS, JOB_STATES, JOB_UNITS, type JobView } from '../../core/views/job-views.js';
 import type { NodeDetailView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import type {
-  Event,
-  JobProgress,
-  NodeResponse,
-  StatusResponse,
-} from '../../generated/kv/v1/admin.js';
+import type { Event, NodeResponse, StatusResponse } from '../../generated/kv/v1/admin.js';
 import { scheduleFromMessage } from './backup-message.js';
 import {
+  jobFromMessage,
   livenessOf,
   nodeFromMessage,
   operationsFromMessage,
@@ -52,14 +47,6 @@ export function statusFromMessage(message: StatusResponse): StatusView {
     jobs: message.jobs && { rows: message.jobs.rows.flatMap(jobFromMessage) },
     ...plannedFromMessage(message),
   };
-}
-
-/** Skips a job of a later release, which must not make the whole status unreadable. */
-function jobFromMessage(row: JobProgress): readonly JobView[] {
-  const kind = JOB_KINDS.find((one) => one === row.kind);
-  const state = JOB_STATES.find((one) => one === row.state);
-  const unit = JOB_UNITS.find((one) => one === row.unit);
-  return kind && state && unit ? [{ ...row, kind, state, unit }] : [];
 }
 
 /** Parses a `Node` response. @throws BadFrame if it is invalid */

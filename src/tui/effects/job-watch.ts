@@ -109,7 +109,8 @@ export class JobWatch {
     );
     this.#turn = next.at(-1)?.name;
     const { byNode } = this.#parts.state().facts.jobs;
-    const running = queried.filter(({ name }) => {
+    const running = queried.filter(({ name, report }) => {
+      if ((report?.jobs?.rows.length ?? 0) > 0) return true;
       const jobs = byNode.get(name)?.jobs;
       return jobs !== undefined && nodeJobs(jobs).some(isActive);
     });

@@ -33,9 +33,8 @@ export function confirmCancel({ of }: JobRow): Command {
   if (of.kind === 'staged') return refuse(NOT_STARTED);
   if (of.kind === 'plan') return cancelPlan(of.plan);
   const { job, kind, node } = of.job;
-  if (kind === 'plan') return refuse(`cancel job ${job} from a shell`);
-  if (kind === 'restart' || kind === 'restore')
-    return refuse(`stop its command, then cancel job ${job} from a shell`);
+  if (kind === 'plan' || kind === 'restore') return refuse(`cancel job ${job} from a shell`);
+  if (kind === 'restart') return refuse(`stop its command, then cancel job ${job} from a shell`);
   const ended = hasEnded(of.job);
   if (ended !== undefined) return refuse(ended);
   return requestConfirmation({ of: 'job', job, kind, node, summary: 'completed work is kept' });

@@ -56,10 +56,17 @@ export function allJobs(facts: Facts): readonly JobRow[] {
   // Every node may be compacting at once, which must not push out a backup.
   others.sort((a, b) => Number(b.kind === 'backup') - Number(a.kind === 'backup'));
   repairs.sort((a, b) => b.startedAtMs - a.startedAtMs);
-  const ofNodes = [
+  const polled = [
     ...repairs.map((one) => row(repairJob(one), one)),
     ...others.map((one) => row(one)),
   ];
+  // Polls take turns among the nodes, whereas each tick has the running jobs of all.
+  const byId = new Map(polled.map((one) => [`${one.id} ${one.node}`, one]));
+  for (const job of status.nodes.flatMap(({ report }) => report?.jobs?.rows ?? [])) {
+    const repair = repairs.find(({ id }) => id === job.job);
+    byId.set(`${job.job} ${job.node}`, row(job, repair));
+  }
+  const ofNodes = [...byId.values()];
   return [
     ...(plan
       ? [planRow(plan, status, facts), ...interruptedJobs(plan).map((one) => row(one))]

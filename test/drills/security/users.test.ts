@@ -69,6 +69,16 @@ describe('users on a secured cluster', { timeout: 240_000 }, () => {
     expect(await kv(`whoami --cert ${file('new/ops.crt')}`)).toMatch(/^ops\n/);
   });
 
+  it('may cancel the repairs of their own namespace, and no others', async () => {
+    await kv(`user create keeper --role operator --namespace orders ${NEW_PASSWORD}`);
+    const start = async (flags: string): Promise<string> =>
+      /r-[\da-f]{4}/.exec(await kv(`repair --detach ${flags}`))?.[0] ?? '';
+    for (const flags of ['-n default', '--node n1'])
+      await kv(`job cancel ${await start(flags)} ${as('keeper')}`, 77);
+    const own = await start(`-n orders ${as('keeper')}`);
+    expect(await kv(`job cancel ${own} ${as('keeper')}`)).toMatch(/^r-\w+ (cancelled|done)/);
+  });
+
   it('are refused while they are disabled', async () => {
     await kv(`user create gone --role reader ${NEW_PASSWORD}`);
     await kv('user disable gone');

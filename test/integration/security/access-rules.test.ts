@@ -75,7 +75,8 @@ const ROWS: readonly Row[] = [
   ['Admin/Repair', USERS, { action: 'jobs' }],
   ['Admin/Repair', OPERATORS, { action: 'start' }],
   ['Admin/Repair', ORDERS_OPERATORS, { action: 'start', ...ORDERS }],
-  ['Admin/Repair', OPERATORS, { action: 'cancel', ...ORDERS }],
+  // The handler then checks the namespace of the job.
+  ['Admin/Repair', ORDERS_OPERATORS, { action: 'cancel' }],
   ['Admin/Hints', OPERATORS],
   ['Admin/StorageJob', USERS, { action: 'status' }],
   ['Admin/StorageJob', OPERATORS, { action: 'start' }],

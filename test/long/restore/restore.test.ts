@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { abandonRestore } from '../../../src/cli/restore/abandon-restore.js';
+import { renderRestore } from '../../../src/cli/restore/render-restore.js';
 import type { KvClient } from '../../../src/client/client.js';
 import type { LoadBatch } from '../../../src/core/backup/restore-calls.js';
 import type { Piece } from '../../../src/core/backup/snapshot.js';
@@ -8,6 +10,7 @@ import {
 } from '../../../src/core/metadata/cluster-metadata.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import { PLAIN_OPTIONS } from '../../support/cli/plain-options.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 import {
   addNamespace,
@@ -114,6 +117,52 @@ describe.each(NAMESPACE_MODES)('restoring a namespace in %s mode', (mode) => {
 });
 
 describe('a restore', () => {
+  it('says that it is already complete, and starts afresh once its namespace is dropped', async () => {
+    const { origin, client, backups } = await backedUp();
+    const request = { source: await backups.open({ namespaces: ['app'] }), as: 'staging' };
+    const staging = { namespace: 'staging' };
+    await restore(origin, request);
+    for (const key of KEYS.slice(4)) await origin.run(client.delete(key, staging));
+    for (const dryRun of [true, false]) {
+      const report = await restore(origin, { ...request, dryRun });
+      expect(report).toMatchObject({ alreadyComplete: true, written: 0 });
+      const backup = { id: 'b', cluster: 'c', at: '', ...report.files };
+      const result = { ...report, backup, worker: 1, workers: 1, dryRun, tookMs: 1 };
+      expect(renderRestore(result, PLAIN_OPTIONS)).toMatch(
+        /already complete.*\nto start afresh.*\n$/,
+      );
+      if (!dryRun)
+        expect(renderRestore({ ...result, alreadyComplete: false }, PLAIN_OPTIONS)).toContain(
+          'restored 4 of 24 keys',
+        );
+    }
+    expect((await valuesIn(origin, KEYS, staging)).filter(Boolean)).toHaveLength(4);
+    await origin.run(
+      origin.at('n1').node.admin.namespaces.change({ action: 'drop', name: 'staging' }, 5_000),
+    );
+    expect(await restore(origin, request)).toMatchObject({ alreadyComplete: false, written: 24 });
+  });
+
+  it('stays cancelled if that happens while a resumed run reads the backup', async () => {
+    const source = await (await backedUp()).backups.open({ namespaces: ['app'] });
+    const target = await loggedCluster(1, { seed: 2 });
+    const onProgress = (step: string): void => {
+      if (step === 'writing') throw new Error('stopped');
+    };
+    await expect(restore(target, { source, onProgress })).rejects.toThrow('stopped');
+    const held = target.keysOn('n1');
+    const { client } = target.client('operator');
+    const read: typeof source.read = async (options) => {
+      const { namespaces, epoch } = await client.namespaces();
+      await abandonRestore(client, namespaces.slice(1), epoch);
+      return await source.read(options);
+    };
+    await expect(restore(target, { source: { ...source, read } })).rejects.toThrow('was cancelled');
+    expect(target.keysOn('n1')).toEqual(held);
+    await restore(target, { source });
+    expect(target.keysOn('n1')).toHaveLength(KEYS.length);
+  });
+
   it('refuses a namespace with keys or of another mode, and fills one under another name', async () => {
     const { origin, client, backups } = await backedUp();
     await origin.run(client.put('k0', 'live', APP));
@@ -153,7 +202,9 @@ describe('a restore', () => {
     await restore(target, { source });
     await target.scheduler.advance(30_000);
     expect(await valuesIn(target)).toEqual(KEYS.map(() => 'second'));
-    await expect(restore(target, { source })).rejects.toThrow('could undo later deletes');
+    await expect(restore(target, { source })).rejects.toThrow(
+      /already complete.*could undo later deletes/,
+    );
   });
 
   it('says how far it came when the disks are full, and resumes while a node dies', async () => {
@@ -225,6 +276,7 @@ it('a node refuses a malformed or misdirected batch', async () => {
   const batch = { clusterId: node.clusterId(), namespaceId: 1, version, records: [record] };
   const cases: readonly (readonly [string, Partial<LoadBatch>])[] = [
     ['KV_CLUSTER_MISMATCH', { clusterId: 'other' }],
+    ['KV_RESTORE_REFUSED', { epoch: 1 }],
     ['KV_NAMESPACE_UNKNOWN', { namespaceId: 0 }],
     ['KV_CLOCK_SKEW', { version: { ...version, ms: version.ms + 60_000 } }],
     ['KV_KEY_INVALID', { records: [{ ...record, key: new Uint8Array(0) }] }],

@@ -23,7 +23,7 @@ interface Runnable {
 
 interface Surroundings {
   /** The calls that every node serves. Other calls fail as unreachable. */
-  readonly nodes: Partial<ClientConnection>;
+  readonly nodes: Partial<ClientConnection> | ((host: string) => Partial<ClientConnection>);
   /** Standard error is a terminal. */
   readonly onTerminal?: boolean;
 }
@@ -36,7 +36,11 @@ export async function runCommand(
 ): Promise<CommandRun> {
   const connect = vi
     .spyOn(GrpcClientTransport.prototype, 'connect')
-    .mockImplementation((endpoint) => ({ ...SILENT, endpoint, ...nodes }));
+    .mockImplementation((endpoint) => ({
+      ...SILENT,
+      endpoint,
+      ...(typeof nodes === 'function' ? nodes(endpoint.host) : nodes),
+    }));
   const [stdout, stderr] = [listen(process.stdout), listen(process.stderr)];
   const { isTTY } = process.stderr;
   process.stderr.isTTY = onTerminal;

@@ -251,24 +251,51 @@ export interface RecordedJobs {
   readonly rows: readonly JobProgress[];
 }
 
+/** The progress that only one node knows. */
+export interface ReportedJobs {
+  /** The running jobs that the node drives. */
+  readonly rows: readonly JobProgress[];
+  readonly workers: readonly RestoreWorker[];
+}
+
+/** What a worker of an unfinished restore last told the node. */
+export interface RestoreWorker {
+  readonly job: string;
+  readonly worker: number;
+  readonly step: string;
+  /** From 0 to 1. */
+  readonly share: number;
+  readonly movedBytes: number;
+  readonly leftMs?: number | undefined;
+  readonly ageMs: number;
+}
+
 /** The progress of long work. */
 export interface JobProgress {
   readonly job: string;
-  /** One of: restart, restore. A client skips a row that has a word which it does not know. */
+  /**
+   * One of: repair, flush, compact, verify, backup, restart, restore.
+   * A client skips a row that has a word which it does not know.
+   */
   readonly kind: string;
-  /** One of: running, interrupted, unfinished. */
+  /** One of: running, resumed, interrupted, unfinished. */
   readonly state: string;
   readonly step: string;
   /** From 0 to 1; absent if unknown. */
   readonly share?: number | undefined;
   readonly done: number;
   readonly total: number;
-  /** What `done` and `total` count. One of: node, share. */
+  /** What `done` and `total` count. One of: range, byte, part, node, share. */
   readonly unit: string;
   readonly about: string;
   readonly node: string;
   /** What blocks the job, or empty. */
   readonly problem: string;
+  readonly movedBytes?:
+    | number
+    | undefined;
+  /** The estimated time until the job ends. */
+  readonly leftMs?: number | undefined;
 }
 
 /** The automatic removal of a dead machine. */
@@ -579,6 +606,10 @@ export interface NodeReport {
   /** True if the node serves, but is still too busy after its start to stand in for a peer. */
   readonly warmingUp?:
     | boolean
+    | undefined;
+  /** Absent if the node knows of no running job, and from older nodes. */
+  readonly jobs?:
+    | ReportedJobs
     | undefined;
   /** What this node stores of each namespace. Absent from older nodes. */
   readonly usage?:
@@ -1132,6 +1163,8 @@ export interface RepairJob {
   /** The current rate limit, and the owner that is throttling it and why (empty at the full rate). */
   readonly bytesPerSecond: number;
   readonly slowedBy: string;
+  /** Present if the repair is limited to one namespace, whose operators may then cancel it. */
+  readonly namespace?: string | undefined;
 }
 
 export interface NodeRequest {
@@ -3480,6 +3513,175 @@ export const RecordedJobs: MessageFns<RecordedJobs> = {
   },
 };
 
+function createBaseReportedJobs(): ReportedJobs {
+  return { rows: [], workers: [] };
+}
+
+export const ReportedJobs: MessageFns<ReportedJobs> = {
+  encode(message: ReportedJobs, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.rows) {
+      JobProgress.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.workers) {
+      RestoreWorker.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReportedJobs {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReportedJobs() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.rows.push(JobProgress.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.workers.push(RestoreWorker.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRestoreWorker(): RestoreWorker {
+  return { job: "", worker: 0, step: "", share: 0, movedBytes: 0, leftMs: undefined, ageMs: 0 };
+}
+
+export const RestoreWorker: MessageFns<RestoreWorker> = {
+  encode(message: RestoreWorker, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.job !== "") {
+      writer.uint32(10).string(message.job);
+    }
+    if (message.worker !== 0) {
+      writer.uint32(16).uint32(message.worker);
+    }
+    if (message.step !== "") {
+      writer.uint32(26).string(message.step);
+    }
+    if (message.share !== 0) {
+      writer.uint32(33).double(message.share);
+    }
+    if (message.movedBytes !== 0) {
+      writer.uint32(41).double(message.movedBytes);
+    }
+    if (message.leftMs !== undefined) {
+      writer.uint32(49).double(message.leftMs);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(57).double(message.ageMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RestoreWorker {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRestoreWorker() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.job = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.worker = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.step = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.share = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.movedBytes = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.leftMs = reader.double();
+            continue;
+          }
+          case 7: {
+            if (tag !== 57) {
+              break;
+            }
+
+            message.ageMs = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseJobProgress(): JobProgress {
   return {
     job: "",
@@ -3493,6 +3695,8 @@ function createBaseJobProgress(): JobProgress {
     about: "",
     node: "",
     problem: "",
+    movedBytes: undefined,
+    leftMs: undefined,
   };
 }
 
@@ -3530,6 +3734,12 @@ export const JobProgress: MessageFns<JobProgress> = {
     }
     if (message.problem !== "") {
       writer.uint32(90).string(message.problem);
+    }
+    if (message.movedBytes !== undefined) {
+      writer.uint32(97).double(message.movedBytes);
+    }
+    if (message.leftMs !== undefined) {
+      writer.uint32(105).double(message.leftMs);
     }
     return writer;
   },
@@ -3633,6 +3843,22 @@ export const JobProgress: MessageFns<JobProgress> = {
             }
 
             message.problem = reader.string();
+            continue;
+          }
+          case 12: {
+            if (tag !== 97) {
+              break;
+            }
+
+            message.movedBytes = reader.double();
+            continue;
+          }
+          case 13: {
+            if (tag !== 105) {
+              break;
+            }
+
+            message.leftMs = reader.double();
             continue;
           }
         }
@@ -5243,6 +5469,7 @@ function createBaseNodeReport(): NodeReport {
     auditProblem: undefined,
     diskStalled: undefined,
     warmingUp: undefined,
+    jobs: undefined,
     usage: undefined,
     diskReserveBytes: undefined,
     pinned: [],
@@ -5399,6 +5626,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.warmingUp !== undefined) {
       writer.uint32(976).bool(message.warmingUp);
+    }
+    if (message.jobs !== undefined) {
+      ReportedJobs.encode(message.jobs, writer.uint32(1042).fork()).join();
     }
     if (message.usage !== undefined) {
       Usage.encode(message.usage, writer.uint32(338).fork()).join();
@@ -5822,6 +6052,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.warmingUp = reader.bool();
+            continue;
+          }
+          case 130: {
+            if (tag !== 1042) {
+              break;
+            }
+
+            message.jobs = ReportedJobs.decode(reader, reader.uint32());
             continue;
           }
           case 42: {
@@ -10001,6 +10239,7 @@ function createBaseRepairJob(): RepairJob {
     resumedAtMs: undefined,
     bytesPerSecond: 0,
     slowedBy: "",
+    namespace: undefined,
   };
 }
 
@@ -10077,6 +10316,9 @@ export const RepairJob: MessageFns<RepairJob> = {
     }
     if (message.slowedBy !== "") {
       writer.uint32(194).string(message.slowedBy);
+    }
+    if (message.namespace !== undefined) {
+      writer.uint32(202).string(message.namespace);
     }
     return writer;
   },
@@ -10284,6 +10526,14 @@ export const RepairJob: MessageFns<RepairJob> = {
             }
 
             message.slowedBy = reader.string();
+            continue;
+          }
+          case 25: {
+            if (tag !== 202) {
+              break;
+            }
+
+            message.namespace = reader.string();
             continue;
           }
         }

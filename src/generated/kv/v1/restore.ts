@@ -50,6 +50,16 @@ export interface ChangeRestoreRequest {
   readonly worker: number;
   /** The epoch that begin returned, which the node must know; 0 before that. */
   readonly epoch: number;
+  /** With check: how far the worker has come. The call then fails if the restore was cancelled. */
+  readonly progress?: WorkerProgress | undefined;
+}
+
+export interface WorkerProgress {
+  readonly step: string;
+  /** From 0 to 1. */
+  readonly share: number;
+  readonly movedBytes: number;
+  readonly leftMs?: number | undefined;
 }
 
 export interface ChangeRestoreResponse {
@@ -67,6 +77,8 @@ export interface LoadRecordsRequest {
   readonly version: Uint8Array;
   /** At most 1,024. */
   readonly records: readonly LoadedRecord[];
+  /** The epoch that begin returned. With it, the call fails if the restore was cancelled. */
+  readonly epoch?: number | undefined;
 }
 
 export interface LoadedRecord {
@@ -209,7 +221,7 @@ export const MarkRestoreResponse: MessageFns<MarkRestoreResponse> = {
 };
 
 function createBaseChangeRestoreRequest(): ChangeRestoreRequest {
-  return { step: "", namespaceIds: [], backup: "", version: "", workers: 0, worker: 0, epoch: 0 };
+  return { step: "", namespaceIds: [], backup: "", version: "", workers: 0, worker: 0, epoch: 0, progress: undefined };
 }
 
 export const ChangeRestoreRequest: MessageFns<ChangeRestoreRequest> = {
@@ -238,6 +250,9 @@ export const ChangeRestoreRequest: MessageFns<ChangeRestoreRequest> = {
     }
     if (message.epoch !== 0) {
       writer.uint32(56).uint64(message.epoch);
+    }
+    if (message.progress !== undefined) {
+      WorkerProgress.encode(message.progress, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -319,6 +334,93 @@ export const ChangeRestoreRequest: MessageFns<ChangeRestoreRequest> = {
             }
 
             message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.progress = WorkerProgress.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWorkerProgress(): WorkerProgress {
+  return { step: "", share: 0, movedBytes: 0, leftMs: undefined };
+}
+
+export const WorkerProgress: MessageFns<WorkerProgress> = {
+  encode(message: WorkerProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.step !== "") {
+      writer.uint32(10).string(message.step);
+    }
+    if (message.share !== 0) {
+      writer.uint32(17).double(message.share);
+    }
+    if (message.movedBytes !== 0) {
+      writer.uint32(25).double(message.movedBytes);
+    }
+    if (message.leftMs !== undefined) {
+      writer.uint32(33).double(message.leftMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WorkerProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWorkerProgress() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.step = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.share = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.movedBytes = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.leftMs = reader.double();
             continue;
           }
         }
@@ -417,7 +519,7 @@ export const ChangeRestoreResponse: MessageFns<ChangeRestoreResponse> = {
 };
 
 function createBaseLoadRecordsRequest(): LoadRecordsRequest {
-  return { clusterId: "", namespaceId: 0, version: new Uint8Array(0), records: [] };
+  return { clusterId: "", namespaceId: 0, version: new Uint8Array(0), records: [], epoch: undefined };
 }
 
 export const LoadRecordsRequest: MessageFns<LoadRecordsRequest> = {
@@ -433,6 +535,9 @@ export const LoadRecordsRequest: MessageFns<LoadRecordsRequest> = {
     }
     for (const v of message.records) {
       LoadedRecord.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.epoch !== undefined) {
+      writer.uint32(40).uint64(message.epoch);
     }
     return writer;
   },
@@ -480,6 +585,14 @@ export const LoadRecordsRequest: MessageFns<LoadRecordsRequest> = {
             }
 
             message.records.push(LoadedRecord.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -28,7 +28,7 @@ export function RepairDetail({
     resumedAtMs === undefined ? '' : ` at ${formatClock(resumedAtMs)}`,
   );
   return (
-    <JobDetail {...props} command={`kv repair ${isRunning ? 'watch' : 'status'} ${job.id}`}>
+    <JobDetail {...props} command={`kv job ${isRunning ? 'watch' : 'show'} ${job.id}`}>
       {isRunning && job.step !== '' && <Line>now {repairStep(job)}</Line>}
       <Warning state={state} text={repairProblem(job)} role={isRunning ? 'warn' : 'bad'} />
       <Line>

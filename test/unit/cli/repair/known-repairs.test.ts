@@ -47,7 +47,7 @@ describe('looking up a repair', () => {
     expect(named).toMatchObject({
       code: 'KV_UNAVAILABLE',
       message: 'repair r-298e not found; n1 did not respond',
-      hints: ['kv status', 'kv repair list'],
+      hints: ['kv status', 'kv job list'],
     });
     expect(named instanceof KvError && named.row.exit).toBe(75);
     expect(failure({ found: [], missing: SILENT }, undefined)).toMatchObject({

@@ -25,6 +25,20 @@ const withPlan = (plan: FakeCluster['plan'], second = 33): ReturnType<typeof fak
   fakeTick({ ...SIX_NODES, second, events: [], ...(plan === undefined ? {} : { plan }) });
 
 describe('the jobs view', () => {
+  it('lists a running job of a node that it has not polled yet', () => {
+    const bench = atJobs([120, 24]);
+    const tick = withPlan(undefined);
+    const job = {
+      ...({ job: 'compact-n1', kind: 'compact', state: 'running', unit: 'part' } as const),
+      ...{ step: '', share: 0.5, done: 3, total: 6, about: 'all', node: 'n1', problem: '' },
+    };
+    const first = tick.status.nodes[0]!;
+    const report = first.report && { ...first.report, jobs: { rows: [job], workers: [] } };
+    const nodes = tick.status.nodes.with(0, { ...first, report });
+    bench.tick({ ...tick, status: { ...tick.status, nodes } });
+    expect(lineOf(bench, /compact-n1 +running/)).toContain('50%');
+  });
+
   it('lists a rolling restart, and says where to stop it', () => {
     const bench = atJobs([120, 24]);
     const tick = withPlan(undefined);
@@ -94,7 +108,7 @@ describe('the jobs view', () => {
     expect(shown).toContain('375 in sync, 27 repaired, 0 failed; 316 partial (without n4)');
     expect(shown).toContain(' moved 2114 records, 38 MiB; removed 3 dead records   3.0 MiB/s now');
     expect(shown).toMatch(/ driven by n2 {3}started [\d:]{8}, ran for 1h27m/);
-    expect(shown).toContain(' try: kv repair watch r-7c1e');
+    expect(shown).toContain(' try: kv job watch r-7c1e');
   });
 
   it('lists running jobs first and does not cancel a finished job', () => {

@@ -1,0 +1,88 @@
+import type { RestoreChange } from '../../core/backup/restore-calls.js';
+import { progressIntervalMs, restoreCancelled } from '../../core/backup/restore-state.js';
+import type { RestoreStep } from '../../core/backup/snapshot.js';
+import { expected } from '../../core/errors.js';
+import type { WorkerProgress } from '../../core/views/job-views.js';
+import { pause } from '../../env/pause.js';
+import type { RestoreEnv } from './restore-writer.js';
+
+/** The part of a worker's progress that writing stands for. The check is the rest. */
+const WRITING_SHARE = 0.8;
+/** Below this much progress, an estimate of the time left is mostly noise. */
+const ESTIMATE_FROM = 0.02;
+
+/** Tells the cluster how far one worker has come, and learns from it of a cancellation. */
+export class RestoreReporter {
+  /** The size of this worker's share, once the backup is read. */
+  sizeBytes = 0;
+  readonly #env: RestoreEnv;
+  readonly #cancelled = new AbortController();
+  #running: AbortController | undefined;
+  #step: RestoreStep = 'reading';
+  #share = 0;
+  #first: { readonly share: number; readonly atMs: number } | undefined;
+
+  constructor(env: RestoreEnv) {
+    this.#env = env;
+  }
+
+  /** Aborts once the restore is cancelled, or one of its namespaces is dropped. */
+  get signal(): AbortSignal {
+    return this.#cancelled.signal;
+  }
+
+  update(step: RestoreStep, done: number, total: number): void {
+    this.#step = step;
+    if ((step !== 'writing' && step !== 'verifying') || !(total > 0)) return;
+    const [from, to] = step === 'writing' ? [0, WRITING_SHARE] : [WRITING_SHARE, 1];
+    this.#share = Math.max(this.#share, Math.min(to, from + ((to - from) * done) / total));
+    this.#first ??= { share: this.#share, atMs: this.#env.clock.monotonicMs() };
+  }
+
+  /** Reports on a recorded restore until `stop`. */
+  start(check: RestoreChange): void {
+    this.stop();
+    this.#running = new AbortController();
+    const { signal } = this.#running;
+    this.#run(check, signal).catch((error: unknown) => {
+      if (!signal.aborted) this.#cancelled.abort(error);
+    });
+  }
+
+  stop(): void {
+    this.#running?.abort();
+  }
+
+  async #run(check: RestoreChange, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const failure = await this.#report(check).catch(expected);
+      // The restore's own calls decide how long to bear any other failure.
+      if (failure?.code === 'KV_RESTORE_REFUSED' || failure?.code === 'KV_NAMESPACE_UNKNOWN')
+        throw failure;
+      await pause(this.#env.clock, progressIntervalMs(check.workers), signal);
+    }
+  }
+
+  #report(check: RestoreChange): Promise<undefined> {
+    return this.#env.clients[0]!.askAny(async (node, ms) => {
+      const changed = await node.restore?.change({ progress: this.#progress(), ...check }, ms);
+      if (changed?.missing.length !== 0) return undefined;
+      // An older node responds alike for a cancelled restore and a complete one.
+      const { namespaces } = await node.namespaces(ms);
+      const target = namespaces.find(({ id }) => id === check.namespaceIds[0]);
+      if (target?.restore?.version === check.version) return undefined;
+      throw restoreCancelled();
+    });
+  }
+
+  #progress(): WorkerProgress {
+    const [step, share] = [this.#step, this.#share];
+    const movedBytes = Math.round(Math.min(1, share / WRITING_SHARE) * this.sizeBytes);
+    const first = this.#first;
+    if (first === undefined || share - first.share < ESTIMATE_FROM)
+      return { step, share, movedBytes };
+    const tookMs = this.#env.clock.monotonicMs() - first.atMs;
+    const leftMs = Math.round((tookMs * (1 - share)) / (share - first.share));
+    return { step, share, movedBytes, leftMs };
+  }
+}
