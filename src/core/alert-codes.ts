@@ -255,6 +255,11 @@ export const ALERTS = {
     means: "A namespace's default level counts replicas in several data centres.",
     next: 'To keep working in a partition, use local-quorum, or give a serial namespace a home.',
   },
+  KV_CHANGES_SIZE: {
+    means:
+      "A change feed's size is more than a node's free space allows, so it may lose changes early.",
+    next: 'Lower --changes-size, or add disk space.',
+  },
   KV_OPEN_ACCESS: {
     means: 'A node listens on the network, and the cluster does not require TLS and a login.',
     next: 'Install certificates and change the security stage to required, or keep the nodes behind a firewall.',

@@ -8,7 +8,12 @@ import { namesText } from '../../stdx/wording.js';
 import type { Printer } from '../base-command.js';
 import { describedEndpoint } from '../member-caller.js';
 import type { Warning } from '../output/envelope.js';
+import { feedSizeWarnings } from './namespace-sizes.js';
 import { renderNamespaceChanged } from './render-namespaces.js';
+
+interface Changed extends NamespaceChanged {
+  readonly warnings: readonly Warning[];
+}
 
 /**
  * Sends the change to one node. Does not fail over, because an unanswered change may have been
@@ -17,13 +22,17 @@ import { renderNamespaceChanged } from './render-namespaces.js';
 export async function changeNamespace(
   client: KvClient,
   change: (described: DescribeView) => NamespaceChange,
-): Promise<NamespaceChanged> {
+): Promise<Changed> {
   const described = await client.describe();
   const wanted = change(described);
+  const settings = wanted.action === 'create' ? wanted.namespace : wanted;
+  const feedBytes = 'changesBytes' in settings ? settings.changesBytes : undefined;
+  const status = feedBytes === undefined ? undefined : await client.status();
   try {
-    return await client.askNode(describedEndpoint(described), (node, ms) =>
+    const changed = await client.askNode(describedEndpoint(described), (node, ms) =>
       node.changeNamespace(wanted, ms),
     );
+    return { warnings: status ? feedSizeWarnings(changed.namespace, status) : [], ...changed };
   } catch (cause) {
     const reason = cause instanceof KvError ? cause.reason : undefined;
     const lacked = (['feed', 'compression', 'limits', 'modes'] as const).find(
@@ -36,7 +45,7 @@ export async function changeNamespace(
 /** Prints the result, with warnings about the link and nodes that have not confirmed the change. */
 export async function printChanged(
   printer: Printer,
-  changed: NamespaceChanged,
+  changed: Changed,
   done: keyof typeof UNTIL_THEN,
 ): Promise<void> {
   const { cluster, node, epoch, namespace, behind } = changed;
@@ -44,7 +53,11 @@ export async function printChanged(
     cluster,
     viewedFrom: node,
     result: { done, epoch, namespace, behind },
-    warnings: [...warningsOf(behind, done), ...(done === 'dropped' ? [] : linkWarnings(changed))],
+    warnings: [
+      ...changed.warnings,
+      ...warningsOf(behind, done),
+      ...(done === 'dropped' ? [] : linkWarnings(changed)),
+    ],
     text: (options) => (printer.quiet ? '' : renderNamespaceChanged(changed, done, options)),
   });
 }

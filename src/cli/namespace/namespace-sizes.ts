@@ -1,6 +1,11 @@
 import type { KvClient } from '../../client/client.js';
+import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
+import { countIn } from '../../core/metadata/replication.js';
 import type { NamespacesView, NamespaceView } from '../../core/views/namespace-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
 import type { NamespaceUsage } from '../../core/views/usage-views.js';
+import { formatSize } from '../../stdx/size.js';
+import type { Warning } from '../output/envelope.js';
 
 /** A namespace with its approximate size, unless no node has counted it. */
 export type SizedNamespace = NamespaceView & Partial<NamespaceUsage>;
@@ -18,4 +23,21 @@ export async function sizedNamespaces(client: KvClient): Promise<SizedNamespaces
     ...view,
     namespaces: view.namespaces.map((one) => ({ ...one, ...sizes.get(one.name) })),
   };
+}
+
+/** Warns of a change feed whose size some node has no room for, and names the fullest such node. */
+export function feedSizeWarnings(
+  { name, copies, changesBytes = 0 }: Pick<NamespaceView, 'name' | 'copies' | 'changesBytes'>,
+  { nodes }: Pick<StatusView, 'nodes'>,
+): readonly Warning[] {
+  const rooms = nodes.flatMap(({ name: node, dc, report }) => {
+    if (report?.diskFreeBytes === undefined || countIn(copies, dc) === 0) return [];
+    const own = report.usage?.namespaces.find((one) => one.name === name);
+    const bytes = (report.diskFreeBytes + (own?.feedBytes ?? 0)) * FEED_LIMITS.freeShare;
+    return { node, bytes: Math.max(bytes, FEED_LIMITS.smallBytes) };
+  });
+  const [least] = rooms.sort((a, b) => a.bytes - b.bytes);
+  if (least === undefined || changesBytes <= least.bytes) return [];
+  const message = `${least.node} will keep at most ${formatSize(least.bytes)} of changes, not ${formatSize(changesBytes)}, because a feed takes at most a tenth of the free space: lower --changes-size, or add disk space`;
+  return [{ code: 'KV_CHANGES_SIZE', message }];
 }

@@ -176,7 +176,7 @@ export class ChangeDriver {
       by,
     });
     if (notice !== undefined && ballots === 0)
-      log.warn(notice, { code: 'KV_NO_WAY_BACK', change: change.kind });
+      log.warn(notice, { code: 'KV_NO_WAY_BACK', change: change.kind, user: by?.author?.user });
   }
 
   async #runBallot(attempt: Attempt, view: ClusterView, entry: MetadataEntry): Promise<RoundEnd> {
