@@ -46,7 +46,7 @@ interface NodeEvents {
 export default class Events extends ClientCommand {
   static override readonly summary = 'show recent events from all nodes, oldest first';
 
-  static override readonly description = `Each node keeps its last ${LIMITS.events} events since startup: peers going down and coming back, cluster changes, disk and clock faults, hints and repairs. Several nodes may report the same event from their own point of view. A change of the cluster metadata is listed once, from the node that applied it first. Markers: ! warn, x bad.
+  static override readonly description = `Each node keeps its last ${LIMITS.events} events since startup: peers going down and coming back, cluster changes, disk and clock faults, hints and repairs. Several nodes may report the same event from their own point of view. A change of the cluster metadata is listed once, from the node that applied it first. A node that was away reports only that it caught up. Markers: ! warn, x bad.
 
 The command reads at most a million events in all, so --limit 0 may show only each node's latest in a large cluster.
 

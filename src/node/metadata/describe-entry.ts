@@ -39,6 +39,19 @@ export function entryEvent(entry: MetadataEntry, text: string): NewEvent {
   return { kind: 'metadata', severity: 'info', reason, message };
 }
 
+/** Returns the one event for the entries that a node has missed while it was away. */
+export function missedEvent(from: number, to: number): NewEvent {
+  const epochs = from === to ? `epoch ${to}` : `epochs ${from} to ${to}`;
+  const message = `caught up with ${epochs}, decided earlier`;
+  return { kind: 'metadata', severity: 'info', message };
+}
+
+/** Marks the text of a missed entry. Only entries of metadata format 6 or later have a time. */
+export function earlierText({ atMs }: MetadataEntry, text: string, nowMs: number): string {
+  const age = atMs !== undefined && atMs < nowMs ? `${formatDuration(nowMs - atMs)} ` : '';
+  return `decided ${age}earlier: ${text}`;
+}
+
 /**
  * Returns the events for an entry that changes the lock of a rolling restart, or undefined for any
  * other entry. They speak of the restart, and the renewals of its lease have none.

@@ -1,7 +1,9 @@
 import { KvError } from '../../core/errors.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
+import { majority } from '../../core/metadata/voters.js';
 import { acrossHosts } from '../../core/views/locations.js';
 import type { Timer } from '../../env/clock.js';
 import type { Counter } from '../../env/metrics.js';
@@ -15,6 +17,11 @@ const FIRST_PULLS = { baseMs: LIMITS.metadataPullMs, maxMs: 16 * LIMITS.metadata
 
 /** Retry delay while a caller waits for an epoch. Jitter reduces it by up to half. */
 const RETRY_MS = 100;
+
+/** A node learns what it has missed within this time after it reaches the voters again. */
+const CATCH_UP_MS = 5_000;
+/** A long pause doubles a node's threshold of suspicion, which then stays above this for as long. */
+const PAUSED_PHI = 1.5 * GOSSIP_LIMITS.suspectPhi;
 
 export interface LogPullerOptions extends ContextParts<
   'clock' | 'random' | 'log' | 'metrics' | 'buggify' | 'liveness' | 'peers' | 'tasks'
@@ -71,7 +78,19 @@ export class LogPuller {
     if (reply.kind !== 'log') return;
     if (reply.snapshot !== undefined) await logReplica.install(reply.snapshot);
     const short = buggify('metadata.short-pull');
-    await logReplica.learn(short ? reply.entries.slice(0, 1) : reply.entries);
+    await logReplica.learn(short ? reply.entries.slice(0, 1) : reply.entries, this.#wasAway());
+  }
+
+  /** Whether this node has just been down, paused or cut off, so that pulled entries may be old. */
+  #wasAway(): boolean {
+    const { liveness, logReplica, self } = this.#options;
+    const voters = logReplica.state()?.voters ?? [];
+    const inTouch = voters.filter((id) => {
+      const seen = liveness.livenessOf(id);
+      return id === self || (seen?.liveness === 'up' && seen.forMs >= CATCH_UP_MS);
+    });
+    const wasPaused = (liveness.activity?.().suspectPhi ?? 0) > PAUSED_PHI;
+    return wasPaused || inTouch.length < majority(voters.length);
   }
 
   /**
@@ -101,13 +120,13 @@ export class LogPuller {
   async pullFromVoters(remainingMs: number): Promise<void> {
     const { logReplica, self } = this.#options;
     const voters = logReplica.state()?.voters ?? [];
-    let needed = Math.floor(voters.length / 2) + 1;
-    const majority = new Deferred<void>();
+    let needed = majority(voters.length);
+    const replied = new Deferred<void>();
     const pulls = voters.map(async (voter) => {
       const hasReplied = voter === self || (await this.#tryPull(voter, remainingMs));
-      if (hasReplied && --needed === 0) majority.resolve();
+      if (hasReplied && --needed === 0) replied.resolve();
     });
-    await Promise.race([majority.promise, Promise.all(pulls)]);
+    await Promise.race([replied.promise, Promise.all(pulls)]);
     if (needed > 0)
       throw new KvError('KV_NO_VOTER_MAJORITY', 'too few voters replied to confirm the metadata', {
         hints: ['kv status'],

@@ -13,6 +13,7 @@ import {
   type ClusterView,
 } from '../../core/metadata/cluster-view.js';
 import { missingNodes } from '../../core/metadata/initial-nodes.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import { snapshotOf } from '../../core/metadata/metadata-codec.js';
 import {
   entryAt,
@@ -35,7 +36,13 @@ import { assert } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import type { ContextParts } from '../services.js';
-import { entryEvent, describeChange, restartEvents } from './describe-entry.js';
+import {
+  describeChange,
+  earlierText,
+  entryEvent,
+  missedEvent,
+  restartEvents,
+} from './describe-entry.js';
 import { MetadataJournal, type JournalStep } from './metadata-journal.js';
 
 export interface LogReplicaOptions extends ContextParts<
@@ -72,12 +79,14 @@ export class LogReplica {
   #next: ClusterView | undefined;
   /** The node votes only in unanimous ballots until it has applied this epoch. */
   #abstainsUntil: number;
+  #publishedEpoch: number;
 
   constructor(options: LogReplicaOptions) {
     const { clock, metrics } = options;
     this.#options = options;
     this.#abstainsUntil = options.abstains === true ? Infinity : 0;
     this.#journal = new MetadataJournal(options);
+    this.#publishedEpoch = this.epoch();
     this.#waiters = new EpochWaiters(clock);
     metrics.gaugeFrom(
       { name: 'kv_metadata_epoch', help: 'Last epoch of cluster metadata that this node applied.' },
@@ -178,26 +187,37 @@ export class LogReplica {
 
   /**
    * Applies the committed entries that directly extend the log and ignores the rest.
+   *
+   * Events and audit records carry the time at which they are made. So the node leaves out what
+   * preceded its join, and says so if it has missed the entries while it was away.
    * @throws KvError KV_STORE_FAILED
    */
-  async learn(entries: readonly MetadataEntry[]): Promise<void> {
+  async learn(entries: readonly MetadataEntry[], wasAway = false): Promise<void> {
+    const { self, clock } = this.#options;
+    const isMember = ({ log }: VoterState): boolean =>
+      log.state !== undefined && memberOf(log.state, self) !== undefined;
     const audited: (readonly [MetadataEntry, string])[] = [];
     await this.#advance(function* (before) {
       let state = before;
       const applied: NewEvent[] = [];
+      const areMissed = wasAway && isMember(before);
       for (const entry of entries) {
         checkSame(entry, state);
         if (entry.epoch !== epochOf(state.log) + 1) continue;
-        if (audited.length > 0) yield;
+        if (state !== before) yield;
         if (entry.change.kind === 'stage-rebalance')
           yield* each(state.log.state?.members ?? [], tokensAfter(entry.change.moves));
         const previous = state.log.state;
         state = learn(state, entry);
         assert(state.log.state !== undefined, 'a log with an entry has a state');
+        if (!isMember(before) && !isMember(state)) continue;
         const text = describeChange(entry, state.log.state, previous);
-        applied.push(...(restartEvents(entry, previous) ?? [entryEvent(entry, text)]));
-        audited.push([entry, text]);
+        if (!areMissed)
+          applied.push(...(restartEvents(entry, previous) ?? [entryEvent(entry, text)]));
+        audited.push([entry, areMissed ? earlierText(entry, text, clock.wallMs()) : text]);
       }
+      if (areMissed && state !== before)
+        applied.push(missedEvent(epochOf(before.log) + 1, epochOf(state.log)));
       const log = yield* trimLog(state.log, LIMITS.metadataEntriesKept);
       if (log !== state.log && log.base !== undefined) yield* snapshotOf(log.base).steps();
       return { state: log === state.log ? state : { ...state, log }, result: applied };
@@ -278,10 +298,11 @@ export class LogReplica {
       throw error;
     }
     for (const event of applied) this.#options.events.emit(event);
-    if (applied.length > 0) this.#publish();
+    if (this.epoch() > this.#publishedEpoch) this.#publish();
   }
 
   #publish(): void {
+    this.#publishedEpoch = this.epoch();
     this.#waiters.reached(this.epoch());
     const view = this.view();
     assert(view !== undefined, 'an applied epoch has a view');

@@ -38,6 +38,7 @@ export interface LogNode {
   readonly service: LogService;
   readonly metrics: MetricsRecorder;
   readonly events: readonly string[];
+  readonly audited: readonly string[];
   /**
    * Errors that made the node unready. `fatal` errors stopped it, and `refused` errors came from
    * peers.
@@ -98,7 +99,7 @@ export async function startLogNode(start: NodeStart): Promise<LogNode> {
   const plan = await settleIdentity({ disk, random, name, metadata }, intent);
   const nodeId = plan.kind === 'init' ? plan.nodeId : plan.identity.nodeId;
 
-  const lists = { events: [] as string[], failed: [] as KvError[] };
+  const lists = { events: [] as string[], audited: [] as string[], failed: [] as KvError[] };
   const ends = { fatal: [] as KvError[], refused: [] as KvError[] };
   const events = {
     emit: ({ message }: { readonly message: string }) => void lists.events.push(message),
@@ -117,7 +118,14 @@ export async function startLogNode(start: NodeStart): Promise<LogNode> {
     },
   });
   const service: LogService = new LogService({
-    env,
+    env: {
+      ...env,
+      audit: {
+        applied: (_, text) => void lists.audited.push(text),
+        record: () => undefined,
+        problem: () => undefined,
+      },
+    },
     self: nodeId,
     storage,
     stored,
