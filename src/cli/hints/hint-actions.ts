@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import type { KvClient } from '../../client/client.js';
-import { hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.js';
+import { awayState, hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.js';
 import type { HintsAction } from '../../core/views/hint-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { countOf, namesText } from '../../stdx/wording.js';
@@ -174,13 +174,4 @@ export function heldHints(
       print(`hints for ${hints.target} are paused${where} until you resume them`);
   }
   return { others: new Map([...holding].map((node) => [node, sent.get(node) ?? 0])), warnings };
-}
-
-/**
- * Returns `down` or `suspect`. Empty if the node is up, or if it has left the ring and its hints go
- * to its successors.
- */
-function awayState({ nodes }: Pick<StatusView, 'nodes'>, { nodeId }: TargetHints): string {
-  const liveness = nodes.find((node) => node.nodeId === nodeId)?.liveness ?? 'up';
-  return liveness === 'up' ? '' : liveness;
 }

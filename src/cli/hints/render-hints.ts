@@ -9,7 +9,7 @@ import { wrapText } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import { namesText } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import { adviceLines, document } from '../output/lines.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
@@ -47,8 +47,7 @@ function unlistedLines(view: StatusView, options: RenderOptions): readonly strin
 }
 
 function markLines(marks: number, { width, paint }: RenderOptions): readonly string[] {
-  const slots = marks === 1 ? '1 slot' : `${marks} slots`;
-  const text = `${slots} of the ring marked for repair: hints could not be stored or were purged.`;
+  const text = `${countOf(marks, 'repair mark')}: hints could not be stored or were purged, so the nodes marked their slots for repair.`;
   const [first, ...rest] = wrapText(text, width - 2);
   return [`${paint('warn', '!')} ${first ?? ''}`, ...rest.map((line) => `  ${line}`)];
 }

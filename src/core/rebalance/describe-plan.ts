@@ -51,7 +51,7 @@ export function describeStep(step: PlanStep | PlanEnd): string {
     case 'prepare':
       return 'new owners clear stale data';
     case 'write-both':
-      return 'writes go to old and new owners, reads to the old owners';
+      return 'reads and writes go to old and new owners';
     case 'read-new':
       return 'reads go to the new owners';
     case 'done':

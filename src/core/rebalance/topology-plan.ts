@@ -41,8 +41,8 @@ export type PlannedChange =
  * The steps of a plan.
  *
  * - `prepare`: routing is unchanged. Nodes delete any stale data in the ranges they gain.
- * - `write-both`: writes need old and new owners, reads go to the old ones, and data streams to the
- *   new ones.
+ * - `write-both`: writes, and reads of several replicas, need old and new owners. Data streams to
+ *   the new ones.
  * - `read-new`: reads go to the new owners.
  */
 export type PlanStep = 'prepare' | 'write-both' | 'read-new';

@@ -56,7 +56,13 @@ function backlogOf(nodes: readonly NodeView[]): readonly TargetHints[] {
     .sort((a, b) => b.bytes - a.bytes || (a.target < b.target ? -1 : 1));
 }
 
-/** Sums the dirty slots of all nodes. */
+/** Returns why hints must wait for their target, or '' if they can be replayed. */
+export function awayState({ nodes }: Pick<StatusView, 'nodes'>, { nodeId }: TargetHints): string {
+  const liveness = nodes.find((node) => node.nodeId === nodeId)?.liveness ?? 'up';
+  return liveness === 'up' ? '' : liveness;
+}
+
+/** Sums the marks of all nodes. One slot can have a mark for each namespace on each node. */
 export function repairMarks({ nodes }: Pick<StatusView, 'nodes'>): number {
   return nodes.reduce((sum, { report }) => sum + (report?.repairMarkedSlots ?? 0), 0);
 }

@@ -4,7 +4,7 @@ import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { listAt } from '../../stdx/maps.js';
-import { namesText } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 
 /** The report fields that the hint alerts use. */
 type HolderReport = Pick<NodeReport, 'name' | 'hints' | 'repairMarkedSlots'>;
@@ -63,8 +63,7 @@ function pausedAlerts(name: string, held: readonly HeldHints[]): readonly AlertV
 
 function markAlerts({ name, repairMarkedSlots: slots }: HolderReport): readonly AlertView[] {
   if (slots === 0) return [];
-  const of = slots === 1 ? '1 slot' : `${slots} slots`;
-  const message = `marked ${of} for repair because hints were dropped; repair starts automatically when all owners are up`;
+  const message = `has ${countOf(slots, 'repair mark')} because hints were dropped; repair starts automatically when all owners are up`;
   const hints = ['kv hints list', 'kv repair'];
   return [{ severity: 'warn', code: 'KV_REPAIR_MARKED', node: name, message, hints }];
 }

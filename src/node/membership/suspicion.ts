@@ -201,7 +201,8 @@ function onProbeFailed(
   )
     return unchanged({ ...suspicion, probe: { ...suspicion.probe, running: false, failed } });
   const silence = suspicion.kind === 'unseen' ? 'not seen since start, ' : 'silent ';
-  const reason = `${silence}${seconds(silentMs)}, no reply to ${probesText(indirect)}`;
+  const alone = indirect === 0 ? ' (no other peer is up)' : '';
+  const reason = `${silence}${seconds(silentMs)}, no reply to ${failed} probe rounds${alone}`;
   return toDown({ severity: 'bad', reason }, nowMs);
 }
 
@@ -232,9 +233,4 @@ function unchanged(next: Suspicion): Evaluation {
 
 function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
-}
-
-function probesText(indirect: number): string {
-  if (indirect === 0) return '1 direct probe (no other peer is up)';
-  return `1 direct and ${indirect} indirect probe${indirect === 1 ? '' : 's'}`;
 }

@@ -1,4 +1,4 @@
-import { leafRunsOf, leavesIn, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
@@ -41,7 +41,7 @@ export function* planOf(
   nameOf: (nodeId: NodeId) => string,
 ): Steps<RepairPlanView> {
   const [all, partial, blocked] = [new RangeCount(), new RangeCount(), new RangeCount()];
-  let slots = 0;
+  const ends = new Map<number, number>();
   const byOwner = new Map<NodeId, { node: string; ranges: RangeCount; alive: boolean }>();
   for (const [at, group] of groups.entries()) {
     const { owners, runs } = group;
@@ -58,14 +58,14 @@ export function* planOf(
       if (owner.alive) alive += 1;
     }
     all.add(group);
-    slots += leavesIn(runs);
+    for (const { from, to } of runs) ends.set(from, Math.max(to, ends.get(from) ?? 0));
     if (alive < owners.length) partial.add(group);
     // A live sole owner is trivially in sync. Any other range needs two live owners.
     if (alive < Math.min(2, owners.length)) blocked.add(group);
   }
   return {
     ranges: all.size,
-    slots,
+    slots: coveredSlots(ends),
     partial: partial.size,
     blocked: blocked.size,
     owners: [...byOwner.values()]
@@ -73,6 +73,17 @@ export function* planOf(
       .sort((a, b) => (a.node < b.node ? -1 : 1)),
     bytesPerSecond: PACE.repair.max,
   };
+}
+
+/** Counts each slot once, although the runs of namespaces overlap. `ends` maps a run's start to its end. */
+function coveredSlots(ends: ReadonlyMap<number, number>): number {
+  let [slots, reached] = [0, 0];
+  for (const from of Uint32Array.from(ends.keys()).sort()) {
+    const to = Math.max(reached, ends.get(from) ?? 0);
+    slots += to - Math.max(from, reached);
+    reached = to;
+  }
+  return slots;
 }
 
 function nodeIdOf({ members }: ClusterMetadata, name: string): NodeId {

@@ -1,4 +1,4 @@
-import type { TargetHints } from '../../core/views/hint-backlog.js';
+import { awayState, type TargetHints } from '../../core/views/hint-backlog.js';
 import type { HintAct } from '../operations/act.js';
 import type { Command } from '../state/actions.js';
 import { act, does, effect, type Binding } from './binding.js';
@@ -134,7 +134,7 @@ const onHints: readonly Binding[] = [
     changes: true,
     run: (state, selected) => {
       const hints = selectedHints(state, selected);
-      return hints === undefined ? undefined : confirmHints(hints, 'replay');
+      return hints === undefined ? undefined : confirmHints(state, hints, 'replay');
     },
   },
   {
@@ -146,7 +146,7 @@ const onHints: readonly Binding[] = [
     run: (state, selected) => {
       const hints = selectedHints(state, selected);
       if (hints === undefined) return undefined;
-      return confirmHints(hints, hints.state === 'paused' ? 'resume' : 'pause');
+      return confirmHints(state, hints, hints.state === 'paused' ? 'resume' : 'pause');
     },
   },
 ];
@@ -298,23 +298,17 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
 };
 
 /** Prompts to confirm a hint operation, or explains why it would have no effect. */
-function confirmHints(
-  hints: Pick<TargetHints, 'target' | 'targetState' | 'state'>,
-  action: HintAct['action'],
-): Command {
+function confirmHints(state: State, hints: TargetHints, action: HintAct['action']): Command {
   const { target } = hints;
-  const noEffect = action === 'replay' ? replayFails(hints) : undefined;
+  const noEffect = action === 'replay' ? replayFails(state, hints) : undefined;
   return noEffect === undefined
     ? requestConfirmation({ of: 'hints', action, target })
     : refuse(noEffect);
 }
 
-function replayFails({
-  target,
-  targetState,
-  state,
-}: Parameters<typeof confirmHints>[0]): string | undefined {
-  if (state === 'paused') return `the hints for ${target} are paused: P resumes them`;
-  const isAway = targetState === 'down' || targetState === 'suspect';
-  return isAway ? `${target} is ${targetState}: hints replay when it is up` : undefined;
+function replayFails(state: State, hints: TargetHints): string | undefined {
+  const { target } = hints;
+  if (hints.state === 'paused') return `the hints for ${target} are paused: P resumes them`;
+  const away = awayState(shownFacts(state).tick?.status ?? { nodes: [] }, hints);
+  return away === '' ? undefined : `${target} is ${away}: hints replay when it is up`;
 }

@@ -11,12 +11,9 @@ describe('a node that dies', () => {
         await cluster.until(() => cluster.allSee('down', ['n2']), 10_000);
         const deaths = cluster.eventsWith('down:');
         expect(deaths).toHaveLength(size - 1);
-        const helpers = size === 3 ? '1 indirect probe' : '3 indirect probes';
         for (const death of deaths)
           expect(death).toMatch(
-            new RegExp(
-              `^n\\d+: bad n2 down: silent \\d\\.\\d s, no reply to 1 direct and ${helpers}$`,
-            ),
+            /^n\d+: bad n2 down: silent \d\.\d s, no reply to [3-9] probe rounds$/,
           );
         expect(cluster.eventsWith('n2 suspected (phi ')).toHaveLength(size - 1);
         for (const node of cluster.living())

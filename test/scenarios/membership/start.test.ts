@@ -29,7 +29,7 @@ describe('a node that starts', () => {
     expect(cluster.sees('n1', 'n3')).toBe('suspect');
     await cluster.until(() => cluster.sees('n1', 'n3') === 'down', 2_000);
     expect(cluster.node('n1').events.at(-1)).toMatch(
-      /^bad n3 down: not seen since start, 6\.\d s, no reply to 1 direct and 1 indirect probe$/,
+      /^bad n3 down: not seen since start, 6\.\d s, no reply to [3-9] probe rounds$/,
     );
   });
 

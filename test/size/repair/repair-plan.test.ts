@@ -33,6 +33,19 @@ describe('a repair of every range of 1,200 members', () => {
     expect(Math.min(turns, plan.turns)).toBeGreaterThan(3);
   });
 
+  it('counts a slot once, however many namespaces use it', () => {
+    const slotsOf = (...runs: (readonly [number, number])[]): number => {
+      const each = runs.map(([from, to], namespace) => ({
+        ...groups[0]!,
+        namespace,
+        runs: [{ from, to }],
+      }));
+      return run(planOf(each, () => true, String)).result.slots;
+    };
+    expect(slotsOf([0, 2 ** 20], [0, 2 ** 20], [0, 2 ** 20])).toBe(2 ** 20);
+    expect(slotsOf([100, 101], [5, 20], [0, 10], [0, 2], [6, 7])).toBe(21);
+  });
+
   it('starts over if the owners or slots of any group have changed', () => {
     const group = groups[9_000]!;
     const changed = [

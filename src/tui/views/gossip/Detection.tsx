@@ -110,7 +110,7 @@ export function Detection(props: DetectionProps): ReactNode {
   );
 }
 
-/** The reason of a verdict counts the probes of one round, so the time of day takes its place. */
+/** The steps explain a verdict, so the time of day takes the place of its reason. */
 function causeOf({ status }: WatchTick, peer: GossipNodeView): string {
   if (peer.liveness === 'down' && !hasLeft(peer))
     return `, since ${formatClock(status.atMs - peer.forMs)}`;
@@ -132,10 +132,15 @@ function stepsOf(
   const spread = isDown && state.size.columns >= MIN_WIDE_COLUMNS ? spreadText(tick, name) : '';
   const verdict = `down in ${count('down')} of ${all}${spread}`;
   // A node keeps only its latest rounds, so those of an old verdict may be gone.
-  const isKnown = failed >= (isDown ? GOSSIP_LIMITS.failedProbeRounds : 1);
+  const kept = tick.activity?.probes ?? [];
+  const isCut =
+    kept.length >= GOSSIP_LIMITS.keptContacts && kept.every(({ ageMs }) => ageMs < heartbeatAgeMs);
+  const isKnown = !isCut && failed >= (isDown ? GOSSIP_LIMITS.failedProbeRounds : 1);
   const probes = isKnown ? `${countOf(failed, 'probe round')} failed` : 'probed';
+  // The age goes on growing, so beside the later steps it would read as the time that they took.
+  const silence = isUp ? `silent ${age}` : hasLeft(peer) ? 'left' : 'fell silent';
   return [
-    isUp && !isLate(peer) ? span(`heard ${age} ago`, 'ok') : span(`silent ${age}`, 'warn'),
+    isUp && !isLate(peer) ? span(`heard ${age} ago`, 'ok') : span(silence, 'warn'),
     ...(isUp || hasLeft(peer)
       ? [span('not suspected', 'dim')]
       : [span('suspect', 'warn'), span(probes, 'warn')]),

@@ -1,5 +1,6 @@
 import type { ReactNode } from 'react';
 import {
+  awayState,
   hintsByTarget,
   repairMarks,
   unlistedHints,
@@ -61,7 +62,7 @@ export function Hints({ state, tick: { status } }: ViewProps): ReactNode {
       ) : (
         <>
           <Table {...table} mark={({ targetState }) => stateMark(targetState)} />
-          <Holders state={state} hints={current} rows={holderRows(state, all)} />
+          <Holders state={state} status={status} hints={current} rows={holderRows(state, all)} />
         </>
       )}
     </>
@@ -111,7 +112,7 @@ function DirtySlots({ status }: { readonly status: StatusView }): ReactNode {
     <Line>
       !{' '}
       <Text role="warn">
-        {formatCount(marks)} {marks === 1 ? 'slot needs' : 'slots need'} repair
+        {formatCount(marks)} repair {marks === 1 ? 'mark' : 'marks'}
       </Text>
       {`   reported by ${by.join(', ')}`}
     </Line>
@@ -119,17 +120,19 @@ function DirtySlots({ status }: { readonly status: StatusView }): ReactNode {
 }
 
 interface HoldersProps extends StateProps {
+  readonly status: StatusView;
   readonly hints: TargetHints;
   readonly rows: number;
 }
 
-/** Lists the nodes that store hints for the selected node, and the command to replay them. */
-function Holders({ state, hints, rows }: HoldersProps): ReactNode {
+/** Lists the nodes that store hints for the selected node, and the command that helps next. */
+function Holders({ state, status, hints, rows }: HoldersProps): ReactNode {
   const { target, holders } = hints;
   if (rows === 0) return null;
   const more = holders.length - rows;
   const holder = nameColumn(holders, { id: 'on', text: ({ node }) => node });
-  const action = hints.state === 'paused' ? 'resume' : 'replay';
+  const next = awayState(status, hints) === '' ? 'hints replay' : 'node show';
+  const action = hints.state === 'paused' ? 'hints resume' : next;
   return (
     <>
       <Rule title={`hints for ${target}`} note={more > 0 && <Text role="warn">{more} more</Text>} />
@@ -138,7 +141,7 @@ function Holders({ state, hints, rows }: HoldersProps): ReactNode {
         rows={holders.slice(0, rows)}
         width={bodyArea(state).width}
       />
-      <Advice state={state} command={`kv hints ${action} ${target}`} />
+      <Advice state={state} command={`kv ${action} ${target}`} />
     </>
   );
 }

@@ -45,7 +45,7 @@ describe('hint alerts', () => {
   it('report slots that need repair', () => {
     const [marked, ...rest] = hintAlerts([holder('n1', undefined, 12)], [N3]);
     expect(marked).toMatchObject({ code: 'KV_REPAIR_MARKED', node: 'n1' });
-    expect(marked?.message).toContain('marked 12 slots for repair');
+    expect(marked?.message).toContain('has 12 repair marks');
     expect(rest).toEqual([]);
   });
 });

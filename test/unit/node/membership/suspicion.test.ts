@@ -70,7 +70,7 @@ describe('suspicion', () => {
       5.9 unanswered: suspect
       6.1 probing: suspect
       6.1 silence: suspect
-      6.6 unanswered: down, bad: down: silent 6.6 s, no reply to 1 direct and 3 indirect probes
+      6.6 unanswered: down, bad: down: silent 6.6 s, no reply to 3 probe rounds
       60.0 silence: down
       190.0 heartbeat: down
       198.6 heartbeat: up, info: up again after 3m12s
@@ -104,7 +104,7 @@ describe('suspicion', () => {
       9.0 probing: suspect
       9.5 unanswered: suspect
       10.5 probing: suspect
-      11.0 unanswered: down, bad: down: silent 7.0 s, no reply to 1 direct and 3 indirect probes
+      11.0 unanswered: down, bad: down: silent 7.0 s, no reply to 3 probe rounds
       12.0 answered: down"
     `);
   });
@@ -197,7 +197,7 @@ describe('suspicion', () => {
       1.3 probing: suspect
       2.4 unanswered: suspect
       6.2 probing: suspect
-      7.3 unanswered: down, bad: down: not seen since start, 7.3 s, no reply to 1 direct and 1 indirect probe"
+      7.3 unanswered: down, bad: down: not seen since start, 7.3 s, no reply to 3 probe rounds"
     `);
   });
 

@@ -44,7 +44,9 @@ describe('the Gossip view', () => {
     expect(Number(/ phi ([\d.]+) /.exec(late)?.[1])).toBeGreaterThan(20);
     const marks = Array.from(/probes +([x\d ]+)┊/.exec(late)?.[1]?.replaceAll(' ', '') ?? '');
     const marked = marks.reduce((sum, mark) => sum + (Number(mark) || 1), 0);
-    expect(late).toContain(`${marked} probe rounds failed`);
+    expect(late).toContain(`fell silent → suspect → ${marked} probe rounds failed`);
+    const { reason } = bench.state.facts.tick?.gossip.nodes.find(({ name }) => name === 'n2') ?? {};
+    expect(reason).toContain(`no reply to ${marked} probe rounds`);
     expect(late.match(/n2 no reply/g)).toHaveLength(marked);
     await cluster.start('n2');
     expect(await after(3)).toMatch(/── n2 up[^]*n3 sees +x+━+/);

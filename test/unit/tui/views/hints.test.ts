@@ -46,11 +46,11 @@ describe('the hints view', () => {
     expect(lineOf(bench, /^. {2}n6 /)).toMatch(/paused +- +n1 n2 n3 n5/);
   });
 
-  it('shows how many slots need repair and which nodes report them', () => {
+  it('shows how many repair marks exist and which nodes report them', () => {
     const bench = seasoned([80, 24], 'hints', MISSED_WRITES);
-    expect(lineOf(bench, /repair/)).toBe(' ! 13 slots need repair   reported by n1 12, n3 1');
+    expect(lineOf(bench, /repair/)).toBe(' ! 13 repair marks   reported by n1 12, n3 1');
     bench.tick(fakeTick({ ...MISSED_WRITES, marks: { n3: 1 } }));
-    expect(lineOf(bench, /repair/)).toBe(' ! 1 slot needs repair   reported by n3 1');
+    expect(lineOf(bench, /repair/)).toBe(' ! 1 repair mark   reported by n3 1');
     bench.tick(fakeTick({ ...MISSED_WRITES, marks: {} }));
     expect(lineOf(bench, /repair/)).toBe(' no slot needs repair');
   });
@@ -69,6 +69,8 @@ describe('the hints view', () => {
     expect(lineOf(bench, /try:/)).toBe(' try: kv hints resume n6');
     bench.press('k');
     expect(lineOf(bench, /try:/)).toBe(' try: kv hints replay n5');
+    bench.press('k');
+    expect(lineOf(bench, /try:/)).toBe(' try: kv node show n4');
   });
 
   it('reports that no hints are stored and names nodes that did not reply', () => {

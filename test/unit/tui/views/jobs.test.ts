@@ -93,7 +93,7 @@ describe('the jobs view', () => {
       /^ 64% {3}161 GiB moved {3}1\d MiB\/s {3}about 5\ds left$/,
     );
     expect(lineOf(bench, /driven by/)).toBe(
-      ' writes go to old and new owners, reads to the old owners   driven by n1',
+      ' reads and writes go to old and new owners   driven by n1',
     );
   });
 
