@@ -53,7 +53,15 @@ export class ExtraFields {
       const advice = this.#adviceOn(name, names);
       if (advice !== undefined)
         throw new RowError(`the field ${quoted(name)} is unknown: ${advice}`);
-      if (this.#warned.size === WARNINGS_MAX || this.#warned.has(name)) continue;
+    }
+    this.ignore(names, line);
+  }
+
+  /** Warns of the unknown fields, and refuses none. */
+  ignore(names: readonly string[], line: number): void {
+    for (const name of names) {
+      if (this.#known.has(name) || this.#warned.size === WARNINGS_MAX || this.#warned.has(name))
+        continue;
       this.#warned.add(name);
       const more = this.#warned.size === WARNINGS_MAX ? '; further ones are not listed' : '';
       const why = /^namespace$/i.test(name)

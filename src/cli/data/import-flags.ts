@@ -6,6 +6,7 @@ import type { SourceOptions } from './import-source.js';
 import { parseTime } from './records.js';
 import { FILE_FORMATS } from './table.js';
 import { encodingNamed } from './transcoder.js';
+import { TTL_UNITS } from './ttl-text.js';
 
 const CSV = 'CSV AND TSV';
 const QUOTES = { double: '"', single: "'", none: '' };
@@ -45,13 +46,14 @@ export const SOURCE_FLAGS = {
     exclusive: ['expiry-column'],
   }),
   'ttl-unit': Flags.option({
-    summary: 'unit of the numbers in --ttl-column [default: s, or ms for a name such as ttl_ms]',
-    options: ['s', 'ms'] as const,
+    summary:
+      'unit of the numbers in --ttl-column [default: from a name such as ttl_days, or else s]',
+    options: TTL_UNITS,
     dependsOn: ['ttl-column'],
   })(),
   'expiry-column': Flags.string({
     helpValue: 'COLUMN',
-    summary: 'column or JSON path that holds when each row expires, as a Unix time or in ISO 8601',
+    summary: 'column or JSON path that holds when each row expires, as a Unix time or a date',
   }),
   'time-zone': Flags.string({
     helpValue: 'UTC|+HH:MM',
@@ -122,9 +124,10 @@ export const SOURCE_FLAGS = {
   date: columnsFlag('columns of dates to store as YYYY-MM-DD'),
   'date-order': Flags.option({
     helpGroup: CSV,
-    summary: 'whether the day or the month comes first in the --date columns [default: detected]',
+    summary:
+      'whether the day or the month comes first in --date and --expiry-column [default: detected]',
     options: ['dmy', 'mdy'] as const,
-    dependsOn: ['date'],
+    relationships: [{ type: 'some', flags: ['date', 'expiry-column'] }],
   })(),
   'keep-totals': Flags.boolean({
     helpGroup: CSV,

@@ -1,4 +1,3 @@
-import { parseDuration } from '../../stdx/duration.js';
 import { nearest, quoted } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import {
@@ -11,35 +10,42 @@ import {
   type Columns,
   type Path,
 } from './columns.js';
+import { expiryReader, isCompactDate, type ExpiryOptions } from './expiry-text.js';
 import { RowError } from './file-errors.js';
 import type { Input } from './input.js';
-import { checkedExpiry, parseTime, type RecordValue } from './records.js';
+import type { RecordValue } from './records.js';
 import type { Fields } from './rows.js';
+import type { Table } from './table.js';
+import {
+  amountIn,
+  durationIn,
+  PLAIN_NUMBER,
+  ttlOfAmount,
+  unitName,
+  unitOfColumn,
+  unitSpelt,
+  UNIX_TIME_MIN_S,
+  type TtlUnit,
+  type Warn,
+} from './ttl-text.js';
 
 /** The column that says when each row expires, and how it is written. */
-export interface LifetimeOptions {
+export interface LifetimeOptions extends ExpiryOptions {
   readonly ttlColumn?: string | undefined;
   readonly expiryColumn?: string | undefined;
   /** The unit of a TTL that is a plain number. */
-  readonly ttlUnit?: 's' | 'ms' | undefined;
-  /** The zone of an expiry that names none, as `Z` or an offset. */
-  readonly timeZone?: string | undefined;
+  readonly ttlUnit?: TtlUnit | undefined;
 }
 
 /** Undefined stands for a row without an expiry of its own. */
 export type Lifetime = Omit<RecordValue, 'value'> | undefined;
 
-const EXPIRED: Lifetime = { expiresAtMs: 0 };
-
 /** How Redis, SQL databases and Go write that a row does not expire. -0.001 is Redis's -1 ms in seconds. */
 const NEVER =
-  /^(?:-1(?:\.0+)?(?:e\+?0+)?|-0\.001|null|\\N|none|never|infinity|000[01]-0[01]-0[01].*|)$/i;
-const NUMBER = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i;
-/** As a TTL this is 31 years, and as a Unix time the year 2001, so it divides the two. */
-const UNIX_TIME_MIN_S = 1e9;
+  /^(?:-1(?:[.,]0+)?(?:e\+?0+)?|-0\.001|null|\\N|none|never|infinity|000[01]-0[01]-0[01].*|)$/i;
 /** Patterns for a name in lower case and without punctuation. */
 const TTL_NAME =
-  /^p?ttl|ttl(?:in)?(?:ms|millis\w*|s|secs?|seconds)?$|timetolive|^maxage|expires?(?:in|after)/;
+  /^p?ttl|ttls?$|(?:ttl|expir[a-z]+|retention|lifetime|valid(?:ity|for)?)(?:in)?(?:mins?|minutes|hours|hrs|days|weeks|months|years)$|(?:ttl|retention|lifetime)(?:in)?(?:ms|millis\w*|secs?|seconds)$|(?:time|s)tolive|^maxage|expires?(?:in|after)/;
 const EXPIRY_NAME =
   /expir(?:es?|y|ation)(?:at|on|date|time(?:stamp)?|ts)*(?:ms|millis|s|secs?|seconds|utc|epoch|unix)?$|^exp$|^valid(?:until|to|thru)$/;
 /** How far the search for an unused column goes: its depth, rows, and cached names. */
@@ -48,10 +54,11 @@ const SEARCH = { depth: 3, rows: 20, names: 1024 };
 /** Returns the function that reads the column of a flag, if one is given. @throws KvError KV_USAGE */
 export function lifetimeReader(
   input: Input,
-  table: Columns,
+  source: Table,
   options: LifetimeOptions,
 ): { readonly path: Path; readonly read: (row: Fields, line: number) => Lifetime } | undefined {
-  const { ttlColumn, expiryColumn, ttlUnit, timeZone } = options;
+  const { ttlColumn, expiryColumn } = options;
+  const table = { columns: source.layout.columns, sample: source.sample };
   const column = ttlColumn ?? expiryColumn;
   if (column === undefined) return undefined;
   const flag = ttlColumn === undefined ? '--expiry-column' : '--ttl-column';
@@ -62,67 +69,85 @@ export function lifetimeReader(
     nearest(column, table.columns) === undefined;
   if (mayComeLater) input.warn(flag, `${flag}: the first rows have no field ${quoted(column)}`);
   const path = mayComeLater ? parsePath(column) : requirePath(flag, column, table);
-  const unit =
-    ttlUnit ?? (/^pttl$|(?:[^a-z]ms|Ms|ttlms|[Mm]illis\w*)\W*$/.test(column) ? 'ms' : 's');
+  const sample =
+    source.firstCells?.(path[0]!) ??
+    table.sample.map((row) => unlessInvalid(() => scalarAt(row, path)) ?? '');
+  const expiryIn = expiryReader({ name: column, sample }, options);
+  const ttlIn = ttlReader(path, options.ttlUnit, source.layout.separator !== undefined);
   const dumpedTtl = path.at(-1) === 'expireat' ? path.with(-1, 'ttl') : undefined;
   const read = (row: Fields, line: number): Lifetime => {
     const text = scalarAt(row, path);
     // redis-dump-load gives a permanent key the time of the dump as its expiry.
     if (NEVER.test(text) || (dumpedTtl && scalarAt(row, dumpedTtl) === '-0.001')) return undefined;
-    if (NUMBER.test(text) && Number(text) === 0) {
-      input.warn(
-        'zero',
-        `0 in ${quoted(column)} is taken to mean that the row has no expiry`,
-        line,
-      );
+    const warn: Warn = (topic, message) => input.warn(topic, message, line);
+    if (amountIn(text) === 0) {
+      warn('zero', `0 in ${quoted(column)} is taken to mean that the row has no expiry`);
       return undefined;
     }
-    if (ttlColumn === undefined) return expiryIn(text, timeZone);
-    if (table.sample.length === 0 && ttlUnit === undefined && /^[1-9]\d{0,2}\.\d{3}$/.test(text))
-      throw new RowError(
-        `the point in the TTL ${quoted(text)} may group thousands: remove it, or confirm a fraction with --ttl-unit`,
-      );
-    return ttlIn(text, unit, ttlUnit !== undefined);
+    return ttlColumn === undefined
+      ? { expiresAtMs: expiryIn(text, warn) }
+      : livingFor(ttlIn(text, row, warn));
   };
   return { path, read };
 }
 
-/** Reads a number or a duration. A negative one has run out. @throws RowError */
-export function ttlIn(text: string, unit: 's' | 'ms', isUnitGiven = false): Lifetime {
-  const isNumber = NUMBER.test(text);
-  const ttlMs = isNumber ? Number(text) * (unit === 's' ? 1000 : 1) : parseDuration(text);
-  if (ttlMs === undefined)
-    throw new RowError(`the TTL ${quoted(text)} is not a number or a duration such as 3600 or 12h`);
-  if (isNumber && !isUnitGiven && ttlMs >= 1000 * UNIX_TIME_MIN_S)
-    throw new RowError(
-      `the TTL ${quoted(text)} is over 31 years: use --expiry-column for a Unix time, or give --ttl-unit`,
-    );
-  return ttlMs > 0 ? { ttlMs: Math.max(1, Math.round(ttlMs)) } : EXPIRED;
+/** A TTL that is not positive has run out. */
+export function livingFor(ttlMs: number): Lifetime {
+  return ttlMs > 0 ? { ttlMs: Math.max(1, Math.round(ttlMs)) } : { expiresAtMs: 0 };
 }
 
-/** Reads a date and time, or a Unix time whose size tells its unit. @throws RowError */
-export function expiryIn(text: string, timeZone?: string): Lifetime {
-  if (/^\d\.\d{1,5}E\+\d+$/.test(text))
-    throw new RowError(`a spreadsheet has rounded the expiry ${quoted(text)}: save all its digits`);
-  if (NUMBER.test(text)) {
-    let timeMs = 1000 * Number(text);
-    if (timeMs < 1000 * UNIX_TIME_MIN_S)
+/** A TTL takes its unit from its cell, its row, the flag or the column's name, in that order. */
+function ttlReader(path: Path, given: TtlUnit | undefined, isCsv: boolean) {
+  const column = quoted(formatPath(path));
+  const named = unitOfColumn(formatPath(path));
+  const unit = given ?? named.unit;
+  const reading = `the numbers in ${column} are read as ${unitName(unit)}`;
+  return (text: string, row: Fields, warn: Warn): number => {
+    const amount = amountIn(text);
+    if (amount === undefined) return durationIn(text, warn);
+    if (isCsv && given === undefined && /^[1-9]\d{0,2}\.\d{3}$/.test(text))
       throw new RowError(
-        `the expiry ${quoted(text)} is too small for a Unix time: use --ttl-column for a time to live`,
+        `the point in the TTL ${quoted(text)} may group thousands: remove it, or confirm a fraction with --ttl-unit`,
       );
-    // Milliseconds, microseconds and nanoseconds all lie after the year 5000 if taken as seconds.
-    for (let step = 0; step < 3 && timeMs >= 1e14; step++) timeMs /= 1000;
-    return { expiresAtMs: checkedExpiry(Math.round(timeMs), text) };
-  }
-  const time = text.replace(/^\d{4}-\d\d-\d\d$/, '$& 00:00');
-  const timeMs = parseTime(time) ?? parseTime(time + (timeZone ?? ''));
-  if (timeMs !== undefined) return { expiresAtMs: checkedExpiry(timeMs, text) };
-  const problem =
-    parseTime(`${time}Z`) === undefined
-      ? 'is not a Unix time or a time such as 2030-01-31T12:00:00Z'
-      : 'has no time zone: give one with --time-zone, such as UTC';
-  throw new RowError(`the expiry ${quoted(text)} ${problem}`);
+    const own = unitOfRow(row, path, warn);
+    if (own !== undefined) return ttlOfAmount(amount, own, true);
+    const ttlMs = ttlOfAmount(amount, unit, given !== undefined);
+    if (given === undefined && isCompactDate(text))
+      warn(
+        'date',
+        `${reading}, but ${quoted(text)} looks like a date: use --expiry-column for dates`,
+      );
+    if (given === undefined && !named.isSure)
+      warn('unit', `${reading}; for another unit, pass --ttl-unit`);
+    if (unit !== named.unit && named.unit !== 's' && named.isSure)
+      warn(
+        'unit',
+        `${reading}, as --ttl-unit says, although the name says ${unitName(named.unit)}`,
+      );
+    return ttlMs;
+  };
 }
+
+/** Reads the field beside a TTL that names its unit: `ttl_unit` for `ttl`, or `ttl.unit` for `ttl.value`. */
+function unitOfRow(row: Fields, path: Path, warn: Warn): TtlUnit | undefined {
+  const [fields, name] = locate(row, path);
+  for (const field of fields?.names ?? []) {
+    const text = /units?$/i.test(field) ? fields?.text(field)?.trim() : undefined;
+    if (!text) continue;
+    const unit = text === 'M' ? undefined : unitSpelt(text);
+    const owner = plainName(field).replace(/(?:time)?units?$/, '');
+    const isOwn = owner === plainName(name).replace(/value$|amount$/, '');
+    if (isOwn && unit !== undefined) return unit;
+    if (isOwn || (owner === '' && unit !== undefined))
+      warn(
+        'row unit',
+        `${quoted(text)} in ${quoted(field)} is not used as the unit of the TTL; --ttl-unit sets one`,
+      );
+  }
+  return undefined;
+}
+
+const plainName = (name: string): string => name.toLowerCase().replaceAll(/[^a-z\d]/g, '');
 
 /** Looks through typed wrappers, such as MongoDB's `{"$date":…}` and DynamoDB's `{"N":…}`. */
 function scalarAt(row: Fields, path: Path): string {
@@ -170,9 +195,10 @@ export class UnusedLifetimes {
     const column = formatPath(path);
     if (this.#checked.has(column)) return;
     if (this.#checked.size < SEARCH.names) this.#checked.add(column);
-    const plain = (path.at(-1) ?? '').toLowerCase().replaceAll(/[^a-z\d]/g, '');
+    const plain = plainName(path.at(-1) ?? '');
     if (!TTL_NAME.test(plain) && !EXPIRY_NAME.test(plain)) return;
-    const number = NUMBER.test(example()) ? Number(example()) : 0;
+    const number =
+      PLAIN_NUMBER.test(example()) && !isCompactDate(example()) ? Number(example()) : 0;
     const isTtl = number > 0 ? number < UNIX_TIME_MIN_S : TTL_NAME.test(plain);
     const flag = `${isTtl ? '--ttl-column' : '--expiry-column'} ${shellQuote(column)}`;
     this.#input.warn(

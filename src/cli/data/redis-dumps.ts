@@ -1,17 +1,36 @@
+import { parseDuration } from '../../stdx/duration.js';
 import { quoted } from '../../stdx/nearest.js';
 import { namesIn, unlessInvalid } from './columns.js';
+import { expiryReader } from './expiry-text.js';
 import type { Input } from './input.js';
-import { expiryIn, ttlIn, type Lifetime } from './lifetimes.js';
-import { checkedKey, decodeBytes, requiredText, type KeyRecord } from './records.js';
+import { livingFor, type Lifetime } from './lifetimes.js';
 import type { Fields } from './rows.js';
+import { amountIn, durationIn, ttlOfAmount, type Warn } from './ttl-text.js';
 
 const TYPE = /^(?:string|hash|list|set|zset|sortedset|stream|json|ReJSON-RL)$/i;
 /** The fields beside `key` and `type` that tell a dump from other rows with those names. */
-export const DUMP_FIELDS = ['db', 'ttl', 'pttl', 'expiration', 'expireat', 'event'];
+const DUMP_FIELDS = ['db', 'ttl', 'pttl', 'expiration', 'expireat', 'event'];
 /** HDT3213's rdb names the value after its type. */
 const VALUES = ['value', 'hash', 'values', 'members', 'entries'];
 /** RIOT writes a time as `ttl`: in milliseconds, or in ISO 8601. */
 const UNIX_TIME_MIN_MS = 1e12;
+/** The fields that give a row its lifetime. */
+export const DUMP_LIFETIMES = ['ttl', 'pttl', 'expiration', 'expireat', 'expiresAt'];
+/** The other fields that the tools write. */
+export const DUMP_DETAILS = [
+  ...DUMP_FIELDS,
+  ...VALUES,
+  'type',
+  'size',
+  'time',
+  'timestamp',
+  'memoryUsage',
+];
+/** What tools make of bytes that are not UTF-8: U+FFFD, `\xff`, or a Latin-1 character for each. */
+const CHANGED_BYTES =
+  /[\ufffd\x80-\x9f]|\\u(?:fffd|FFFD|00[89])|\\x[\da-fA-F]{2}|[\xc2\xc3][\xa0-\xbf]|(?<![a-zA-Z])\xff|[\0-\x08][\xa0-\xff]|[\xa0-\xff][\0-\x08]/;
+
+const expiryIn = expiryReader({ name: 'expiration', sample: [] });
 
 const hasType = (fields: Fields | undefined): boolean => TYPE.test(fields?.text('type') ?? '');
 
@@ -29,6 +48,11 @@ export function isRedisDump(sample: readonly Fields[]): boolean {
   );
 }
 
+/** Redis numbers its databases, so rows that name theirs only resemble a dump. */
+export function namesDatabases(sample: readonly Fields[]): boolean {
+  return sample.some((fields) => !/^(?:db)?[\d.]*$/.test(fields.text('db') ?? ''));
+}
+
 /** Names the flags for a dump that is one object from key to details. Only some have `expireat`. */
 export function entriesDumpAdvice([first]: readonly Fields[]): string | undefined {
   const details = unlessInvalid(
@@ -41,25 +65,47 @@ export function entriesDumpAdvice([first]: readonly Fields[]): string | undefine
   return `this looks like a dump of Redis: import it with --entries --key key --value value.value --${flag}`;
 }
 
-/** Reads a key of a dump with its expiry. @throws RowError */
-export function redisRecord(fields: Fields): KeyRecord {
-  const name = VALUES.find((one) => fields.text(one) !== undefined) ?? 'value';
-  const value = decodeBytes('value', requiredText(fields, name));
-  // A dump's `encoding` is how Redis held the value, which says nothing of the key.
-  const key = checkedKey(decodeBytes('key', requiredText(fields, 'key')));
-  return { key, values: [{ value, ...lifetimeOf(fields) }] };
+/** Returns the name under which a dump's row has a record's field, if it has it. Lifetimes are read apart. */
+export function dumpedName(row: Fields, name: string): string | undefined {
+  if (name === 'value') return VALUES.find((one) => row.text(one) !== undefined);
+  // Any other `encoding` is how Redis held the value, which says nothing of the key.
+  if (name === 'encoding' && !/^(?:utf8|hex|base64)$/.test(row.text(name) ?? '')) return undefined;
+  return DUMP_LIFETIMES.includes(name) ? undefined : name;
 }
 
-function lifetimeOf(fields: Fields): Lifetime {
+/** Reads when a dump's row expires. The fields of a record come first. @throws RowError */
+export function dumpedLifetime(fields: Fields, warn: Warn): Lifetime {
   const given = (name: string): string | undefined => {
     const text = fields.text(name);
     return text === '' || Number(text) === -1 ? undefined : text;
   };
-  const [time, pttl, ttl] = [given('expiration') ?? given('expireat'), given('pttl'), given('ttl')];
-  if (time !== undefined) return expiryIn(time);
-  if (pttl !== undefined) return ttlIn(pttl, 'ms');
-  if (ttl === undefined) return undefined;
-  return Number(ttl) >= UNIX_TIME_MIN_MS || ttl.includes(':') ? expiryIn(ttl) : ttlIn(ttl, 's');
+  const [pttl, ttl] = [given('pttl'), given('ttl')];
+  if (ttl !== undefined && parseDuration(ttl) !== undefined)
+    return livingFor(durationIn(ttl, warn));
+  const time = given('expiresAt') ?? given('expiration') ?? given('expireat');
+  if (time !== undefined) return { expiresAtMs: expiryIn(time, warn) };
+  const text = pttl ?? ttl;
+  if (text === undefined) return undefined;
+  if (pttl === undefined && (Number(text) >= UNIX_TIME_MIN_MS || text.includes(':')))
+    return { expiresAtMs: expiryIn(text, warn) };
+  const amount = amountIn(text);
+  const unit = pttl === undefined ? 's' : 'ms';
+  return livingFor(amount === undefined ? durationIn(text, warn) : ttlOfAmount(amount, unit));
+}
+
+/** Warns if a Redis key or its value shows that the dump's tool has turned bytes into text. */
+export function checkBytes(row: Fields, isEntries: boolean, warn: Warn): void {
+  const details = isEntries ? unlessInvalid(() => row.inside('value')) : row;
+  if (details === undefined || !hasType(details) || details.text('valueEncoding')) return;
+  const [key = '', value = ''] = [
+    row.text('key'),
+    details.text(dumpedName(details, 'value') ?? ''),
+  ];
+  if (CHANGED_BYTES.test(key) || CHANGED_BYTES.test(value))
+    warn(
+      'bytes',
+      `${quoted(key)} seems to have binary data that the dump's tool turned into text, so the stored bytes may differ from those in Redis; to keep them, see "Moving in from Redis" in docs/redis.md`,
+    );
 }
 
 /** Returns the function that warns of what an import cannot keep of a dump's row. */

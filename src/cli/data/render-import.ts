@@ -9,6 +9,7 @@ import { listColumns } from './columns.js';
 import type { ImportReport } from './import-run.js';
 import type { ImportSource } from './import-source.js';
 import type { KeyRecord } from './records.js';
+import { unitName, unitOfColumn } from './ttl-text.js';
 
 const FORMATS = { csv: 'CSV', tsv: 'TSV', json: 'JSON', jsonl: 'JSON Lines' };
 /** Maximum characters of a value in a preview. JSON output has the full value. */
@@ -44,7 +45,10 @@ export function renderLayout(
   const skipped = `line ${headerLine}; ${countOf(headerLine - 1, 'line')} above it skipped`;
   const value = options.value === undefined ? 'the row as JSON' : `column ${options.value}`;
   const column = options.ttlColumn ?? options.expiryColumn;
-  const lifetime = column && `column ${column}`;
+  const unit =
+    options.ttlColumn && unitName(options.ttlUnit ?? unitOfColumn(options.ttlColumn).unit);
+  const lifetime =
+    column && `column ${shortened(column)}${unit ? `; the default unit is ${unit}` : ''}`;
   const facts = [
     ['files', files > 1 ? `${files} with content; the first is ${input.name}` : ''],
     ['format', [FORMATS[format], ...dialect, ...text].join(', ')],
@@ -65,7 +69,7 @@ export function renderLayout(
         .filter(Boolean)
         .join(', '),
     ],
-    ['expiry', shortened(lifetime ?? '')],
+    ['expiry', lifetime ?? ''],
     ['ttl', ttlMs === undefined ? '' : formatDuration(ttlMs)],
     ...notes.slice(0, NOTES_SHOWN).map((note) => ['note', note] as const),
   ] as const;

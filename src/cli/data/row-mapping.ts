@@ -14,7 +14,12 @@ import { RowError } from './file-errors.js';
 import type { Input } from './input.js';
 import { ENTRIES_ADVICE } from './json-table.js';
 import { compileKey, templateColumns } from './key-template.js';
-import { lifetimeReader, UnusedLifetimes, type LifetimeOptions } from './lifetimes.js';
+import {
+  lifetimeReader,
+  UnusedLifetimes,
+  type Lifetime,
+  type LifetimeOptions,
+} from './lifetimes.js';
 import { decodingAdvice, storeOf, type OtherStore } from './other-stores.js';
 import {
   decodeBytes,
@@ -25,11 +30,15 @@ import {
   type KeyRecord,
 } from './records.js';
 import {
-  DUMP_FIELDS,
+  checkBytes,
+  DUMP_DETAILS,
+  DUMP_LIFETIMES,
+  dumpedLifetime,
+  dumpedName,
   entriesDumpAdvice,
   isRedisDump,
+  namesDatabases,
   redisLossCheck,
-  redisRecord,
 } from './redis-dumps.js';
 import type { Fields } from './rows.js';
 import type { Table } from './table.js';
@@ -61,35 +70,48 @@ type Mapping = (fields: Fields, line: number) => KeyRecord;
 /** Returns the function that turns a row into a key and its values. @throws KvError KV_USAGE */
 export function rowMapping(input: Input, table: Table, options: MappingOptions): Mapping {
   const { layout, sample } = table;
-  const lifetime = lifetimeReader(input, { columns: layout.columns, sample }, options);
+  const lifetime = lifetimeReader(input, table, options);
   const isDump = isRedisDump(sample);
-  const isAsDumped = (options.key ?? options.keyEncoding ?? options.valueEncoding) === undefined;
-  const map =
-    isDump && isAsDumped
-      ? dumpMapping(input, lifetime?.path[0])
-      : valueMapping(input, table, { ...options, lifetimeColumn: lifetime?.path[0] });
+  const mapping = isDump && options.key === undefined ? dumpMapping : valueMapping;
+  const map = mapping(input, table, { ...options, lifetimeColumn: lifetime?.path[0] });
   const isEntries = options.value === 'value.value' && entriesDumpAdvice(sample) !== undefined;
   const checkLoss =
-    isDump || isEntries ? redisLossCheck(input, options.key ?? '', isEntries) : undefined;
+    (isDump && !namesDatabases(sample)) || isEntries
+      ? redisLossCheck(input, options.key ?? '', isEntries)
+      : undefined;
+  const mayBeRedis = isEntries || ['key', 'type'].every((name) => layout.columns.includes(name));
   for (const fields of sample) checkLoss?.(fields);
   return (fields, line) => {
     const record = map(fields, line);
     checkLoss?.(fields, line);
-    const own = lifetime?.read(fields, line);
-    if (own === undefined) return record;
-    return { key: record.key, values: record.values.map(({ value }) => ({ value, ...own })) };
+    if (mayBeRedis) checkBytes(fields, isEntries, (topic, text) => input.warn(topic, text, line));
+    return withLifetime(record, lifetime?.read(fields, line));
   };
 }
 
-function dumpMapping(input: Input, lifetimeColumn: string | undefined): Mapping {
+function withLifetime(record: KeyRecord, lifetime: Lifetime): KeyRecord {
+  if (lifetime === undefined) return record;
+  return { key: record.key, values: record.values.map(({ value }) => ({ value, ...lifetime })) };
+}
+
+/** The first rows only suggest a dump, so each row is still read as a record, with all its own fields. */
+function dumpMapping(input: Input, { sample }: Table, options: ValueOptions): Mapping {
+  const { lifetimeColumn, keyEncoding, valueEncoding } = options;
+  const known = [...RECORD_FIELDS, ...(namesDatabases(sample) ? DUMP_LIFETIMES : DUMP_DETAILS)];
+  const extra = new ExtraFields(input, STORED_FIELDS, new Set(known));
   const unused = new UnusedLifetimes(
     input,
-    DUMP_FIELDS.map((name) => [name]),
+    known.map((name) => [name]),
   );
-  return (row, line) => {
-    const fields = lifetimeColumn === undefined ? row : without(row, lifetimeColumn);
-    unused.checkRow(fields, line);
-    return redisRecord(fields);
+  return (whole, line) => {
+    const row = lifetimeColumn === undefined ? whole : without(whole, lifetimeColumn);
+    const fields = renamed(row, (name) => dumpedName(row, name));
+    const key = recordKey(fields, keyEncoding);
+    if (isDeletion(fields)) return { key, values: [] };
+    const values = recordValues(fields, ({ names }) => extra.ignore(names, line), valueEncoding);
+    unused.checkRow(row, line);
+    const lifetime = dumpedLifetime(row, (topic, text) => input.warn(topic, text, line));
+    return withLifetime({ key, values }, lifetime);
   };
 }
 
@@ -146,6 +168,12 @@ function columnMapping(
     keyEncoding ?? (store && 'utf8'),
   );
   const path = value === undefined ? undefined : pathOf('--value', value);
+  // DynamoDB and MongoDB mark their binary values.
+  if (valueEncoding === undefined && /\.(?:B|\$binary\.base64)$/.test(value ?? ''))
+    input.warn(
+      'store',
+      'the values look binary, but are stored as text: to decode them, pass --value-encoding base64',
+    );
   const mayBeRecords = path?.length === 1 && path[0] === 'value' && columns.includes('key');
   const isExport = columns.includes('valueEncoding');
   const valuesOf = valuesReader(new ExtraFields(input, STORED_FIELDS), options);
@@ -223,9 +251,17 @@ function valuesReader(extra: ExtraFields, { valueEncoding, lifetimeColumn }: Val
 }
 
 function without(row: Fields, hidden: string): Fields {
+  return renamed(row, (name) => (name === hidden ? undefined : name));
+}
+
+/** Takes the text of each field from the one that `sourceOf` names, and hides those without one. */
+function renamed(row: Fields, sourceOf: (name: string) => string | undefined): Fields {
   return {
-    names: row.names.filter((name) => name !== hidden),
-    text: (name) => (name === hidden ? undefined : row.text(name)),
+    names: row.names.filter((name) => sourceOf(name) !== undefined),
+    text: (name) => {
+      const source = sourceOf(name);
+      return source === undefined ? undefined : row.text(source);
+    },
     isText: (name) => row.isText(name),
     isNested: (name) => row.isNested(name),
     inside: (name) => row.inside(name),

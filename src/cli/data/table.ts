@@ -25,6 +25,8 @@ export interface Table {
   readonly layout: Layout;
   /** For JSON, the first rows. Paths are looked up in them. */
   readonly sample: readonly Fields[];
+  /** For CSV, returns a column's cells in the first rows. */
+  firstCells?(column: string): readonly string[];
   /** Can be iterated once. */
   readonly rows: AsyncIterable<readonly Row[]>;
   /** The number of empty rows skipped so far. */

@@ -6,6 +6,7 @@ import { piped, read, readAndWarn } from '../../../support/data/piped.js';
 const has = (text: string): unknown => expect.stringContaining(text);
 const COLUMNS = { key: 'key', value: 'value' };
 const NOON_MS = Date.UTC(2030, 0, 31, 12);
+const DAY_MS = 86_400_000;
 const HOUR = { ttlMs: 3_600_000 };
 const NOON = { expiresAtMs: NOON_MS };
 const EXPIRED = { expiresAtMs: 0 };
@@ -45,6 +46,28 @@ describe('--ttl-column', () => {
     ['ttl', '1h', [HOUR]],
     ['ttl_ms', '3600000', [HOUR]],
     ['pttl', '3600000', [HOUR]],
+    ...['ttl_days', 'TTL (Days)', 'ttldays', 'daysToLive', 'RETENTION_D'].map(
+      (name): [string, string, unknown[]] => [name, '30', [{ ttlMs: 30 * DAY_MS }]],
+    ),
+    ['ttl_days', '36500', [{ ttlMs: 36_500 * DAY_MS }]],
+    ['ttl_days', '1h', [HOUR]],
+    ['TTLHours', '1', [HOUR]],
+    ['ttl_min', '60', [HOUR]],
+    ['TTL_MS', '3600000', [HOUR]],
+    ['ttlMilliSeconds', '3600000', [HOUR]],
+    ['ttl_us', '3600000000', [HOUR]],
+    ['ttl_m', '60', [HOUR, has('as minutes')]],
+    ['ttl_months', '1', [{ ttlMs: 30 * DAY_MS }, has('30 days')]],
+    ['min_ttl', '3600', [HOUR, has('as seconds')]],
+    ['ttl_tage', '3600', [HOUR, has('as seconds')]],
+    ['ttl', '1 Hour', [HOUR]],
+    ['ttl', 'PT60M', [HOUR]],
+    ['ttl', '3 600', [HOUR]],
+    ['ttl', '1 day 24:00:00', [{ ttlMs: 2 * DAY_MS }]],
+    ['ttl', 'P1M', [{ ttlMs: 30 * DAY_MS }, has('30 days')]],
+    ['ttl', '3M', [has('not a number')]],
+    ['ttl', '1:30', [has('not a number')]],
+    ['ttl', '20300131', [{ ttlMs: 20_300_131_000 }, has('like a date')]],
     ['ttl', '', [{}]],
     ['ttl', '-1', [{}]],
     ['ttl', '-1.00E+00', [{}]],
@@ -63,10 +86,17 @@ describe('--ttl-column', () => {
   it('takes its unit from --ttl-unit', () =>
     expectInAll('3600000', { ttlColumn: 'ttl', ttlUnit: 'ms' }, [HOUR]));
 
+  it("prefers a row's unit to the flag, and the flag to the name", async () => {
+    const flags = { key: 'key', ttlColumn: 'ttl', ttlUnit: 'm' } as const;
+    expect(await lifetimes('key,ttl,ttl_unit\na,1,HOURS\nb,60,', flags)).toEqual([HOUR, HOUR]);
+    expect(await lifetimes('key,ttl,unit\na,60,days', flags)).toEqual([HOUR, has('not used')]);
+    await expectInAll('1', { ttlColumn: 'ttl_days', ttlUnit: 'h' }, [HOUR, has('says days')]);
+  });
+
   it('may name a JSON field that only late rows have, but not a misspelt one', async () => {
     const rows = `${'{"key":"a","value":"b"}\n'.repeat(201)}{"key":"a","value":"b","left":3600}`;
     const found = await lifetimes(rows, { ...COLUMNS, ttlColumn: 'left' });
-    expect(found.slice(-2)).toEqual([HOUR, has('first rows have no field')]);
+    expect(found.slice(-3)).toEqual([HOUR, has('first rows have no field'), has('as seconds')]);
     await expect(lifetimes(rows, { ...COLUMNS, ttlColumn: 'valeu' })).rejects.toThrow('did you');
   });
 });
@@ -80,6 +110,13 @@ describe('--expiry-column', () => {
     ['2030-01-31 12:00:00+00', NOON],
     ['2030-01-31 12:00:00.000000+0000', NOON],
     ['2030-01-31 12:00:00 UTC', NOON],
+    ['20300131T120000Z', NOON],
+    ['Thu Jan 31 2030 13:00:00 GMT+0100 (CET)', NOON],
+    ['31 Jan 2030 12:00:00 GMT', NOON],
+    ['253402300799', { expiresAtMs: 253_402_300_799_000 }],
+    ['253402300799999', { expiresAtMs: 253_402_300_799_999 }],
+    ['01/02/2030 12:00 UTC', has('--date-order')],
+    ['2030-01-31 12:00 CST', has('is not a Unix time or')],
     ['NULL', {}],
     ['0001-01-01T00:00:00Z', {}],
     ['0000-00-00 00:00:00', {}],
@@ -90,9 +127,36 @@ describe('--expiry-column', () => {
     ['1e400', has('too late')],
   ])('reads "%s"', (cell, wanted) => expectInAll(cell, { expiryColumn: 'expires_at' }, [wanted]));
 
-  it.each(['2030-01-31 00:00', '2030-01-31'])('reads %s in the zone of --time-zone', (cell) =>
+  it.each([
+    '2030-01-31 00:00',
+    '203001310000',
+    '20300131000000',
+    '31.01.2030 0:00',
+    '1/31/2030 12:00 AM',
+  ])('reads %s in the zone of --time-zone', (cell) =>
     expectInAll(cell, { expiryColumn: 'until', timeZone: '-12:00' }, [NOON]),
   );
+
+  it.each([
+    ['20300131120000', undefined, NOON_MS, 'UTC'],
+    ['2030-01-31', '-12:00', NOON_MS, 'day begins'],
+    ['20300131', '-12:00', NOON_MS, 'day begins'],
+    ['2030013112', undefined, 2_030_013_112_000, 'Unix time, 2034'],
+    ['640316880000000000', undefined, 640_316_880_000, 'Unix time, 1990'],
+    ['1970-01-01T00:00:00Z', undefined, 0, 'no expiry'],
+  ])('says how it reads %s', (cell, timeZone, expiresAtMs, warning) =>
+    expectInAll(cell, { expiryColumn: 'until', timeZone }, [{ expiresAtMs }, has(warning)]),
+  );
+
+  it('learns the order of day and month from other rows, or from --date-order', async () => {
+    const [file, flags] = [
+      'key,end_utc\na,01/02/2030 12:00',
+      { key: 'key', expiryColumn: 'end_utc' },
+    ];
+    const next = { expiresAtMs: NOON_MS + DAY_MS };
+    expect(await lifetimes(`${file}\nb,31/01/2030 12:00`, flags)).toEqual([next, NOON]);
+    expect(await lifetimes(file, { ...flags, dateOrder: 'dmy' })).toEqual([next]);
+  });
 
   it('reads the typed values of DynamoDB and MongoDB', async () => {
     const rows = [`{"N":"${NOON_MS / 1000}"}`, `{"$date":{"$numberLong":"${NOON_MS}"}}`];
@@ -106,6 +170,8 @@ describe('a likely column that no flag names', () => {
   it.each([
     ['ttl', '--ttl-column'],
     ['session_ttl', '--ttl-column'],
+    ['session_ttl_days', '--ttl-column'],
+    ['retention_hours', '--ttl-column'],
     ['expires_in', '--ttl-column'],
     ['expiresAt', '--expiry-column'],
     ['Expiry Date', '--expiry-column'],
@@ -127,7 +193,57 @@ describe('a likely column that no flag names', () => {
   );
 });
 
+describe.each(['"db":"crm"', '"db":0', '"event":"signup"'])(
+  'records with a type and %s',
+  (mark) => {
+    const row = (fields: string): string => `{"type":"string",${mark},"key":"6b",${fields}}\n`;
+    const late = (fields: string): string => row('"value":"v"').repeat(200) + row(fields);
+
+    it.each([
+      '"value":"aGVsbG8=","valueEncoding":"base64"',
+      '"value":"v","encoding":"hex"',
+      '"value":"v","expiresAt":"2030-01-31T12:00:00Z"',
+      '"value":"v","expiresAt":"2030-01-31T12:00:00Z","ttl":"1h"',
+      '"siblings":[{"value":"a"},{"value":"62","valueEncoding":"hex"}]',
+      '"change":"delete"',
+    ])('keep the meaning of %s in a late row', async (fields) => {
+      const last = async (file: string): Promise<unknown> => {
+        const source = await openSource(piped(file), {});
+        const records = [];
+        for await (const rows of source.table.rows)
+          records.push(...rows.map((one) => source.recordOf(one)));
+        return records.at(-1);
+      };
+      expect(await last(late(fields))).toEqual(await last(`{"key":"6b",${fields}}`));
+    });
+
+    it('get a warning for a field that is ignored', async () => {
+      const file = late('"value":"62","value_encoding":"hex"');
+      expect(await lifetimes(file, {})).toContainEqual(has('"value_encoding" is ignored'));
+    });
+  },
+);
+
 describe('a file from Redis', () => {
+  it.each([
+    ['"a\\ufffd"', true],
+    ['{"f":"\\ufffd"}', true],
+    ['"\\u00ff\\u0000\\u00fe"', true],
+    ['"\\\\xff"', true],
+    ['"Grüße, 数\\u0000"', false],
+  ])('with the value %s gets a warning of changed bytes: %s', async (value, isWarned) => {
+    const details = `"type":"string","value":${value}`;
+    const wanted = isWarned ? [{}, has('binary')] : [{}];
+    expect(await lifetimes(`{"db":0,"key":"k",${details}}`, {})).toEqual(wanted);
+    const flags = { entries: true, key: 'key', value: 'value.value' };
+    expect(await lifetimes(`{"k":{${details}}}`, flags)).toEqual(wanted);
+  });
+
+  it('may have its values in base64', async () => {
+    const file = '{"db":0,"key":"k","ttl":-1,"type":"string","value":"aGVsbG8=\\n"}';
+    expect(await read(file, { key: undefined, valueEncoding: 'base64' })).toEqual(['k hello']);
+  });
+
   it.each([
     ['redis-dump', '"db":0,"ttl":3600,"size":1', HOUR],
     ['redis-dump, without an expiry', '"db":0,"ttl":-1,"size":1', {}],

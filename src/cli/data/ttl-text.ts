@@ -1,0 +1,98 @@
+import { quoted } from '../../stdx/nearest.js';
+import { NUMBER } from './cell-types.js';
+import { RowError } from './file-errors.js';
+
+export const DAY_MS = 86_400_000;
+/** Each unit's name, length in milliseconds, and spellings. */
+const UNITS = {
+  ns: ['nanoseconds', 1e-6, /^(?:ns|nanos?|n(?:ano)?sec(?:ond)?s?)$/],
+  us: ['microseconds', 1e-3, /^(?:[uµμ]s|micros?|(?:u|micro)sec(?:ond)?s?)$/],
+  ms: ['milliseconds', 1, /^(?:ms|pttl|msecs?|milli(?:s\w*)?)$/],
+  s: ['seconds', 1000, /^(?:s|sec(?:ond)?s?)$/],
+  m: ['minutes', 60_000, /^(?:m|min(?:ute)?s?)$/],
+  h: ['hours', 3_600_000, /^(?:h|h(?:ou)?rs?)$/],
+  d: ['days', DAY_MS, /^(?:d|days?)$/],
+  w: ['weeks', 7 * DAY_MS, /^(?:w|w(?:ee)?ks?)$/],
+  mo: ['months of 30 days', 30 * DAY_MS, /^(?:mo|mon|month|mth)s?$/],
+  y: ['years of 365 days', 365 * DAY_MS, /^(?:y|y(?:ea)?rs?)$/],
+} as const;
+
+export type TtlUnit = keyof typeof UNITS;
+export const TTL_UNITS = Object.keys(UNITS) as readonly TtlUnit[];
+
+/** Reports a guess. Only the first of each topic is shown. */
+export type Warn = (topic: string, message: string) => void;
+
+export const PLAIN_NUMBER = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i;
+/** As a TTL this is 31 years, and as a Unix time the year 2001, so it divides the two. */
+export const UNIX_TIME_MIN_S = 1e9;
+/** Bounds the time that the patterns for a duration or a date take. */
+export const TIME_CHARACTERS_MAX = 100;
+/** Names that mean seconds by convention. */
+const SECONDS_NAME = /(?:ttl|timetolive|maxage|expires?in)$/;
+
+export const unitName = (unit: TtlUnit): string => UNITS[unit][0];
+
+export function unitSpelt(word: string): TtlUnit | undefined {
+  return TTL_UNITS.find((unit) => UNITS[unit][2].test(word.toLowerCase()));
+}
+
+/** Reads the unit from a name such as `ttl_days`, `hoursLeft` or `TTL (ms)`. The default is seconds. */
+export function unitOfColumn(column: string): { readonly unit: TtlUnit; readonly isSure: boolean } {
+  const words =
+    column
+      .replace(/\.(?:[NS]|\$\w+)$/, '')
+      .replace(/(?<=day|hour|minute|week)\(s\)/i, '')
+      .replaceAll(/(?<=[a-z])(?=[A-Z])/g, ' ')
+      .toLowerCase()
+      .replace(/(milli|micro|nano)[ _-](?=sec)/, '$1')
+      .replace(/ttl(?:in)?|(?=milli|minutes|hours)/, '$& ')
+      .match(/[\p{L}\d]+/gu) ?? [];
+  const named = words.filter((word) => unitSpelt(word) !== undefined);
+  // Elsewhere than at the end, a singular is probably no unit, as in `min_ttl` or `day_pass_ttl`.
+  const word = named.findLast((one) => one === words.at(-1) || /..s$/.test(one));
+  if (word === undefined)
+    return { unit: 's', isSure: named.length === 0 && SECONDS_NAME.test(words.join('')) };
+  const unit = unitSpelt(word)!;
+  return { unit, isSure: word !== 'm' && unit !== 'mo' && unit !== 'y' };
+}
+
+/** Reads a number in any spelling that has one meaning. @throws RowError */
+export function amountIn(text: string): number | undefined {
+  if (PLAIN_NUMBER.test(text)) return Number(text);
+  const [first, second = first] = NUMBER.styles.flatMap((mark) => NUMBER.read(text, mark) ?? []);
+  if (first === second) return first === undefined ? undefined : Number(first);
+  throw new RowError(
+    `${quoted(text)} is ambiguous: remove a mark that groups thousands, or write a fraction with a point`,
+  );
+}
+
+/** Returns a number of units in milliseconds. @throws RowError if it is probably a Unix time */
+export function ttlOfAmount(amount: number, unit: TtlUnit, isUnitGiven = false): number {
+  const unitMs = UNITS[unit][1];
+  if (isUnitGiven || amount * Math.min(1, unitMs / 1000) < UNIX_TIME_MIN_S) return amount * unitMs;
+  throw new RowError(
+    `the TTL "${amount}" is over 31 years: use --expiry-column for a Unix time, or give --ttl-unit`,
+  );
+}
+
+/** Reads `1h30m`, `30 days`, ISO 8601's `PT12H` or SQL's `1 day 02:00:00`, in milliseconds. @throws RowError */
+export function durationIn(text: string, warn: Warn): number {
+  const spelt = (text.length > TIME_CHARACTERS_MAX ? '' : text)
+    .replace(/^P([\d.YMWD]*)(?:T([\d.HMS]+))?$/, (_, days: string, time: string | undefined) =>
+      (days.replace('M', 'mo') + (time ?? '')).toLowerCase(),
+    )
+    .replace(/(?<![\d.])(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$/, '$1h$2m$3s');
+  let totalMs = 0;
+  const part = /(\d+(?:\.\d+)?)\s*(\p{L}+)[\s,]*(?:and )?/guy;
+  const rest = spelt.replaceAll(part, (whole, amount: string, word: string) => {
+    // A capital M stands for months as often as for minutes.
+    const unit = word === 'M' ? undefined : unitSpelt(word);
+    if (unit === undefined) return whole;
+    if (unit === 'mo' || unit === 'y') warn(unit, `${quoted(text)} is read in ${unitName(unit)}`);
+    totalMs += Number(amount) * UNITS[unit][1];
+    return '';
+  });
+  if (spelt !== '' && rest === '') return totalMs;
+  throw new RowError(`the TTL ${quoted(text)} is not a number or a duration such as 3600 or 12h`);
+}
