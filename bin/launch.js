@@ -14,6 +14,7 @@ const IDLE = ['ConnectWrap', 'TCPSocketWrap', 'PipeWrap', 'TTYWrap'];
 exports.launch = function launch(main) {
   if (process.argv.some((word) => /^(?:node[: ])?(?:start|config)$/.test(word)))
     sizeThreadPool(process);
+  if (process.platform !== 'win32') leaveTerminalAlone();
   const unsettled = () => {
     process.exitCode ??= UNSETTLED;
   };
@@ -28,6 +29,31 @@ exports.launch = function launch(main) {
     timer.unref();
   });
 };
+
+/**
+ * When it ends, Node.js gives a terminal the settings that it had at the start. A background job may
+ * have started while the shell's line editor had turned echo off. Node.js skips a closed descriptor,
+ * so a command that never opened its input, and so changed no setting, closes the terminal last.
+ */
+function leaveTerminalAlone() {
+  const { isatty } = require('node:tty');
+  let unused = [0, 1, 2].filter(isatty);
+  if (unused.length === 0) return;
+  const close = () => unused.splice(0).forEach((fd) => require('node:fs').closeSync(fd));
+  process.on('exit', close).on('newListener', (event, listener) => {
+    if (event === 'exit' && listener !== close)
+      queueMicrotask(() => process.off('exit', close).on('exit', close));
+  });
+  // A crash is printed after the listeners for the exit have run.
+  process.on('uncaughtExceptionMonitor', () => (unused = unused.filter((fd) => fd !== 2)));
+  const { get } = Object.getOwnPropertyDescriptor(process, 'stdin');
+  Object.defineProperty(process, 'stdin', {
+    get() {
+      if (isatty(0)) unused = [];
+      return get.call(process);
+    },
+  });
+}
 
 /** The flags that users of etcdctl and kubectl type before the command. */
 const LEADING_SWITCH = /^(?:-q|--(?:json|quiet|no-color|no-header))$/;
