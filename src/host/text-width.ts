@@ -6,6 +6,14 @@ const NARROW = /^[\x20-\x7e·\u00c0-\u024f…←-↓─-▟▲▼]*$/;
 /** On Node.js 20, segmenting takes quadratic time, so long text is split in windows of this length. */
 const WINDOW_LENGTH = 256;
 const MAX_CACHED_WIDTHS = 4096;
+/**
+ * Characters that join the one before, but get their own cell in a terminal: spacing vowel signs, and
+ * the later consonants of a conjunct.
+ */
+const JOINING =
+  /(?![\u302e\u302f])[\p{Mc}\u0d4e\u0e33\u0eb3\uff9e\uff9f]|(?=\p{L})(?<=\p{M}\u200d?)[\u0900-\u109f\u1780-\u1bff\ua980-\uabff]/gu;
+/** The start of the private planes, whose characters take one cell and join nothing. */
+const STAND_INS = 0xf0000;
 
 /** Created on first use, because it slows the start of a command. */
 let segmenter: Intl.Segmenter | undefined;
@@ -19,6 +27,19 @@ export function textWidth(text: string): number {
   let cells = 0;
   for (const character of charactersOf(shown)) cells += cellsOf(character);
   return cells;
+}
+
+/** Replaces the joining characters with stand-ins, so that libraries count cells as a terminal does. */
+export function splitCells(text: string): string {
+  if (NARROW.test(text)) return text;
+  return text.replace(JOINING, (one) => String.fromCodePoint(one.codePointAt(0)! + STAND_INS));
+}
+
+/** Reverses `splitCells`. */
+export function joinCells(text: string): string {
+  return text.replace(/[\u{f0000}-\u{10ffff}]/gu, (one) =>
+    String.fromCodePoint(one.codePointAt(0)! - STAND_INS),
+  );
 }
 
 /** Truncates uncoloured text to `width` cells, ending it with `cut` if it was too long. */
@@ -82,7 +103,7 @@ function cellsOf(character: string): number {
   let cells = cachedWidths.get(character);
   if (cells === undefined) {
     if (cachedWidths.size === MAX_CACHED_WIDTHS) cachedWidths.clear();
-    cells = stringWidth(character);
+    cells = stringWidth(splitCells(character));
     cachedWidths.set(character, cells);
   }
   return cells;

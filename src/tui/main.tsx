@@ -8,6 +8,7 @@ import { Dashboard } from './effects/dashboard.js';
 import type { TickSource, TrafficSwitch } from './source.js';
 import { initialState, type Moment, type ViewName } from './state/state.js';
 import { Store } from './state/store.js';
+import { readKeyboard } from './terminal/keyboard.js';
 import { Terminal } from './terminal/terminal.js';
 import { makeTheme, wantsAscii, wantsColor } from './terminal/theme.js';
 
@@ -46,7 +47,9 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** The reason the dashboard closed. */
 type End =
-  { readonly kind: 'closed' } | { readonly kind: 'signal'; readonly signal: NodeJS.Signals };
+  | { readonly kind: 'closed' }
+  | { readonly kind: 'signal'; readonly signal: NodeJS.Signals }
+  | { readonly kind: 'failed'; readonly error: Error };
 
 /**
  * Runs the dashboard until the user quits, `signal` aborts or an OS signal arrives.
@@ -73,12 +76,11 @@ export async function runDashboard(source: TickSource, options: DashboardOptions
   const stopListening = listen(terminal, { store, options, end: (how) => ending.resolve(how) });
   terminal.enter();
   let instance: Instance | undefined;
+  let stopReading: (() => void) | undefined;
   let end: End;
   try {
-    const app = (
-      <App store={store} theme={theme} terminal={terminal} onKeystrokes={dashboard.keystrokes} />
-    );
-    instance = render(app, {
+    stopReading = readKeyboard(options.stdin, dashboard.keystrokes);
+    instance = render(<App store={store} theme={theme} terminal={terminal} />, {
       stdin: options.stdin,
       stdout: terminal.output,
       stderr: options.stderr,
@@ -95,12 +97,13 @@ export async function runDashboard(source: TickSource, options: DashboardOptions
     end = await Promise.race([ending.promise, failing]);
   } finally {
     terminal.leave();
+    stopReading?.();
     stopListening();
     store.close();
     dashboard.stop();
     instance?.unmount();
-    options.stdin.unref();
   }
+  if (end.kind === 'failed') throw end.error;
   if (end.kind === 'signal' && process.listenerCount(end.signal) === 0) {
     // Windows reports a closed console as SIGHUP, but cannot send that signal.
     process.kill(process.pid, process.platform === 'win32' ? 'SIGTERM' : end.signal);
@@ -122,7 +125,7 @@ function makeStore(terminal: Terminal, options: DashboardOptions): Store {
 }
 
 /**
- * Listens for resizes, OS signals and the abort signal. Returns a function that removes the
+ * Listens for resizes, OS signals, uncaught errors and the abort signal. Returns a function that removes the
  * listeners.
  */
 function listen(
@@ -142,6 +145,9 @@ function listen(
   for (const { signal, handle } of handlers) process.on(signal, handle);
   const continued = (): void => terminal.resume(true);
   process.on('SIGCONT', continued);
+  // An error in a timer must not end the process, which may run the local cluster.
+  const fail = (error: Error): void => end({ kind: 'failed', error });
+  process.on('uncaughtException', fail);
   const close = (): void => end({ kind: 'closed' });
   options.signal?.addEventListener('abort', close, { once: true });
   if (options.signal?.aborted === true) close();
@@ -149,6 +155,7 @@ function listen(
     stopResize();
     for (const { signal, handle } of handlers) process.off(signal, handle);
     process.off('SIGCONT', continued);
+    process.off('uncaughtException', fail);
     options.signal?.removeEventListener('abort', close);
   };
 }

@@ -18,6 +18,7 @@ import { onStopSignals } from '../../cli/dev/until-stopped.js';
 import { adviceLines } from '../../cli/output/lines.js';
 import { statusFacts } from '../../cli/output/results.js';
 import { loadTls } from '../../cli/security/load-login.js';
+import { asKvError } from '../../core/errors.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { leaveClusterWorker } from '../../host/supervised.js';
 import { boundOutputs } from '../../host/bounded-output.js';
@@ -172,7 +173,14 @@ If the local cluster is already running, this command opens its dashboard and le
   /** Shows the cluster until the user quits or the signal aborts. */
   async #show(supervisor: Supervisor, wanted: DevRequest, signal: AbortSignal): Promise<void> {
     if (await this.#wantsDashboard(wanted.dashboard)) {
-      await this.#dashboard(supervisor.state(), wanted, { signal, stopsCluster: true });
+      try {
+        await this.#dashboard(supervisor.state(), wanted, { signal, stopsCluster: true });
+      } catch (error) {
+        const again = nodesHint(supervisor.state(), 'npx kv dashboard');
+        await this.note(`the dashboard failed: ${asKvError(error).message}`);
+        await this.note(`the cluster still runs; in another terminal, try ${again}`);
+        await this.#wait('serving', signal);
+      }
       await this.note('stopping the local cluster; press Ctrl-C to force');
       return;
     }

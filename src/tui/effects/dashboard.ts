@@ -90,10 +90,14 @@ export class Dashboard {
   readonly keystrokes = (keystrokes: readonly Keystroke[]): void => {
     // Update the time first, because a key's effect can depend on how long a prompt has been open.
     this.#parts.store.dispatch({ type: 'time' });
-    for (const keystroke of keystrokes) {
-      for (const command of commandsFor(this.#parts.store.state, keystroke)) this.#perform(command);
+    try {
+      for (const keystroke of keystrokes)
+        for (const command of commandsFor(this.#parts.store.state, keystroke))
+          this.#perform(command);
+      this.#refresh();
+    } catch (error) {
+      this.#note(`the key failed because of a bug in kv: ${messageOf(error)}`, true);
     }
-    this.#refresh();
   };
 
   /** Fetches what the current view needs besides the ticks. */

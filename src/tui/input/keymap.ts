@@ -29,8 +29,17 @@ export function commandsFor(state: State, keystroke: Keystroke): readonly Comman
   const binding = bindingOf(state, keystroke);
   if (state.readOnly && binding?.changes === true)
     return [refuse('actions are off: the dashboard was opened with --read-only')];
-  const command = binding?.run(state, selectedId(state));
+  const command = binding?.run(state, selectionOf(state));
   return command === undefined ? [] : [command];
+}
+
+function selectionOf(state: State): ReturnType<typeof selectedId> {
+  try {
+    return selectedId(state);
+  } catch {
+    // The screen shows the same error, and the keys that leave the view must still work.
+    return undefined;
+  }
 }
 
 /** Allows only quit and suspend, because the user cannot see changes or prompts. */

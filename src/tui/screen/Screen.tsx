@@ -1,5 +1,6 @@
 import { Box, renderToString } from 'ink';
 import type { ReactNode } from 'react';
+import { joinCells } from '../../host/text-width.js';
 import { pageOf } from '../input/sheet.js';
 import { bodyArea, MIN_SIZE, tooSmall } from '../state/layout.js';
 import { isStale, shownFacts, type Size, type State } from '../state/state.js';
@@ -41,7 +42,8 @@ export function Screen({ state, theme }: StateProps & { readonly theme: Theme })
 /** Renders the screen outside a terminal. The text has style sequences. */
 export function screenText(state: State, theme: Theme): string {
   const { columns } = state.size;
-  return withCutMarks(renderToString(<Screen state={state} theme={theme} />, { columns }), theme);
+  const text = renderToString(<Screen state={state} theme={theme} />, { columns });
+  return withCutMarks(joinCells(text), theme);
 }
 
 function Body({ state }: StateProps): ReactNode {

@@ -1,5 +1,5 @@
 import type { ReadStream, WriteStream } from 'node:tty';
-import { textWidth } from '../../host/text-width.js';
+import { joinCells, textWidth } from '../../host/text-width.js';
 import type { Size } from '../state/state.js';
 import { withCutMarks, type Theme } from './theme.js';
 
@@ -87,7 +87,9 @@ export class Terminal {
     if (this.#batch !== undefined) this.#batch.push(text);
     if (this.#batch !== undefined || !this.#entered || this.#isGarbled || text === '') return;
     const { stdout, theme, isSpoken } = this.#parts;
-    const frame = isSpoken ? text : BEGIN + fitted(withCutMarks(text, theme), this.size()) + END;
+    const frame = isSpoken
+      ? joinCells(text)
+      : BEGIN + fitted(withCutMarks(joinCells(text), theme), this.size()) + END;
     if (stdout.write(frame) || this.#isBusy) return;
     this.#isBusy = true;
     stdout.once('drain', () => {
@@ -107,9 +109,6 @@ export class Terminal {
       this.#entered = true;
       this.#releaseWarnings = holdWarnings();
       process.on('exit', this.#giveBack);
-      // Leave the alternate screen before a crash prints its stack trace, so that the trace stays
-      // visible.
-      process.on('uncaughtExceptionMonitor', this.#giveBack);
     }
     if (!this.#parts.isSpoken) this.#parts.stdout.write(ENTER);
     this.repaint();
@@ -120,7 +119,6 @@ export class Terminal {
     if (!this.#entered) return;
     this.#entered = false;
     process.off('exit', this.#giveBack);
-    process.off('uncaughtExceptionMonitor', this.#giveBack);
     this.#parts.stdout.write(this.#parts.isSpoken ? '\n' : LEAVE);
     this.#releaseWarnings?.();
   }

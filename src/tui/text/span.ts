@@ -19,9 +19,10 @@ export interface Span {
   readonly role?: Role | undefined;
 }
 
-// Control characters, and invisible characters that reorder or hide text.
+// Control characters, invisible ones that reorder or hide text, the stand-ins of `splitCells`, and a
+// mark with no letter to sit on.
 const UNSAFE =
-  /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff]/g;
+  /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff\u115f\u3164\uffa0\u{f0000}-\u{10ffff}]|^[\p{Mn}\p{Me}]/gu;
 
 /** Sanitises untrusted text by replacing control and invisible characters with `?`. */
 export function clean(text: string): string {

@@ -1,5 +1,6 @@
 import { Text as InkText, type TextProps as InkTextProps } from 'ink';
 import { createContext, memo, useContext, type ReactNode } from 'react';
+import { splitCells } from '../../host/text-width.js';
 import { makeTheme, type Glyphs } from '../terminal/theme.js';
 import { clean, type Role, type Span } from '../text/span.js';
 
@@ -21,7 +22,7 @@ export interface TextProps {
 
 /**
  * Ink's `Text` in the style of a role. Use it for all text: Ink lets some escape sequences through,
- * and this replaces them.
+ * and this replaces them. Ink also takes a syllable for one cell, so this splits it until it is written.
  */
 export function Text({ role, wrap = 'truncate', children }: TextProps): ReactNode {
   const style = useContext(ThemeContext).style(useContext(Tint) ?? role);
@@ -33,7 +34,7 @@ export function Text({ role, wrap = 'truncate', children }: TextProps): ReactNod
 }
 
 function inert(children: ReactNode): ReactNode {
-  if (typeof children === 'string') return clean(children);
+  if (typeof children === 'string') return splitCells(clean(children));
   return Array.isArray(children) ? children.map(inert) : children;
 }
 

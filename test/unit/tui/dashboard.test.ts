@@ -1,3 +1,4 @@
+import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import { fakeEvent, fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
@@ -48,16 +49,37 @@ describe('the dashboard in a terminal', () => {
     expect(tty.written().endsWith(LEAVE)).toBe(true);
   });
 
-  it('restores the terminal before it fails with an unexpected error', async () => {
+  it('shows the error of a view, and still opens the others', async () => {
     const source = new ScriptedSource((node) => {
       const tick = greeting(node);
       // A malformed view, which makes rendering throw.
       return { ...tick, status: { ...tick.status, ranges: undefined as never } };
     });
-    const { tty, done } = open({}, [80, 24], source);
-    await expect(done).rejects.toThrow(TypeError);
-    expect(tty.written()).toContain(LEAVE);
+    const { tty, done, see } = open({}, [80, 24], source);
+    await see('The overview view failed');
+    tty.type('3');
+    await see('view of n1');
+    tty.type('q');
+    await done;
     expect(tty.isRaw()).toBe(false);
+  });
+
+  it('survives unknown keys, also in pieces, and random input', async () => {
+    const { tty, see } = open({ readOnly: true });
+    await see('alerts');
+    for (const piece of ['\x1b[1;5Q', '\x1b', 'O', 'q', '\x1b[00', '1q']) tty.type(piece);
+    const noise = fc.sample(fc.uint8Array({ minLength: 100 }), { seed: 1, numRuns: 10 });
+    // These keys quit, suspend, save a file or open the command line.
+    for (const bytes of noise)
+      tty.type(
+        Buffer.from(bytes)
+          .toString()
+          .replace(/[q:\x03\x13\x1a]/g, '\x1b['),
+      );
+    tty.type('\x1b\x1b\x1b');
+    tty.type('?:the-end');
+    await see(':the-end');
+    expect(tty.written()).not.toContain('bug in kv');
   });
 
   it('draws each view within the screen width', async () => {

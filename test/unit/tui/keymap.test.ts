@@ -1,4 +1,3 @@
-import type { Key } from 'ink';
 import { describe, expect, it } from 'vitest';
 import { globalBindings } from '../../../src/tui/input/global-bindings.js';
 import { keystrokesOf } from '../../../src/tui/input/keystrokes.js';
@@ -8,29 +7,36 @@ import { VIEW_BINDINGS } from '../../../src/tui/input/view-bindings.js';
 import { Bench, seasoned } from './states.js';
 import { frame, plain } from './themes.js';
 
-const NO_KEY = { ctrl: false, meta: false, shift: false, tab: false } as Key;
 const theme = makeTheme({ color: false, ascii: true });
 const lastLine = ({ state }: Bench): string => plain(frame(state, theme).at(-1) ?? '');
 
 describe('keystrokes', () => {
   it('are split when several arrive in one chunk', () => {
-    expect(keystrokesOf('/n1\r', NO_KEY)).toEqual(['/', 'n', '1', 'enter']);
-    expect(keystrokesOf('a b\x7f\x13', NO_KEY)).toEqual(['a', 'space', 'b', 'backspace', 'ctrl-s']);
-    expect(keystrokesOf('数é', NO_KEY)).toEqual(['数', 'é']);
+    expect(keystrokesOf('/n1\r')).toEqual(['/', 'n', '1', 'enter']);
+    expect(keystrokesOf('a b\x7f\x13')).toEqual(['a', 'space', 'b', 'backspace', 'ctrl-s']);
+    expect(keystrokesOf('数é')).toEqual(['数', 'é']);
   });
 
   it('have names for special keys', () => {
-    expect(keystrokesOf('', { ...NO_KEY, upArrow: true })).toEqual(['up']);
-    expect(keystrokesOf('', { ...NO_KEY, escape: true, meta: true })).toEqual(['esc']);
-    expect(keystrokesOf('', { ...NO_KEY, tab: true, shift: true })).toEqual(['shift-tab']);
-    expect(keystrokesOf('', { ...NO_KEY, delete: true })).toEqual(['backspace']);
-    expect(keystrokesOf('d', { ...NO_KEY, ctrl: true })).toEqual(['ctrl-d']);
-    expect(keystrokesOf('[', NO_KEY)).toEqual(['[']);
+    expect(keystrokesOf('\x1b[A\x1bOB\x1b[1;5C\x1b[Z\x1b[3~\x1b[[5~\x04[\x1b').join(' ')).toBe(
+      'up down right shift-tab backspace pgup ctrl-d [ esc',
+    );
   });
 
-  it('exclude mouse, alt and unknown sequences', () => {
-    expect(keystrokesOf('[<0;12;5M', NO_KEY)).toEqual([]);
-    expect(keystrokesOf('x', { ...NO_KEY, meta: true })).toEqual([]);
+  it.each([
+    '[<0;12;5M',
+    'q',
+    '[1;5Q',
+    'O5Q',
+    'Oq',
+    '?q',
+    '[001q',
+    '[[A',
+    '[23$',
+    '[23^',
+    ']0;q\x07',
+  ])('exclude all of the sequence ESC %j, and nothing after it', (rest) => {
+    expect(keystrokesOf(`\x1b${rest}j`)).toEqual(['j']);
   });
 });
 
@@ -77,7 +83,7 @@ describe('the prompt', () => {
   it('runs full and abbreviated commands', () => {
     const bench = seasoned([80, 24], 'overview');
     const run = (line: string): readonly unknown[] =>
-      bench.press(':', ...keystrokesOf(line, NO_KEY), 'enter');
+      bench.press(':', ...keystrokesOf(line), 'enter');
     run('ring');
     expect(bench.state.view).toBe('ring');
     run('node n3');
@@ -96,7 +102,7 @@ describe('the prompt', () => {
   it('explains an invalid command', () => {
     const bench = seasoned([80, 24], 'overview');
     const message = (line: string): string => {
-      bench.press(':', ...keystrokesOf(line, NO_KEY), 'enter');
+      bench.press(':', ...keystrokesOf(line), 'enter');
       return lastLine(bench).trim();
     };
     expect(message('bogus')).toBe('unknown command bogus: ? lists commands');

@@ -3,11 +3,12 @@ import fc from 'fast-check';
 import { renderToString } from 'ink';
 import type { ReactNode } from 'react';
 import { describe, expect, it } from 'vitest';
-import { textWidth } from '../../../src/host/text-width.js';
+import { joinCells, textWidth } from '../../../src/host/text-width.js';
 import { span } from '../../../src/tui/text/span.js';
 import { wrap } from '../../../src/tui/text/wrap.js';
 import { mostlyPrimary, tokenCell } from '../../../src/tui/views/ring/TokenBar.js';
 import { Bar, StackedBar } from '../../../src/tui/widgets/Bar.js';
+import { Field, Stack } from '../../../src/tui/widgets/Boxes.js';
 import { fit } from '../../../src/tui/widgets/fit.js';
 import { histogram } from '../../../src/tui/widgets/histogram.js';
 import { Rule } from '../../../src/tui/widgets/Rule.js';
@@ -19,7 +20,7 @@ import { fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
 import { THEMES } from './themes.js';
 
 const styled = (widget: ReactNode, columns = 80): string =>
-  renderToString(<ThemeContext value={THEMES.mono}>{widget}</ThemeContext>, { columns });
+  joinCells(renderToString(<ThemeContext value={THEMES.mono}>{widget}</ThemeContext>, { columns }));
 const shown = (widget: ReactNode, columns = 80): string =>
   stripVTControlCharacters(styled(widget, columns));
 
@@ -28,6 +29,26 @@ const texts = fc.oneof(
   fc.string({ unit: 'grapheme' }),
   fc.constantFrom('数据库', '👩‍👩‍👧', 'é'),
 );
+
+describe('a field', () => {
+  it.each(['किताब', 'क्षत्रिय', 'বাংলা', 'தமிழ்', 'ខ្មែរ', 'น้ำ', 'ｶﾞ'])(
+    'keeps %s out of the next one',
+    (word) => {
+      const cells = (text: string): number => text.replaceAll(/\p{Mn}/gu, '').length;
+      expect(textWidth(word)).toBe(cells(word));
+      for (const text of [word, word.repeat(30)]) {
+        const row = shown(
+          <Stack flexDirection="row">
+            <Field width={20}>{text}</Field>
+            <Text>next</Text>
+          </Stack>,
+        );
+        expect(row).toMatch(new RegExp(`^${word}.*[ …]next$`));
+        expect(cells(row)).toBe(24);
+      }
+    },
+  );
+});
 
 describe('fit', () => {
   const column = fc
