@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { listFiles } from './build-stamp.mjs';
 
@@ -7,7 +7,8 @@ import { listFiles } from './build-stamp.mjs';
  * Writes the bill of materials of a release, in the CycloneDX format: `write-sbom.mjs [FILE]`.
  *
  * npm lists the locked packages. This script keeps those that a user runs: the dependencies, and the
- * development dependencies that the build has bundled. It adds the Lua engine, which is a copied file.
+ * development dependencies that the build has bundled. It adds what npm cannot see: the Lua engine,
+ * which is a copied file, and the libraries that classic-level compiles in.
  */
 const target = process.argv[2] ?? 'sbom.cdx.json';
 
@@ -19,20 +20,50 @@ const shipped = new Set([
   ...installedPackages(),
   ...bundledPackages(),
 ]);
-const lua = luaEngine();
-sbom.components = sbom.components
-  .filter((component) => shipped.has(component['bom-ref']))
-  // Scanners skip what npm marks as optional or as a development dependency.
-  .map(({ properties: _, ...component }) => ({ ...component, scope: 'required' }))
-  .concat(lua);
-sbom.dependencies = sbom.dependencies
-  .filter(({ ref }) => shipped.has(ref))
-  .map(({ ref, dependsOn }) => ({ ref, dependsOn: dependsOn.filter((one) => shipped.has(one)) }));
 const own = sbom.metadata.component;
 // npm takes this name from the folder of the clone.
 own.name = 'kv';
-sbom.dependencies.find(({ ref }) => ref === own['bom-ref']).dependsOn.push(lua['bom-ref']);
+// npm 10 lists a package once for each folder that holds it, but a reference must be unique.
+const components = new Map();
+const needs = new Map();
+for (const { properties: _, ...component } of sbom.components)
+  if (shipped.has(component['bom-ref'])) components.set(component['bom-ref'], component);
+for (const { ref, dependsOn } of sbom.dependencies)
+  if (shipped.has(ref))
+    needs.set(
+      ref,
+      new Set([...(needs.get(ref) ?? []), ...dependsOn.filter((one) => shipped.has(one))]),
+    );
+const level = sbom.components.find(({ name }) => name === 'classic-level');
+addPart(own, luaEngine());
+for (const library of levelLibraries()) addPart(level, library);
+// Scanners skip what npm marks as optional or as a development dependency.
+sbom.components = [...components.values()].map((one) => ({ ...one, scope: 'required' }));
+sbom.dependencies = [...needs].map(([ref, refs]) => ({ ref, dependsOn: [...refs] }));
 writeFileSync(target, `${JSON.stringify(sbom, undefined, 2)}\n`);
+
+function addPart(whole, part) {
+  components.set(part['bom-ref'], part);
+  needs.get(whole['bom-ref']).add(part['bom-ref']);
+  needs.set(part['bom-ref'], new Set());
+}
+
+/** The copy of Snappy has no version, because its sources do not state one. */
+function levelLibraries() {
+  const folders = readdirSync('node_modules/classic-level/deps/leveldb');
+  const version = folders.find((name) => name.startsWith('leveldb-')).slice('leveldb-'.length);
+  return [
+    { name: 'leveldb', version, purl: `pkg:github/google/leveldb@v${version}` },
+    { name: 'snappy', purl: 'pkg:github/google/snappy' },
+  ].map((library) => ({
+    'bom-ref': library.purl,
+    type: 'library',
+    group: 'google',
+    description: 'Compiled into classic-level',
+    licenses: [{ license: { id: 'BSD-3-Clause' } }],
+    ...library,
+  }));
+}
 
 function listPackages() {
   const flags = ['--package-lock-only', '--include=dev', '--sbom-format=cyclonedx'];
@@ -67,7 +98,6 @@ function luaEngine() {
     type: 'library',
     name,
     version,
-    scope: 'required',
     description: 'Lua 5.1 as changed for Redis, compiled to WebAssembly',
     purl: `pkg:npm/${name}@${version}`,
     hashes: [{ alg: 'SHA-256', content }],

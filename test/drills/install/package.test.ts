@@ -89,13 +89,16 @@ it('the bill of materials lists what is installed, bundled or copied, and no bui
   expect(names).toEqual(
     expect.arrayContaining([
       'classic-level',
+      'leveldb',
       'lua-redis-wasm',
       '@aws-sdk/client-s3',
       ...(bundled ?? ['']),
     ]),
   );
   expect(names.filter((name) => /^(?:vitest|eslint|esbuild|typescript)$/.test(name))).toEqual([]);
-  expect(components.filter(({ purl }) => !purl.startsWith('pkg:npm/'))).toEqual([]);
+  expect(components.filter(({ purl }) => !purl.startsWith('pkg:'))).toEqual([]);
+  expect(new Set(components.map((one) => one['bom-ref'])).size).toBe(components.length);
+  expect(dependencies).toHaveLength(components.length + 1);
   expect(components.map((one) => one['bom-ref'])).toEqual(
     expect.arrayContaining(dependencies.flatMap(({ dependsOn }) => dependsOn)),
   );

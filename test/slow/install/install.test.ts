@@ -35,7 +35,7 @@ async function npm(...args: readonly string[]): Promise<CommandEnd> {
 
 describe('a clone that was not built', () => {
   it('installs a working kv from its git URL', async () => {
-    await npm('install', '--prefix', app, `git+file://${clone}`);
+    await npm('install', '--prefix', app, '--allow-git=root', `git+file://${clone}`);
     await expectWorkingKv(stage, app);
   });
 
