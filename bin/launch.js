@@ -2,6 +2,9 @@
 // libuv's thread pool, after which its size is fixed.
 'use strict';
 
+const { closeSync, existsSync, readFileSync } = require('node:fs');
+const { serverArguments } = require('./servers.js');
+
 /** Node.js exits with this code if a top-level await never settles. */
 const UNSETTLED = 13;
 /** The threads mostly wait for the disk, so there are more of them than cores. */
@@ -39,7 +42,11 @@ function leaveTerminalAlone() {
   const { isatty } = require('node:tty');
   let unused = [0, 1, 2].filter(isatty);
   if (unused.length === 0) return;
-  const close = () => unused.splice(0).forEach((fd) => require('node:fs').closeSync(fd));
+  // Adding and removing a listener removes Node.js's own handler, which also resets the terminal.
+  const ignore = () => undefined;
+  if (serverArguments(process.argv.slice(2)) !== undefined || isBackgroundJob())
+    for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, ignore).off(signal, ignore);
+  const close = () => unused.splice(0).forEach((fd) => closeSync(fd));
   process.on('exit', close).on('newListener', (event, listener) => {
     if (event === 'exit' && listener !== close)
       queueMicrotask(() => process.off('exit', close).on('exit', close));
@@ -53,6 +60,14 @@ function leaveTerminalAlone() {
       return get.call(process);
     },
   });
+}
+
+/** Only Linux shows which process group owns the terminal. */
+function isBackgroundJob() {
+  if (!existsSync('/proc/self/stat')) return false;
+  const fields = readFileSync('/proc/self/stat', 'latin1').split(') ').at(-1).split(' ');
+  const [, , group, , , foreground] = fields;
+  return group !== foreground;
 }
 
 /** The flags that users of etcdctl and kubectl type before the command. */

@@ -23,11 +23,7 @@ function delayMemoryReducer() {
   require('node:v8').setFlagsFromString(`--gc-memory-reducer-start-delay-ms=${LONGEST_DELAY_MS}`);
 }
 
-function ignore() {}
-
 async function runServer(args) {
-  // This removes Node.js's own handlers, which would reset the terminal if a server is killed early.
-  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, ignore).off(signal, ignore);
   delayMemoryReducer();
   const { loadBundle } = await import('./bundled-commands.mjs');
   await loadBundle(BUNDLE).run(args, require('node:path').dirname(__dirname));

@@ -15,7 +15,20 @@ it.each(['> /dev/null 2>&1', ''])(
       until test -s ${ready}; do read -rt 0.1; done; stty echo; kill $!; wait $!`,
     );
     onTestFinished(() => session.end());
-    expect(await session.see('END')).toMatch(/exit=0[^]*\secho\s/);
+    expect(await session.see('END')).toMatch(/exit=(?:0|143)[^]*\secho\s/);
   },
   120_000,
 );
+
+it('so does a background command that the signal itself ends', async () => {
+  const stage = new Stage();
+  onTestFinished(() => stage.clear());
+  const pipe = `${stage.dir}/pipe`;
+  // Opening the pipe waits until the import reads it.
+  const session = new TerminalSession(
+    `set -m; mkfifo ${pipe}; stty -echo; node bin/run.js import ${pipe} --dry-run &
+    exec 3> ${pipe}; stty echo; kill $!; wait $!`,
+  );
+  onTestFinished(() => session.end());
+  expect(await session.see('END')).toMatch(/exit=143[^]*\secho\s/);
+}, 120_000);
