@@ -49,7 +49,7 @@ describe('the dashboard in a terminal', () => {
     expect(tty.written().endsWith(LEAVE)).toBe(true);
   });
 
-  it('shows the error of a view, and still opens the others', async () => {
+  it('shows the error of a view, takes keys meanwhile, and recovers', async () => {
     const source = new ScriptedSource((node) => {
       const tick = greeting(node);
       // A malformed view, which makes rendering throw.
@@ -58,6 +58,8 @@ describe('the dashboard in a terminal', () => {
     const { tty, done, see } = open({}, [80, 24], source);
     await see('The overview view failed');
     tty.type('3');
+    await see('The gossip view failed');
+    source.send(greeting('n1'));
     await see('view of n1');
     tty.type('q');
     await done;
