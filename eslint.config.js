@@ -236,6 +236,15 @@ export default defineConfig(
     rules: { '@typescript-eslint/no-unnecessary-type-parameters': 'off' },
   },
   {
+    // `OpenFacts` leaves the names of an error's facts free for the subclasses of programs.
+    files: ['src/core/errors.ts', 'src/core/error-reasons.ts'],
+    rules: {
+      '@typescript-eslint/no-empty-object-type': 'off',
+      '@typescript-eslint/no-explicit-any': 'off',
+      '@typescript-eslint/no-unsafe-declaration-merging': 'off',
+    },
+  },
+  {
     // These list what the library and the store offer. Code inside them imports from the defining file.
     files: ['src/client/package-entry.ts', 'src/store/api/*.ts', 'src/store/io/api.ts'],
     rules: { 'no-restricted-syntax': 'off' },

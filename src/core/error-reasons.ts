@@ -22,13 +22,21 @@ export const ERROR_REASONS = [
 
 export type ErrorReason = (typeof ERROR_REASONS)[number];
 
+/**
+ * The facts as the published types show them. A program's subclass of `KvError` may use these names
+ * for its own fields and getters, of any type and without `override`, which only a mapped type allows.
+ * The build strips the exact types, by their tags.
+ */
+export type OpenFacts = { readonly [Name in 'reason' | 'subject' | 'brief' | 'highestBoot']?: any };
+
 /** What callers need to know of an error besides its code. Each field is absent unless it applies. */
-export interface ErrorFacts {
+export interface ErrorFacts extends OpenFacts {
+  /** @internal */
   readonly reason?: ErrorReason | undefined;
-  /** The node or address that the error is about. */
+  /** The node or address that the error is about. @internal */
   readonly subject?: string | undefined;
-  /** The message without its title, list of replicas and advice, for callers that add their own. */
+  /** The message without its title, list of replicas and advice, for callers that add their own. @internal */
   readonly brief?: string | undefined;
-  /** For KV_ROLLED_BACK and KV_CLONE: the highest boot that the node is known to have reached. */
+  /** For KV_ROLLED_BACK and KV_CLONE: the highest boot that the node is known to have reached. @internal */
   readonly highestBoot?: number | undefined;
 }

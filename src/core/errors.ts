@@ -1,7 +1,7 @@
 import { abridge } from '../stdx/abridge.js';
 import { errorMessage } from '../stdx/as-error.js';
 import { boundedText } from '../stdx/nearest.js';
-import type { ErrorFacts, ErrorReason } from './error-reasons.js';
+import type { ErrorFacts, ErrorReason, OpenFacts } from './error-reasons.js';
 import type { Version } from './version/version.js';
 import type { TraceView } from './views/trace-views.js';
 
@@ -405,6 +405,8 @@ export interface KvErrorOptions extends ErrorFacts {
 /** A message or suggested command may repeat any text of a caller's, so its length has a bound. */
 const TEXT_MAX = 8192;
 
+export interface KvError extends OpenFacts {}
+
 /** An expected failure, with its code and the details needed to act on it. */
 export class KvError extends Error {
   readonly code: ErrorCode;
@@ -426,10 +428,13 @@ export class KvError extends Error {
   declare readonly limitScope: LimitScope | undefined;
   /** If set, `row.retryable` is false whatever the code, and this says what to do instead. */
   declare readonly unsafeRetry: string | undefined;
-  /** See `ErrorFacts`. An error that wraps one of the same code keeps its reason and subject. */
+  /** See `ErrorFacts`. An error that wraps one of the same code keeps its reason and subject. @internal */
   declare readonly reason: ErrorReason | undefined;
+  /** @internal */
   declare readonly subject: string | undefined;
+  /** @internal */
   declare readonly brief: string | undefined;
+  /** @internal */
   declare readonly highestBoot: number | undefined;
 
   constructor(code: ErrorCode, message: string, options: KvErrorOptions = {}) {
@@ -450,10 +455,13 @@ export class KvError extends Error {
     const wrapped =
       this.cause instanceof KvError && this.cause.code === code ? this.cause : options;
     const { reason, subject } = options.reason === undefined ? wrapped : options;
-    if (reason !== undefined) this.reason = reason;
-    if (subject !== undefined) this.subject = subject;
-    if (options.brief !== undefined) this.brief = boundedText(options.brief, TEXT_MAX);
-    if (options.highestBoot !== undefined) this.highestBoot = options.highestBoot;
+    const { brief, highestBoot } = options;
+    // A subclass may have its own accessor or method of such a name.
+    const isFree = (name: keyof ErrorFacts): boolean => !(name in this);
+    if (reason !== undefined && isFree('reason')) this.reason = reason;
+    if (subject !== undefined && isFree('subject')) this.subject = subject;
+    if (typeof brief === 'string' && isFree('brief')) this.brief = boundedText(brief, TEXT_MAX);
+    if (highestBoot !== undefined && isFree('highestBoot')) this.highestBoot = highestBoot;
     if (this.replicas.length > 0) abridge(this, 'replicas');
     if (this.condition !== undefined) abridge(this, 'condition');
     if (this.trace !== undefined) abridge(this, 'trace');

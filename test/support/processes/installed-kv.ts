@@ -28,6 +28,22 @@ const { value } = await client.get(new TextEncoder().encode('hello'), { level: '
 const bytes: Uint8Array | undefined = value;
 console.log(new TextDecoder().decode(bytes), new KvError('KV_USAGE', 'no').code);
 client.close();
+
+// A program's own errors may use the names of KvError's facts.
+class Declined extends KvError {
+  subject?: number;
+  constructor(readonly reason: string) {
+    super('KV_USAGE', 'declined', { reason });
+  }
+}
+class Wrapped extends KvError {
+  override readonly brief = 'short';
+  get reason(): number {
+    return 7;
+  }
+}
+const own: KvError = new Wrapped('KV_USAGE', 'no', { cause: new Declined('funds') });
+if (own.reason !== 7) throw own;
 `;
 
 /** This user's variables, for npm's settings and cache, without those that `npm run` adds. */
@@ -89,7 +105,15 @@ export async function expectWorkingKv(stage: Stage, folder: string): Promise<voi
   writeFileSync(join(folder, 'program.ts'), PROGRAM);
   const compiled = await finish(stage, [
     ...[process.execPath, `${ROOT}/node_modules/typescript/bin/tsc`, join(folder, 'program.ts')],
-    ...['--ignoreConfig', '--strict', '--target', 'es2023', '--module', 'nodenext'],
+    ...[
+      '--ignoreConfig',
+      '--strict',
+      '--noImplicitOverride',
+      '--target',
+      'es2023',
+      '--module',
+      'nodenext',
+    ],
     ...['--types', 'node', '--typeRoots', `${ROOT}/node_modules/@types`],
   ]);
   expect(compiled).toMatchObject({ code: 0, stdout: '' });
