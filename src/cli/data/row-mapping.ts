@@ -91,7 +91,11 @@ export function rowMapping(input: Input, table: Table, options: MappingOptions):
 
 function withLifetime(record: KeyRecord, lifetime: Lifetime): KeyRecord {
   if (lifetime === undefined) return record;
-  return { key: record.key, values: record.values.map(({ value }) => ({ value, ...lifetime })) };
+  return {
+    key: record.key,
+    isChange: record.isChange,
+    values: record.values.map(({ value }) => ({ value, ...lifetime })),
+  };
 }
 
 /** The first rows only suggest a dump, so each row is still read as a record, with all its own fields. */
@@ -111,7 +115,10 @@ function dumpMapping(input: Input, { sample }: Table, options: ValueOptions): Ma
     const values = recordValues(fields, ({ names }) => extra.ignore(names, line), valueEncoding);
     unused.checkRow(row, line);
     const lifetime = dumpedLifetime(row, (topic, text) => input.warn(topic, text, line));
-    return withLifetime({ key, values }, lifetime);
+    return withLifetime(
+      { key, values, isChange: row.text('change') === 'put' || undefined },
+      lifetime,
+    );
   };
 }
 
