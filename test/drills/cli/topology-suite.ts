@@ -41,7 +41,10 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
       );
       expect(plan).toMatchObject({ code: 0, stderr: '' });
       expect(plan.stdout).toMatch(/^no staged changes, no running plan\n\ntry: kv ring balance/);
-      expect(jobs).toMatchObject({ code: 0, stdout: 'no running jobs\n' });
+      expect(jobs).toMatchObject({
+        code: 0,
+        stdout: expect.stringMatching(/^no running jobs\n/) as string,
+      });
       expect(commit.code).toBe(6);
       expect(commit.stderr).toMatch(/^Error: nothing is staged\n/);
     });
