@@ -1,18 +1,22 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
-import { clusterClock } from '../cli/data/cluster-clock.js';
+import { ProgressLine } from '../cli/data/progress-line.js';
 import { chooseEndpoints } from '../cli/endpoints.js';
+import { EXIT } from '../cli/errors/exit-codes.js';
 import { CursorFile } from '../cli/feed/cursor-file.js';
-import { FEED_FLAGS, feedOptions, retryWarning } from '../cli/feed/feed-flags.js';
+import { FEED_FLAGS, feedOptions } from '../cli/feed/feed-flags.js';
+import type { MirrorPair } from '../cli/feed/loop-guard.js';
+import { MirrorSide } from '../cli/feed/mirror-side.js';
 import { mirror } from '../cli/feed/mirror.js';
+import { renderVerify, verifyItem } from '../cli/feed/render-verify.js';
+import { verify, wrongKeys, type VerifyReport } from '../cli/feed/verify.js';
 import { LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
-import { cleanText } from '../cli/output/show-key.js';
+import { LiveText } from '../cli/output/live-text.js';
 import { chooseDestination } from '../cli/security/destination.js';
 import type { KvClient } from '../client/client.js';
-import type { ChangesPage } from '../client/feed.js';
-import type { ScanOptions } from '../client/scan.js';
 import { badUsage } from '../core/errors.js';
-import { namespaceNamed } from '../core/metadata/namespaces.js';
+import { decodeFeedCursor, feedIdentity } from '../core/feed/feed-cursor.js';
+import { SystemClock } from '../host/system-clock.js';
 import { formatDuration } from '../stdx/duration.js';
 import { countOf } from '../stdx/wording.js';
 
@@ -21,15 +25,19 @@ type MirrorFlags = Interfaces.InferredFlags<typeof Mirror.flags & typeof Mirror.
 /** Keeps a copy of a namespace up to date. */
 export default class Mirror extends ClientCommand {
   static override readonly summary = 'keep a copy of a namespace in another cluster';
-  static override readonly description = `Copies every key, and then applies the change feed, with deletions and expiries. The source needs its feed on, and the target namespace must exist. It should be empty, and have no other writers and no default TTL.
+  static override readonly description = `Copies every key, and then applies the change feed, with deletions and expiries. The source needs its feed on, and the target namespace must exist. It should be empty, and have no other writers.
 
 The cursor file is saved only after the target has stored the changes before it. After a crash, run the same command to resume. Without --follow, the command ends once it has copied every write that was acknowledged before it began.
+
+--verify compares the keys, values and expiries of both sides, changes nothing, and exits with 5 if they differ. --mend also corrects the target, and deletes its keys that the source lacks. With --cursor-file, it then mirrors from a new cursor: use that after a gap, or to change the number of workers.
 
 --consistency is the level of the writes. The login flags apply to the source. For a target with TLS, save its login with \`kv context add\`, and use --to-context.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> -n shop --to 10.0.1.1:7400 --cursor-file mirror.cursor --follow',
     '<%= config.bin %> <%= command.id %> -n shop --to-context staging --to-namespace shop-copy --cursor-file mirror.cursor',
+    '<%= config.bin %> <%= command.id %> -n shop --to 10.0.1.1:7400 --verify',
+    '<%= config.bin %> <%= command.id %> -n shop --to 10.0.1.1:7400 --cursor-file mirror.cursor --follow --mend',
   ];
 
   static override readonly flags = {
@@ -46,97 +54,114 @@ The cursor file is saved only after the target has stored the changes before it.
     consistency: LEVEL_FLAGS.consistency,
     'cursor-file': pathFlag({
       summary: 'continue from this file if it exists, and keep it up to date',
-      required: true,
+    }),
+    verify: Flags.boolean({ default: false, summary: 'only compare the target with the source' }),
+    mend: Flags.boolean({
+      default: false,
+      summary: 'compare, correct the target, and delete its keys that the source lacks',
     }),
   };
+
+  #cursorFile = new CursorFile(undefined);
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Mirror);
     if ((flags.to ?? flags['to-context']) === undefined)
       throw badUsage('name the target cluster with --to or --to-context');
+    const onlyCompares = flags.mend
+      ? flags['cursor-file'] === undefined && !flags.follow
+      : flags.verify;
+    if (onlyCompares && flags.follow)
+      throw badUsage('--verify compares once: leave out --follow, or add --mend');
+    if (!onlyCompares && flags['cursor-file'] === undefined)
+      throw badUsage(
+        'a mirror needs --cursor-file, to keep its place; to only compare, use --verify',
+      );
     const target = await this.#connectTarget(flags);
     try {
-      await this.#copy(flags, target);
+      await this.withClient(flags, async (source, signal) => {
+        const pair = await this.#pairOf(flags, { source, target }, signal);
+        await (onlyCompares ? this.#compare(flags, pair) : this.#copy(flags, pair));
+      });
+    } catch (error) {
+      throw this.#cursorFile.explain(error);
     } finally {
       target.close();
+      await this.#cursorFile.save();
     }
   }
 
-  async #copy(flags: MirrorFlags, client: KvClient): Promise<void> {
-    const beganMs = performance.now();
-    const source = flags.namespace ?? 'default';
-    const namespace = flags['to-namespace'] ?? source;
-    const [described, { namespaces }] = await Promise.all([client.describe(), client.namespaces()]);
-    const { id, mode, defaultTtlMs } = namespaceNamed(namespaces, namespace);
-    const where = cleanText(`namespace ${namespace} of cluster ${described.cluster}`);
-    if (defaultTtlMs !== undefined)
-      this.warnOnce({
-        code: 'KV_INPUT_AMBIGUOUS',
-        message: `values without an expiry get the default TTL of ${where}`,
-      });
-    const cursorFile = new CursorFile(flags['cursor-file'], `${described.clusterId} ${id}`);
-    const options = {
-      cursor: await cursorFile.load(),
-      snapshot: true,
-      ...feedOptions(flags, this),
+  /** @throws KvError KV_USAGE if the target cannot hold a copy of the source */
+  async #pairOf(
+    flags: MirrorFlags,
+    clients: Readonly<Record<'source' | 'target', KvClient>>,
+    signal: AbortSignal,
+  ): Promise<MirrorPair> {
+    const { namespace = 'default', prefix, worker, onRetry } = feedOptions(flags, this);
+    const common = {
+      clock: new SystemClock(),
+      signal,
+      onRetry: flags.follow ? onRetry : undefined,
     };
-    const target = {
-      client,
-      namespace,
-      hasSiblings: mode === 'siblings',
+    const target = await MirrorSide.open({
+      client: clients.target,
+      namespace: flags['to-namespace'] ?? namespace,
       level: flags.consistency,
-    };
-    if (options.cursor === undefined && flags.worker === undefined)
-      await this.#warnOfKeys(client, { namespace, prefix: options.prefix });
-    const nowMs = clusterClock(described, Date.now);
-    let [changes, hasCaughtUp] = [0, false];
-    const onStored = async (page: ChangesPage): Promise<void> => {
-      changes += page.changes.length;
-      if (page.isCaughtUp && !hasCaughtUp && flags.follow)
-        await this.note(`${where} has caught up after ${countOf(changes, 'change')}; following`);
-      hasCaughtUp = page.isCaughtUp;
-    };
-    try {
-      await this.withClient(flags, async (own, signal) => {
-        await checkPair(own, source, { clusterId: described.clusterId, ...target });
-        await mirror(own.changes({ signal, ...options }).pages(), {
-          target: { nowMs, signal, halted: signal, ...target },
-          cursorFile,
-          onRetry: flags.follow ? retryWarning(this) : undefined,
-          onStored,
-        });
-      });
-    } catch (error) {
-      throw cursorFile.explain(error);
-    } finally {
-      await cursorFile.save();
-    }
-    const tookMs = Math.round(performance.now() - beganMs);
+      ...common,
+    });
+    const source = await MirrorSide.open({ client: clients.source, namespace, ...common });
+    if (source.id === target.id)
+      throw badUsage(
+        'the target is the source itself: name another cluster, or add --to-namespace',
+      );
+    if (source.view.mode === 'siblings' && target.view.mode !== 'siblings')
+      throw badUsage(`namespace ${namespace} is in siblings mode, so the target must be too`);
+    return { source, target, prefix, worker, warn: (warning) => this.warnOnce(warning) };
+  }
+
+  async #compare({ mend, quiet }: MirrorFlags, pair: MirrorPair): Promise<void> {
+    const beganMs = performance.now();
+    const report = await this.#verify(pair, mend);
+    const unsure = report.unsettled > 0 ? EXIT.unverified : EXIT.done;
     await this.print({
-      result: {
-        namespace: source,
-        target: { cluster: described.cluster, namespace },
-        changes,
-        tookMs,
-      },
-      text: () =>
-        flags.quiet
-          ? ''
-          : `copied ${countOf(changes, 'change')} to ${where} in ${formatDuration(tookMs)}\n`,
+      result: { ...resultOf(pair, beganMs), ...verifyItem(report, mend) },
+      exit: !mend && wrongKeys(report) > 0 ? EXIT.damaged : unsure,
+      text: () => (quiet ? '' : renderVerify(report, titleOf(pair), mend)),
     });
   }
 
-  /** A snapshot has no deletions, so it leaves such keys as they are. */
-  async #warnOfKeys(client: KvClient, scope: ScanOptions): Promise<void> {
-    const page = await client
-      .scan({ keysOnly: true, limit: 1, ...scope })
-      .pages()
-      .next();
-    if (page.done !== true && page.value.entries.length > 0)
-      this.warnOnce({
-        code: 'KV_INPUT_AMBIGUOUS',
-        message: 'the target already has keys, and keeps those that the source lacks',
-      });
+  async #verify(pair: MirrorPair, mends: boolean): Promise<VerifyReport> {
+    const live = new LiveText(this.quiet ? {} : process.stderr, (text) => this.output.note(text));
+    const line = new ProgressLine(live, 'key', this.noteOptions.width);
+    const progress = (keys: number, share: number): Promise<void> =>
+      line.update(keys, share, performance.now());
+    return await verify({ mends, progress, ...pair }).finally(() => line.end());
+  }
+
+  async #copy(flags: MirrorFlags, pair: MirrorPair): Promise<void> {
+    const beganMs = performance.now();
+    const title = titleOf(pair);
+    const cursorFile = (this.#cursorFile = new CursorFile(flags['cursor-file'], pair.target.id));
+    const feed = { cursor: await loadCursor(cursorFile, pair, flags), ...feedOptions(flags, this) };
+    let report: VerifyReport | undefined;
+    if (flags.mend) {
+      // The new cursor is from before the scans, so the feed has whatever they miss.
+      const { client, signal } = pair.source.options;
+      feed.cursor = await client.changes({ ...feed, signal, cursor: undefined }).ready();
+      report = await this.#verify(pair, true);
+      cursorFile.isUnverified = report.unsettled > 0;
+      await cursorFile.advance(feed.cursor);
+      await this.note(renderVerify(report, title, true).trimEnd());
+    }
+    const onCaughtUp = async (count: number): Promise<void> => {
+      if (flags.follow)
+        await this.note(`${title} has caught up after ${countOf(count, 'change')}; following`);
+    };
+    const changes = await mirror({ feed, cursorFile, onCaughtUp, ...pair });
+    await cursorFile.save();
+    const result = { ...resultOf(pair, beganMs), changes, ...(report && verifyItem(report, true)) };
+    const text = `copied ${countOf(changes, 'change')} to ${title} in ${formatDuration(result.tookMs)}\n`;
+    await this.print({ result, text: () => (flags.quiet ? '' : text) });
   }
 
   /** The variables name the source's endpoints and login, so the target ignores them. */
@@ -166,18 +191,48 @@ The cursor file is saved only after the target has stored the changes before it.
 
 const SOURCE_VARIABLES = /^KV_(?:ENDPOINTS|CONTEXT|CA|CERT|CERT_KEY|USER|PASSWORD|PASSWORD_FILE)$/;
 
-/** @throws KvError KV_USAGE if the target cannot hold a copy of the source */
-async function checkPair(
-  client: KvClient,
-  source: string,
-  target: { readonly clusterId: string; readonly namespace: string; readonly hasSiblings: boolean },
-): Promise<void> {
-  const [{ clusterId }, { namespaces }] = await Promise.all([
-    client.describe(),
-    client.namespaces(),
-  ]);
-  if (target.namespace === source && target.clusterId === clusterId)
-    throw badUsage('the target is the source itself: name another cluster, or add --to-namespace');
-  if (namespaceNamed(namespaces, source).mode === 'siblings' && !target.hasSiblings)
-    throw badUsage(`namespace ${source} is in siblings mode, so the target must be too`);
+function titleOf({ target, worker }: MirrorPair): string {
+  return worker ? `share ${worker.index}/${worker.count} of ${target.title}` : target.title;
+}
+
+function resultOf({ source, target }: MirrorPair, beganMs: number) {
+  return {
+    namespace: source.view.name,
+    target: { cluster: target.cluster.cluster, namespace: target.view.name },
+    tookMs: Math.round(performance.now() - beganMs),
+  };
+}
+
+/** Even a mend refuses the file of other namespaces, which suggests a mistyped name. @throws KvError */
+async function loadCursor(
+  file: CursorFile,
+  { source, target, prefix = new Uint8Array(0), worker }: MirrorPair,
+  { mend, 'cursor-file': path = '' }: MirrorFlags,
+): Promise<string | undefined> {
+  const needsMend = (why: string): void => {
+    if (!mend) throw badUsage(`${path} belongs to ${why}, repeat the command with --mend`);
+  };
+  const cursor = await file.load(async (other) => {
+    const [clusterId, id] = other.split(' ');
+    if (clusterId !== target.cluster.clusterId) return false;
+    const { namespaces } = await target.options.client.namespaces();
+    if (namespaces.some((one) => one.id === Number(id))) return false;
+    needsMend('a mirror whose target was dropped: to copy everything again');
+    return true;
+  });
+  if (cursor === undefined) return undefined;
+  const { scope, filter } = decodeFeedCursor(cursor);
+  const share = { worker: worker?.index ?? 1, workers: worker?.count ?? 1 };
+  const own = feedIdentity(source.cluster.clusterId, {
+    namespace: source.view.name,
+    prefix,
+    ...share,
+  });
+  if (scope !== own.scope)
+    throw badUsage(
+      `${path} belongs to a mirror from another namespace or cluster: name another file`,
+    );
+  if (filter !== own.filter)
+    needsMend('a mirror with another --prefix or --worker: to change them');
+  return cursor;
 }

@@ -1,6 +1,7 @@
 import type { KvClient, WriteResult } from '../../client/client.js';
 import type { PutOptions } from '../../client/options.js';
 import { expected } from '../../core/errors.js';
+import type { Version } from '../../core/version/version.js';
 import type { KeyRecord } from './records.js';
 import { retryWhileLimited } from './retry-while-limited.js';
 
@@ -26,19 +27,19 @@ export interface RecordTarget {
 /**
  * Replaces a key's values with a record's, or deletes the key if it has none. Writes that share a
  * context replace the key's siblings, but not each other. `onStored` is called after each value.
- * @throws KvError
+ * Returns the version of the last write. @throws KvError
  */
 export async function storeRecord(
   { key, values }: KeyRecord,
   target: RecordTarget,
   onStored?: () => void,
-): Promise<void> {
+): Promise<Version> {
   const { client, hasSiblings, namespace, level, signal, halted } = target;
   const read = hasSiblings
     ? await retryWhileLimited(halted, () => client.exists(key, { namespace, level, signal }))
     : undefined;
   const options = { namespace, level, signal, context: read?.context };
-  if (values.length === 0) await retryWhileLimited(halted, () => client.delete(key, options));
+  let last: WriteResult | undefined;
   for (const { value, expiresAtMs, ttlMs = target.ttlMs } of values) {
     const timed =
       expiresAtMs !== undefined
@@ -46,9 +47,10 @@ export async function storeRecord(
         : ttlMs === 'never'
           ? { expiresAtMs: ttlMs, ...options }
           : { ttlMs, ...options };
-    await retryWhileLimited(halted, () => putWithExpiry(target, { key, value }, timed));
+    last = await retryWhileLimited(halted, () => putWithExpiry(target, { key, value }, timed));
     onStored?.();
   }
+  return (last ?? (await retryWhileLimited(halted, () => client.delete(key, options)))).version;
 }
 
 /**

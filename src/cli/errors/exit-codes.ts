@@ -15,7 +15,7 @@ export const EXIT = {
   siblings: 4,
   /** `status --fail-on`, `cluster upgrade --check`, `node safe-to-stop`, `bench --p99`: not as wanted. */
   belowHealth: 5,
-  /** `storage verify`: data is inconsistent with the records, or unreadable. */
+  /** `storage verify`: data is inconsistent with the records, or unreadable. `mirror --verify`: the copy differs. */
   damaged: 5,
   /** `import` and `--batch`: some rows were rejected, and the others were processed. */
   rejected: 65,

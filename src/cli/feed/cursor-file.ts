@@ -7,9 +7,12 @@ import { fileError } from '../data/file-errors.js';
 
 /** A save syncs the file, so a busy feed saves only this often. */
 const SAVE_EVERY_MS = 200;
+const UNVERIFIED = 'unverified';
 
 /** Keeps a feed's cursor between runs. A mirror names its target in a second line. */
 export class CursorFile {
+  /** The target had keys before the first copy, and has not compared equal since. A third line says so. */
+  isUnverified = false;
   readonly #path: string | undefined;
   readonly #target: string;
   #unsaved: string | undefined;
@@ -22,14 +25,17 @@ export class CursorFile {
     this.#target = target;
   }
 
-  /** Returns undefined if the file does not exist yet, or is empty. @throws KvError */
-  async load(): Promise<string | undefined> {
+  /**
+   * Returns undefined if the file does not exist yet, or is empty. `accepts` decides on the file of
+   * a mirror into another target. @throws KvError
+   */
+  async load(accepts?: (target: string) => Promise<boolean>): Promise<string | undefined> {
     const path = this.#path;
     if (path === undefined) return undefined;
     const text = await unlessMissing(readFile(path, 'utf8')).catch((cause: unknown) => {
       throw fileError(`read ${path}`, cause);
     });
-    const [cursor = '', target = ''] = (text ?? '').trim().split(/\r?\n/);
+    const [cursor = '', target = '', state] = (text ?? '').trim().split(/\r?\n/);
     if (cursor === '') return undefined;
     try {
       decodeFeedCursor(cursor);
@@ -38,7 +44,8 @@ export class CursorFile {
         cause,
       });
     }
-    if (target === this.#target) return cursor;
+    this.isUnverified = state === UNVERIFIED;
+    if (target === this.#target || (await accepts?.(target)) === true) return cursor;
     const mirror = this.#target === '' ? 'a mirror' : 'a mirror into another namespace or cluster';
     const owner = target === '' ? 'a feed that was only printed' : mirror;
     throw badUsage(`${path} belongs to ${owner}: name another file`);
@@ -56,7 +63,7 @@ export class CursorFile {
     if (path === undefined || cursor === undefined) return this.#saving;
     this.#unsaved = undefined;
     this.#savedMs = performance.now();
-    const text = `${[cursor, this.#target].join('\n').trim()}\n`;
+    const text = `${[cursor, this.#target, this.isUnverified ? UNVERIFIED : ''].join('\n').trim()}\n`;
     return (this.#saving = this.#saving.then(() => writeAtomically(path, (write) => write(text))));
   }
 
@@ -64,8 +71,11 @@ export class CursorFile {
   explain(error: unknown): unknown {
     if (!(error instanceof KvError) || error.code !== 'KV_CHANGES_GAP' || this.#path === undefined)
       return error;
-    const copy = this.#target === '' ? 'the copy' : 'the target namespace';
-    const message = `${error.message}, but first empty ${copy} and delete ${this.#path}`;
+    // The node's last clause is advice for a consumer without a target.
+    const message =
+      this.#target === ''
+        ? `${error.message}, but first empty the copy and delete ${this.#path}`
+        : `${error.message.replace(/; [^;]*$/, '')}; repeat the command with --mend, which also deletes the keys that the source lacks`;
     return new KvError(error.code, message, { cause: error });
   }
 }

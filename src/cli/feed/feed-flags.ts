@@ -40,7 +40,7 @@ export const FEED_FLAGS = {
 export function feedOptions(
   flags: Interfaces.InferredFlags<typeof FEED_FLAGS> & { readonly timeout?: number | undefined },
   printer: Pick<Printer, 'note'>,
-): ChangesOptions {
+): ChangesOptions & { readonly prefix: Uint8Array | undefined } {
   const { namespace, follow, worker } = flags;
   return {
     namespace,

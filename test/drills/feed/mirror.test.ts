@@ -96,9 +96,7 @@ function startMirror(): StagedProcess {
 
 async function contentOf(reader: KvClient, namespace: string): Promise<readonly string[]> {
   const entries = await collect(reader.scan({ namespace, level: 'all' }));
-  const lines = entries.map(
-    (one) => `${one.keyText()} ${one.text()} ${one.expiresAtMs === undefined ? '' : 'expires'}`,
-  );
+  const lines = entries.map((one) => `${one.keyText()} ${one.text()} ${one.expiresAtMs ?? ''}`);
   return lines.sort();
 }
 

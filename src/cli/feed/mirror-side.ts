@@ -1,0 +1,163 @@
+import type { KvClient } from '../../client/client.js';
+import { isOutage } from '../../client/feed.js';
+import { expected, KvError } from '../../core/errors.js';
+import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { quoteBytes } from '../../core/quote-bytes.js';
+import { compareStamps, type Stamp } from '../../core/version/version.js';
+import type { DescribeView } from '../../core/views/describe-views.js';
+import type { NamespaceView } from '../../core/views/namespace-views.js';
+import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
+import { compareBytes } from '../../stdx/bytes.js';
+import { clusterClock } from '../data/cluster-clock.js';
+import type { KeyRecord, RecordValue } from '../data/records.js';
+import { retryWhileLimited } from '../data/retry-while-limited.js';
+import { storeRecord } from '../data/store-record.js';
+import { cleanText } from '../output/show-key.js';
+
+/** Each read may return the largest value, so this bounds the memory of a comparison. */
+export const READS_AT_ONCE = 64;
+/** The version of a key without a record. */
+export const NO_STAMP: Stamp = { ms: 0, logical: 0 };
+const RETRY_MS = 500;
+const DESCRIBE_EVERY_MS = 4_000;
+
+/** A key's values, with the version of its last write or deletion. */
+export interface KeyCopy extends KeyRecord {
+  readonly version: Stamp;
+}
+
+interface SideOptions {
+  readonly client: KvClient;
+  readonly namespace: string;
+  /** The level of the writes. */
+  readonly level?: string | undefined;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** If set, a request is repeated until the cluster's outage is over. */
+  readonly onRetry?: ((error: KvError) => void) | undefined;
+}
+
+/** The source or the target of a mirror. */
+export class MirrorSide {
+  readonly options: SideOptions;
+  readonly cluster: Pick<DescribeView, 'cluster' | 'clusterId'>;
+  /** A new namespace of the same name has another id. */
+  readonly id: string;
+  readonly title: string;
+  #view: NamespaceView;
+  #nowMs: () => number;
+  #describedMs: number;
+  #written = NO_STAMP;
+
+  /** @throws KvError */
+  static async open(options: SideOptions): Promise<MirrorSide> {
+    const { client, namespace } = options;
+    const [described, { namespaces }] = await Promise.all([client.describe(), client.namespaces()]);
+    return new MirrorSide(options, described, namespaceNamed(namespaces, namespace));
+  }
+
+  constructor(options: SideOptions, described: DescribeView, view: NamespaceView) {
+    this.options = options;
+    this.cluster = described;
+    this.id = `${described.clusterId} ${view.id}`;
+    this.title = cleanText(`namespace ${view.name} of cluster ${described.cluster}`);
+    this.#view = view;
+    this.#nowMs = clusterClock(described, () => options.clock.wallMs());
+    this.#describedMs = options.clock.monotonicMs();
+  }
+
+  /** The namespace's settings at the last `check`. */
+  get view(): NamespaceView {
+    return this.#view;
+  }
+
+  /** The highest version that `store` has written. */
+  get written(): Stamp {
+    return this.#written;
+  }
+
+  /** The cluster's time. */
+  nowMs(): number {
+    return this.#nowMs();
+  }
+
+  /** Requests name a namespace, so they would succeed in its successor. @throws KvError */
+  async check(): Promise<void> {
+    const { client, namespace, clock } = this.options;
+    if (clock.monotonicMs() - this.#describedMs >= DESCRIBE_EVERY_MS) {
+      // The client refuses this reply from another cluster at the same address.
+      this.#nowMs = clusterClock(await this.ask(() => client.describe()), () => clock.wallMs());
+      this.#describedMs = clock.monotonicMs();
+    }
+    const { namespaces, epoch } = await this.ask(() => client.namespaces());
+    if (epoch < this.#view.id) return;
+    const view = namespaces.find(({ name }) => name === namespace);
+    if (view?.id === this.#view.id) {
+      this.#view = view;
+      return;
+    }
+    const [again, create] = view ? [' and created again', ''] : ['', 'create it, and '];
+    const message = `${this.title} was dropped${again}, so the copy is lost: ${create}repeat the command with --mend`;
+    throw new KvError('KV_NAMESPACE_UNKNOWN', message, { hints: ['kv help mirror'] });
+  }
+
+  /** Runs a request. It waits for a rate limit, and with `onRetry` for an outage. @throws KvError */
+  async ask<T>(request: () => Promise<T>, subject = () => this.title): Promise<T> {
+    const { signal, onRetry } = this.options;
+    for (;;) {
+      try {
+        return await retryWhileLimited(signal, request);
+      } catch (cause) {
+        if (signal.aborted) throw cause;
+        const { code, message, hints, outcome } = expected(cause);
+        const failure = new KvError(code, `${subject()}: ${message}`, { hints, outcome, cause });
+        if (onRetry === undefined || !isOutage(expected(cause))) throw failure;
+        onRetry(failure);
+        await this.pause(RETRY_MS);
+      }
+    }
+  }
+
+  pause(delayMs: number): Promise<void> {
+    return pause(this.options.clock, delayMs, this.options.signal);
+  }
+
+  /** @throws KvError */
+  async read(
+    key: Uint8Array,
+    level = this.#view.mode === 'serial' ? undefined : 'quorum',
+  ): Promise<KeyCopy> {
+    const { client, namespace, signal } = this.options;
+    const { values, version } = await this.ask(() => client.get(key, { namespace, level, signal }));
+    return { key, values, version: version ?? NO_STAMP };
+  }
+
+  /** The nodes decide whether a value has expired, so no wrong clock here drops one. @throws KvError */
+  async store(record: KeyRecord): Promise<Stamp> {
+    const { mode, defaultTtlMs } = this.#view;
+    const target = {
+      hasSiblings: mode === 'siblings',
+      ttlMs: defaultTtlMs === undefined ? undefined : ('never' as const),
+      nowMs: this.#nowMs,
+      halted: this.options.signal,
+      ...this.options,
+    };
+    const version = await this.ask(
+      () => storeRecord(record, target),
+      () => `the target did not store ${quoteBytes(record.key)}`,
+    );
+    if (compareStamps(version, this.#written) > 0) this.#written = version;
+    return version;
+  }
+}
+
+/** Whether two keys have the same values and expiries, apart from values that are over at `atMs`. */
+export function hasSameValues(a: KeyRecord, b: KeyRecord, atMs: number): boolean {
+  const order = (x: RecordValue, y: RecordValue): number =>
+    (x.expiresAtMs ?? 0) - (y.expiresAtMs ?? 0) || compareBytes(x.value, y.value);
+  const live = ({ values }: KeyRecord): readonly RecordValue[] =>
+    values.filter(({ expiresAtMs = Infinity }) => expiresAtMs > atMs).sort(order);
+  const [left, right] = [live(a), live(b)];
+  return left.length === right.length && left.every((one, at) => order(one, right[at]!) === 0);
+}

@@ -1,0 +1,185 @@
+import { shareBounds } from '../../core/feed/feed-cursor.js';
+import { isCountedByCentre } from '../../core/rebalance/owner-quorums.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { decodeCursor, encodeCursor } from '../../core/scan/scan-cursor.js';
+import { compareStamps, type Stamp } from '../../core/version/version.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
+import { compareBytes } from '../../stdx/bytes.js';
+import type { KeyRecord } from '../data/records.js';
+import { LoopGuard, type MirrorPair } from './loop-guard.js';
+import { hasSameValues, READS_AT_ONCE, type KeyCopy, type MirrorSide } from './mirror-side.js';
+
+const BATCH_KEYS = 4_096;
+const EXAMPLES = 10;
+const PROGRESS_KEYS = 256;
+/** The time that a running mirror gets to copy a new write. */
+const LAG_MS = 2_000;
+const MEND_WRITES = 5;
+
+/** `extra` keys are only in the target. `unsettled` ones kept changing, so there is no verdict. */
+export const DIFFERENCES = ['missing', 'different', 'extra', 'unsettled'] as const;
+
+interface Difference {
+  readonly kind: (typeof DIFFERENCES)[number];
+  readonly key: Uint8Array;
+  /** The key's version in the source. */
+  readonly version: Stamp;
+}
+
+/** What a comparison found. A mend has corrected all but the unsettled keys. */
+export interface VerifyReport extends Record<Difference['kind'], number> {
+  /** The keys of the source. */
+  keys: number;
+  readonly examples: Difference[];
+}
+
+interface VerifyTask extends MirrorPair {
+  readonly mends?: boolean;
+  /** Leaves out what the source has changed from this time on, because a feed will deliver it. */
+  readonly untilMs?: number | undefined;
+  readonly progress?: (keys: number, share: number) => Promise<void>;
+}
+
+/**
+ * Compares two namespaces. Both scans come in the same order, so it holds a page of each and one
+ * batch of keys. Scans are not snapshots, so it reads each key that differs again. @throws KvError
+ */
+export async function verify(task: VerifyTask): Promise<VerifyReport> {
+  const report: VerifyReport = {
+    keys: 0,
+    missing: 0,
+    different: 0,
+    extra: 0,
+    unsettled: 0,
+    examples: [],
+  };
+  const guard = task.mends === true ? new LoopGuard(task, true) : undefined;
+  for await (const keys of candidates(task, report)) {
+    const found = await differences(task, keys);
+    await task.target.check();
+    for (const one of await (guard ? mend(task, guard, found) : confirm(task, found))) {
+      report[one.kind] += 1;
+      if (report.examples.length < EXAMPLES) report.examples.push(one);
+    }
+  }
+  await task.target.check();
+  return report;
+}
+
+/** Counts the keys that are known to have differed. */
+export function wrongKeys({ missing, different, extra }: VerifyReport): number {
+  return missing + different + extra;
+}
+
+/** Yields the keys of one side that the mirror covers. It scans only the worker's share of the ring. */
+export async function* scanShare(
+  side: MirrorSide,
+  { prefix, worker }: MirrorPair,
+  level?: string,
+): AsyncGenerator<KeyRecord & { readonly token: number }, undefined> {
+  const { client, namespace, signal } = side.options;
+  const { fromToken, toToken } = shareBounds(worker?.index, worker?.count);
+  for (let cursor: string | undefined; ;) {
+    const scan = client.scan({ namespace, prefix, level, signal, cursor });
+    const page = await side.ask(() => scan.pages().next());
+    if (page.done === true) return;
+    for (const entry of page.value.entries) {
+      const token = tokenOf(entry.key);
+      if (token >= toToken) return;
+      if (token >= fromToken) yield { key: entry.key, values: entry.siblings ?? [entry], token };
+    }
+    cursor = page.value.cursor;
+    const at = cursor === undefined ? undefined : decodeCursor(cursor);
+    if (at === undefined || at.token >= toToken) return;
+    if (at.token < fromToken)
+      cursor = encodeCursor({ ...at, token: fromToken, key: new Uint8Array(0) });
+  }
+}
+
+/** The level that sees every write which the feed promises, whatever the namespace's default. */
+function levelOf({ view }: MirrorSide): string | undefined {
+  if (view.mode === 'serial') return undefined;
+  return isCountedByCentre(view) ? 'each-quorum' : 'quorum';
+}
+
+async function* candidates(task: VerifyTask, report: VerifyReport): AsyncGenerator<Uint8Array[]> {
+  const { fromToken, toToken } = shareBounds(task.worker?.index, task.worker?.count);
+  const left = scanShare(task.source, task, levelOf(task.source));
+  const right = scanShare(task.target, task, levelOf(task.target));
+  const batch: Uint8Array[] = [];
+  let [{ value: a }, { value: b }] = await Promise.all([left.next(), right.next()]);
+  for (let steps = 0; a ?? b; steps++) {
+    const order = a && b ? a.token - b.token || compareBytes(a.key, b.key) : a ? -1 : 1;
+    const { key, token } = (order > 0 ? b : a)!;
+    // A view of the key could keep its whole page in memory.
+    if (order !== 0 || !hasSameValues(a!, b!, 0)) batch.push(Uint8Array.from(key));
+    if (batch.length === BATCH_KEYS) yield batch.splice(0);
+    if (steps % PROGRESS_KEYS === 0)
+      await task.progress?.(report.keys, (token - fromToken) / (toToken - fromToken));
+    if (order <= 0) report.keys += 1;
+    [{ value: a }, { value: b }] = await Promise.all([
+      order <= 0 ? left.next() : { value: a },
+      order >= 0 ? right.next() : { value: b },
+    ]);
+  }
+  yield batch;
+}
+
+/** Reads a key on both sides. Returns the source's state if the target's differs. */
+async function compare(
+  { source, target }: MirrorPair,
+  key: Uint8Array,
+): Promise<(KeyCopy & Difference) | undefined> {
+  const [a, b] = await Promise.all([
+    source.read(key, levelOf(source)),
+    target.read(key, levelOf(target)),
+  ]);
+  if (hasSameValues(a, b, Math.max(source.nowMs(), target.nowMs()))) return undefined;
+  const kind = a.values.length === 0 ? 'extra' : b.values.length === 0 ? 'missing' : 'different';
+  return { kind, ...a };
+}
+
+async function differences(pair: MirrorPair, keys: readonly Uint8Array[]): Promise<Difference[]> {
+  const found: Difference[] = [];
+  await eachAtOnce(keys, READS_AT_ONCE, async (key) => {
+    const one = await compare(pair, key);
+    if (one !== undefined) found.push({ key, kind: one.kind, version: one.version });
+  });
+  return found;
+}
+
+/** Drops the differences that were only writes on their way. */
+async function confirm(task: VerifyTask, found: readonly Difference[]): Promise<Difference[]> {
+  const { source, untilMs = source.nowMs() - LAG_MS } = task;
+  const settled = found.filter(({ version }) => version.ms < untilMs);
+  if (task.untilMs !== undefined || settled.length === found.length) return settled;
+  const recent = found.filter(({ version }) => version.ms >= untilMs);
+  const versions = new Map(recent.map(({ key, version }) => [key, version]));
+  await source.pause(LAG_MS);
+  for (const one of await differences(task, [...versions.keys()])) {
+    const isSame = compareStamps(one.version, versions.get(one.key)!) === 0;
+    settled.push(isSame ? one : { ...one, kind: 'unsettled' });
+  }
+  return settled;
+}
+
+/** Compares again after each write, because it may have replaced a running mirror's newer one. */
+async function mend(
+  pair: MirrorPair,
+  guard: LoopGuard,
+  found: Difference[],
+): Promise<Difference[]> {
+  await guard.allow(await guard.suspects(found));
+  const mended: Difference[] = [];
+  await eachAtOnce(found, READS_AT_ONCE, async (one) => {
+    let wanted = await compare(pair, one.key);
+    if (wanted === undefined) return;
+    for (let writes = 0; wanted !== undefined && writes < MEND_WRITES; writes++) {
+      await guard.store(wanted);
+      wanted = await compare(pair, one.key);
+    }
+    mended.push(wanted === undefined ? one : { ...one, kind: 'unsettled' });
+  });
+  await guard.finish();
+  return mended;
+}

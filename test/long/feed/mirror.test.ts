@@ -1,0 +1,247 @@
+import { describe, expect, it } from 'vitest';
+import type { MirrorPair } from '../../../src/cli/feed/loop-guard.js';
+import { MirrorSide } from '../../../src/cli/feed/mirror-side.js';
+import { mirror } from '../../../src/cli/feed/mirror.js';
+import { verify, type VerifyReport } from '../../../src/cli/feed/verify.js';
+import type { KvClient } from '../../../src/client/client.js';
+import {
+  NAMESPACE_MODES,
+  type NamespaceMode,
+} from '../../../src/core/metadata/cluster-metadata.js';
+import { clientAddressOf } from '../../../src/sim/sim-machine.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
+import { collect } from '../../support/scan/scan-cluster.js';
+
+const COPY = { namespace: 'copy' } as const;
+const KEYS = Array.from({ length: 20 }, (_, i) => `k${i}`);
+const EQUAL = { missing: 0, different: 0, extra: 0, unsettled: 0 };
+let cluster: FeedCluster;
+let kv: KvClient;
+let clients = 0;
+
+async function boot(mode: NamespaceMode = 'lww', size = 1): Promise<void> {
+  cluster = await FeedCluster.withFeed(size, { mode });
+  for (const name of ['copy', 'third']) await cluster.create({ name, mode });
+  ({ kv } = cluster);
+}
+
+/** One mirror with its cursor file. It reads through the last node, and writes through n1. */
+class Mirror {
+  isUnverified = false;
+  hasCaughtUp = false;
+  readonly warnings = new Set<string>();
+  error: unknown;
+  #cursor: string | undefined;
+  readonly #names: readonly [string, string];
+  readonly #share: Partial<MirrorPair>;
+
+  constructor(from = 'shop', to = 'copy', share: Partial<MirrorPair> = {}) {
+    this.#names = [from, to];
+    this.#share = share;
+  }
+
+  async advance(cursor: string): Promise<void> {
+    this.#cursor = cursor;
+  }
+
+  once(): Promise<number> {
+    return cluster.run(this.#run(false));
+  }
+
+  async follow(): Promise<this> {
+    this.#run(true).catch((error: unknown) => (this.error = error));
+    await cluster.scheduler.advance(500);
+    return this;
+  }
+
+  verify(mends = false): Promise<VerifyReport> {
+    return cluster.run(this.#pair(false).then((pair) => verify({ mends, ...pair })));
+  }
+
+  async #run(follow: boolean): Promise<number> {
+    const onCaughtUp = async (): Promise<void> => void (this.hasCaughtUp = true);
+    const feed = { follow, cursor: this.#cursor };
+    return await mirror({ feed, cursorFile: this, onCaughtUp, ...(await this.#pair(follow)) });
+  }
+
+  async #pair(follows: boolean): Promise<MirrorPair> {
+    const warn = ({ code }: { code: string }): void => void this.warnings.add(code);
+    const side = (namespace: string, node: string): Promise<MirrorSide> => {
+      const endpoints = [clientAddressOf(node)];
+      const { client, process } = cluster.client(`m${clients++}`, { endpoints, routing: 'any' });
+      const { signal } = new AbortController();
+      const onRetry = follows ? warn : undefined;
+      return MirrorSide.open({ client, namespace, clock: process, signal, onRetry });
+    };
+    const source = await side(this.#names[0], `n${cluster.running().length}`);
+    return { source, target: await side(this.#names[1], 'n1'), warn, ...this.#share };
+  }
+}
+
+/** Replaces the keys' values in any mode, or deletes the keys. */
+async function set(namespace: string, value: string | undefined, keys = KEYS): Promise<void> {
+  const write = async (key: string): Promise<void> => {
+    const options = { namespace, context: (await kv.get(key, { namespace })).context };
+    await (value === undefined ? kv.delete(key, options) : kv.put(key, value, options));
+  };
+  await cluster.run(Promise.all(keys.map(write)));
+}
+
+const entriesOf = (namespace: string) => cluster.run(collect(kv.scan({ namespace })));
+const valuesOf = async (namespace: string): Promise<readonly string[]> =>
+  (await entriesOf(namespace)).map((one) => one.text());
+const all = (value: string): readonly string[] => KEYS.map(() => value);
+
+describe.each(NAMESPACE_MODES)('in %s mode,', (mode) => {
+  it.each([[['shop', 'copy']], [['shop', 'copy', 'third']]])(
+    'a ring of mirrors through %j undoes no write, and comes to rest',
+    async (ring) => {
+      await boot(mode);
+      await set('shop', 'old');
+      const mirrors: Mirror[] = [];
+      for (const [at, name] of ring.entries())
+        mirrors.push(await new Mirror(name, ring[at + 1] ?? 'shop').follow());
+      for (let round = 0; round < 8; round++) {
+        await cluster.scheduler.advance(20);
+        await set('shop', `v${round}`);
+      }
+      const written = await entriesOf('shop');
+      await cluster.scheduler.advance(6_000);
+      expect(await entriesOf('shop')).toEqual(written);
+      for (const name of ring) expect(await valuesOf(name)).toEqual(all('v7'));
+      expect(mirrors.at(-1)?.warnings).toContain('KV_MIRROR_LOOP');
+    },
+  );
+
+  it.each(['new', undefined])(
+    'mirrors that take turns stop before they undo a write of %s',
+    async (value) => {
+      await boot(mode);
+      const [forth, back] = [new Mirror(), new Mirror('copy', 'shop')];
+      await forth.once();
+      await back.once();
+      await set('shop', 'old');
+      await forth.once();
+      await set('shop', value);
+      await expect(back.once()).rejects.toMatchObject({ code: 'KV_USAGE' });
+      expect(await valuesOf('shop')).toEqual(value === undefined ? [] : all(value));
+    },
+  );
+
+  it('a mirror back after a move copies the new writes', async () => {
+    await boot(mode, 3);
+    await set('shop', 'old');
+    await new Mirror().once();
+    await set('copy', 'new');
+    const back = await new Mirror('copy', 'shop').follow();
+    await set('copy', 'newer');
+    await cluster.scheduler.advance(6_000);
+    expect([back.error, await valuesOf('shop')]).toEqual([undefined, all('newer')]);
+  });
+
+  it('a comparison finds each kind of difference, and a mend corrects it', async () => {
+    await boot(mode, 3);
+    await set('shop', 'v');
+    await cluster.run(kv.put('timed', 'v', { ttlMs: 3_600_000, ...SHOP }));
+    const one = new Mirror();
+    await one.once();
+    expect(await one.verify()).toMatchObject({ keys: 21, ...EQUAL });
+    await set('copy', undefined, ['k1']);
+    await set('copy', 'v', ['timed', 'x', 'y', 'z']);
+    await cluster.run(kv.put('k2', 'w', COPY));
+    const source = await entriesOf('shop');
+    for (const mends of [false, true])
+      expect(await one.verify(mends)).toMatchObject({ missing: 1, different: 2, extra: 3 });
+    expect(await one.verify()).toMatchObject(EQUAL);
+    expect(await valuesOf('copy')).toEqual(await valuesOf('shop'));
+    expect(await entriesOf('shop')).toEqual(source);
+  });
+});
+
+it('a single copy back restores lost keys, with a warning', async () => {
+  await boot();
+  await set('shop', 'v');
+  await new Mirror().once();
+  await set('shop', undefined);
+  const back = new Mirror('copy', 'shop');
+  await back.once();
+  expect([await valuesOf('shop'), ...back.warnings]).toEqual([all('v'), 'KV_MIRROR_LOOP']);
+});
+
+it('a chain, and opposite mirrors of different prefixes, are no loops and show no marks', async () => {
+  await boot();
+  const mirrors = [
+    await new Mirror('shop', 'copy', { prefix: utf8Encode('a') }).follow(),
+    await new Mirror('copy', 'shop', { prefix: utf8Encode('b') }).follow(),
+    await new Mirror('copy', 'third').follow(),
+  ];
+  for (const value of ['1', '2']) {
+    await set('shop', value, ['a']);
+    await set('copy', value, ['b']);
+    await cluster.scheduler.advance(500);
+  }
+  for (const name of ['shop', 'copy', 'third']) expect(await valuesOf(name)).toEqual(['2', '2']);
+  expect(mirrors.flatMap(({ warnings }) => [...warnings])).toEqual([]);
+  expect((await cluster.read({ history: true, ...COPY })).keys).toEqual(['a', 'b']);
+});
+
+it.each([0, 1])(
+  'a mirror stops when its target is created again, with %i new writes',
+  async (count) => {
+    await boot();
+    await set('shop', 'v');
+    const one = await new Mirror().follow();
+    await cluster.order({ action: 'drop', name: 'copy' });
+    await cluster.create({ name: 'copy' });
+    await cluster.write('new', count);
+    await cluster.scheduler.advance(6_000);
+    expect(one.error).toMatchObject({ code: 'KV_NAMESPACE_UNKNOWN' });
+    expect(await valuesOf('copy')).toEqual([]);
+  },
+);
+
+it('new workers report the deletions that the old mirror missed, and each mends only its share', async () => {
+  await boot();
+  await cluster.write('k', 2_200);
+  await new Mirror().once();
+  await set('shop', undefined);
+  let left = 2_200;
+  for (const index of [2, 1]) {
+    const one = new Mirror('shop', 'copy', { worker: { index, count: 2 } });
+    await one.once();
+    await one.once();
+    expect([one.hasCaughtUp, one.warnings.has('KV_COPY_DIFFERS')]).toEqual([false, true]);
+    left -= (await one.verify(true)).extra;
+    expect(await valuesOf('copy')).toHaveLength(left);
+    await one.once();
+    expect(one.hasCaughtUp).toBe(true);
+  }
+  expect(await valuesOf('copy')).toEqual(await valuesOf('shop'));
+});
+
+it('a comparison takes no write on its way for a difference', async () => {
+  await boot();
+  const one = await new Mirror().follow();
+  await set('shop', 'old');
+  await set('shop', 'new');
+  expect(await one.verify()).toMatchObject(EQUAL);
+});
+
+it("a mirror that follows waits while the target's clock is wrong, and keeps the expiry", async () => {
+  await boot('lww', 3);
+  cluster.machine('n1').clock.jump(3_600_000);
+  await cluster.scheduler.advance(2_000);
+  const resumed = new Mirror();
+  await expect(resumed.once()).rejects.toMatchObject({ code: 'KV_CLOCK_SKEW' });
+  await resumed.advance(await cluster.run(cluster.via('n3').changes(SHOP).ready()));
+  kv = cluster.via('n2');
+  await cluster.run(kv.put('k', 'v', { ttlMs: 600_000, ...SHOP }));
+  await resumed.follow();
+  await cluster.scheduler.advance(10_000);
+  expect([await valuesOf('copy'), ...resumed.warnings]).toEqual([[], 'KV_CLOCK_SKEW']);
+  cluster.machine('n1').clock.jump(-3_600_000);
+  await cluster.until(() => resumed.hasCaughtUp);
+  const [wanted] = await entriesOf('shop');
+  expect(await entriesOf('copy')).toMatchObject([{ expiresAtMs: wanted?.expiresAtMs }]);
+});
