@@ -1,5 +1,5 @@
 import { asKvError, KvError } from '../core/errors.js';
-import type { ChangesRequest, ChangesResult } from '../core/feed/feed-messages.js';
+import type { ChangesRequest, ChangesResult, FeedReader } from '../core/feed/feed-messages.js';
 import { GOSSIP_LIMITS } from '../core/gossip-limits.js';
 import { LIMITS } from '../core/limits.js';
 import type { ClusterMetadata, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
@@ -233,8 +233,12 @@ export class KvNode {
   }
 
   /** Returns one page of a change feed. @throws KvError */
-  changes(request: ChangesRequest, remainingMs: number): Promise<ChangesResult> {
-    return this.#services.feed.coordinator.page(request, remainingMs);
+  changes(
+    request: ChangesRequest,
+    remainingMs: number,
+    reader?: FeedReader,
+  ): Promise<ChangesResult> {
+    return this.#services.feed.coordinator.page(request, remainingMs, reader);
   }
 
   /** Rejects new work and notifies peers, while in-flight work continues. Idempotent. */

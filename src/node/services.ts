@@ -41,6 +41,8 @@ export interface MetadataService {
   current(): ClusterView | undefined;
   /** Resolves when the epoch is applied. @throws KvError KV_EPOCH_CHANGED on timeout */
   catchUp(epoch: number, remainingMs: number): Promise<ClusterView>;
+  /** Learns what a majority of the voters has applied. @throws KvError KV_NO_VOTER_MAJORITY */
+  syncWithVoters(remainingMs: number): Promise<void>;
   /**
    * Ensures that the cluster is open for data, proposing `open` if needed.
    * @throws KvError KV_NO_VOTER_MAJORITY

@@ -45,6 +45,7 @@ const OF_ONE_NODE: readonly ErrorCode[] = [
   'KV_CLUSTER_MISMATCH',
   'KV_CLOCK_SKEW',
   'KV_STORE_FAILED',
+  'KV_IDENTITY_REMOVED',
 ];
 
 const LONGEST_ATTEMPT_MS = 30_000;
@@ -84,6 +85,14 @@ export async function fetchChanges(
   const send: PageCall<ChangesResult>['send'] = (node, ms) => node.changes?.(request, ms);
   const call = { request: { tag: new Uint8Array(0), level: '', ...request }, send, preferred };
   const { page, node } = await fetchWithFailover(source, call, options);
+  // The cursor has a position for each member, so a new length means that one has joined or left.
+  if (
+    request.follow &&
+    request.cursor !== '' &&
+    page.isCaughtUp &&
+    page.cursor.length !== request.cursor.length
+  )
+    source.ring.renew();
   holders.set(nameOf(page.cursor), node);
   observeAll(source, request.namespace, page.changes);
   return page;
@@ -102,7 +111,9 @@ function observeAll(
 }
 
 interface PageCall<P> {
-  readonly request: Pick<ScanRequest, 'tag' | 'namespace' | 'level' | 'cursor'>;
+  readonly request: Pick<ScanRequest, 'tag' | 'namespace' | 'level' | 'cursor'> & {
+    readonly follow?: boolean;
+  };
   /** Returns undefined if the transport lacks the call. */
   readonly send: (node: ClientConnection, timeoutMs: number) => Promise<P> | undefined;
   /** The node to try first. */
@@ -175,13 +186,16 @@ function mayPass({ row, code }: KvError): boolean {
 
 async function routesFor(
   { options, sources, ring, ranking, pin }: PageSource,
-  { tag, namespace, level }: PageCall<unknown>['request'],
+  { tag, namespace, level, follow = false }: PageCall<unknown>['request'],
   leftMs: number,
 ): Promise<readonly ClientConnection[]> {
   if (!pin.isSettled) await pin.choose(leftMs);
-  if (isLocal(level) || options.routing !== 'any') ring.keepFresh();
+  if (follow || isLocal(level) || options.routing !== 'any') ring.keepFresh();
   if (isLocal(level) && ring.map === undefined) await ring.known(leftMs);
-  const routes = allRoutes({ key: tag, namespace, level }, sources);
+  const place = { key: tag, namespace, level };
+  // A follower may outlive its endpoints, so it falls back on the other members.
+  const members = follow && !sources.map ? allRoutes(place, { ...sources, map: ring.map }) : [];
+  const routes = [...allRoutes(place, sources), ...members];
   // The ranges of different tags spread over their replicas, as reads do.
   const [best] = routes;
   if (

@@ -15,6 +15,8 @@ export const FEED_LIMITS = {
   examinedNotes: 8_192,
   /** Notes that a consumer requests at a time: from all nodes together, and from one. */
   requestedNotes: { total: 12_000, min: 16, max: 2_000 },
+  /** Notes that all consumers of a node request at a time. */
+  queuedNotes: 48_000,
   /** How long a node holds a request for notes while it has none, and how many it holds. */
   pollMs: 10_000,
   heldPolls: 4_096,
@@ -28,6 +30,10 @@ export const FEED_LIMITS = {
    */
   gatherMs: { min: 50, max: 500 },
   collectMs: 4,
+  /** How long the last page before a pause waits for the other replicas' notes of its changes. */
+  settleMs: 25,
+  /** A note this much later than its version comes from a sweep, a repair or a handover. */
+  lateNoteMs: 1_000,
   /** Beside clients, the time to gather grows while the event loop's busy share is in this range. */
   gatherUtilisation: { from: 0.5, to: 0.75 },
   /** The pause before a node looks again for notes that match a request. */

@@ -1,3 +1,4 @@
+import type { StreamOwner } from '../fair-share.js';
 import type { NoteOrigin } from '../metadata/cluster-metadata.js';
 import type { Sibling } from '../operations.js';
 import type { RoutedCaller } from '../security/routed-caller.js';
@@ -20,6 +21,12 @@ export interface ChangesRequest {
   readonly continues: boolean;
   /** Set only by a router: the client for whom it sends the request. */
   readonly caller?: RoutedCaller | undefined;
+}
+
+/** Who reads a page. */
+export interface FeedReader extends StreamOwner {
+  /** Waits for the memory of one page, and returns whether the reader has it. */
+  readonly reserve: (waitMs: number) => Promise<boolean>;
 }
 
 /** The state of a key after a change. With siblings, the single-value fields describe the newest. */

@@ -39,3 +39,8 @@ export function readNotes(bytes: Uint8Array): Note[] {
   }
   return notes;
 }
+
+/** Counts notes by their memory: one with a long key counts as several. */
+export function weightOf(notes: readonly Note[]): number {
+  return notes.reduce((sum, { key }) => sum + 1 + (key.length >>> 7), 0);
+}

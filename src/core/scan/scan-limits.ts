@@ -32,8 +32,14 @@ export const SCAN_LIMITS = {
   coordinated: { permits: 16, maxWaiting: 256 },
   /** Pages that a node reads at a time as a replica. */
   served: 128,
-  /** Open `Scan` calls. A reader that has stalled holds one page in memory. */
+  /** Open `Scan` calls, and open `Changes` calls. */
   streams: 256,
+  /** The memory for their pages in a router's worker. A node derives its own from `--memory`. */
+  budgetBytes: 128 * 1024 * 1024,
+  /** A feed's page up to this size never waits for memory. */
+  smallPageBytes: 16 * 1024,
+  /** How long a page may stay unread while a call waits for its memory, by that call's deadline. */
+  unreadMs: { min: 1_000, max: 5_000 },
   /** The longest pause before a page. */
   restMs: 500,
 } as const;

@@ -1,4 +1,5 @@
 import { badUsage, KvError } from '../../core/errors.js';
+import { displacedBy, type StreamOwner } from '../../core/fair-share.js';
 import {
   decodeFeedCursor,
   encodeFeedCursor,
@@ -7,7 +8,7 @@ import {
   type FeedCursor,
 } from '../../core/feed/feed-cursor.js';
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
-import type { ChangesRequest, ChangesResult } from '../../core/feed/feed-messages.js';
+import type { ChangesRequest, ChangesResult, FeedReader } from '../../core/feed/feed-messages.js';
 import { hasMarkPrefix, withoutMarks } from '../../core/feed/mirror-marks.js';
 import { LIMITS } from '../../core/limits.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
@@ -17,15 +18,22 @@ import { quoted } from '../../stdx/nearest.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
 import { joinedView } from '../joined-view.js';
 import type { ContextParts } from '../services.js';
-import { FeedStream, type StreamStart, type FeedStreamParts } from './feed-stream.js';
+import { FeedStream, type FeedStreamParts } from './feed-stream.js';
 import { changesGap, type FeedScope, type NoteFilter } from './note-sources.js';
 
 export type FeedCoordinatorParts = FeedStreamParts &
   RequestValidatorParts &
   ContextParts<'metrics' | 'random'>;
 
+/** One of the places for consumers. */
+interface Place {
+  readonly owner: StreamOwner;
+  /** Set while its stream is parked. */
+  readonly cursor?: string;
+}
+
 /** A stream whose consumer has not asked for its next page yet. */
-interface ParkedStream {
+interface ParkedStream extends Place {
   readonly stream: FeedStream;
   readonly sinceMs: number;
   readonly expiry: Timer;
@@ -34,6 +42,8 @@ interface ParkedStream {
 /** After this long without a request, a stream makes room for a new consumer. */
 const ABANDONED_MS = 2_000;
 
+const UNLIMITED: FeedReader = { user: undefined, connection: '', reserve: async () => true };
+
 /** Serves the pages of change feeds. Any node can serve the next page; see FEED.md. */
 export class FeedCoordinator {
   readonly #parts: FeedCoordinatorParts;
@@ -41,7 +51,7 @@ export class FeedCoordinator {
   /** By the cursor that continues each, oldest first. */
   readonly #parked = new Map<string, ParkedStream>();
   readonly #counters: Readonly<Record<'changes' | 'gaps', Counter>>;
-  #running = 0;
+  readonly #running = new Set<Place>();
 
   constructor(parts: FeedCoordinatorParts) {
     this.#parts = parts;
@@ -63,27 +73,36 @@ export class FeedCoordinator {
         name: 'kv_changes_consumers',
         help: 'Consumers of change feeds that this node coordinates.',
       },
-      () => this.#running + this.#parked.size,
+      () => this.#running.size + this.#parked.size,
     );
   }
 
   /** Returns the page at the request's cursor. @throws KvError */
-  async page(request: ChangesRequest, remainingMs: number): Promise<ChangesResult> {
+  async page(
+    request: ChangesRequest,
+    remainingMs: number,
+    reader = UNLIMITED,
+  ): Promise<ChangesResult> {
     const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs;
-    this.#running += 1;
+    const place = { owner: reader };
+    this.#running.add(place);
     try {
-      const result = await this.#serve(request, deadlineMs);
+      const result = await this.#serve(request, deadlineMs, place);
       this.#counters.changes.inc(result.changes.length);
       return result;
     } catch (error) {
       if (error instanceof KvError && error.code === 'KV_CHANGES_GAP') this.#counters.gaps.inc();
       throw error;
     } finally {
-      this.#running -= 1;
+      this.#running.delete(place);
     }
   }
 
-  async #serve(request: ChangesRequest, deadlineMs: number): Promise<ChangesResult> {
+  async #serve(
+    request: ChangesRequest,
+    deadlineMs: number,
+    place: { readonly owner: FeedReader },
+  ): Promise<ChangesResult> {
     const { clock, context, random } = this.#parts;
     const share = shareOf(request);
     const cursor = request.cursor === '' ? undefined : decodeFeedCursor(request.cursor);
@@ -95,23 +114,28 @@ export class FeedCoordinator {
     const feed = first.namespace.feed?.id ?? 0;
     const filter = { feed, prefix: request.prefix, ...share };
     const kept = request.continues ? this.#unpark(request.cursor) : undefined;
-    const stream = kept ?? this.#open({ scope: first, filter }, cursor ?? startOf(request));
+    const from = cursor ?? startOf(request);
+    if (kept === undefined) this.#makeRoom(place);
+    const stream = kept ?? new FeedStream(this.#parts, { scope: first, filter }, from);
+    const streams = this.#running.size + this.#parked.size;
     const { total, max } = FEED_LIMITS.recentKeys;
     const task = {
       scope: () => this.#scopeOf(request.namespace, feed),
       follow: request.follow,
       deadlineMs,
-      maxRecentKeys: Math.min(max, total / (this.#running + this.#parked.size)),
+      maxRecentKeys: Math.min(max, total / streams),
+      maxNotes: FEED_LIMITS.queuedNotes / streams,
+      reserve: place.owner.reserve,
     };
     const changes = await stream.page(task).catch((error: unknown) => {
       // It has delivered nothing, so a retry may go on with it.
-      if (kept !== undefined) this.#park(request.cursor, stream);
+      if (kept !== undefined) this.#park(request.cursor, stream, place);
       throw error;
     });
     const nonce = random.nextU32() * 0x10000 + (random.nextU32() >>> 16);
     const next = encodeFeedCursor({ feed, nonce, ...identity, ...stream.positions() });
     const { isCaughtUp } = stream;
-    if (request.follow || !isCaughtUp) this.#park(next, stream);
+    if (request.follow || !isCaughtUp) this.#park(next, stream, place);
     const wanted = hasMarkPrefix(request.prefix) ? changes : withoutMarks(changes);
     return { changes: wanted, cursor: next, isCaughtUp, clusterId: first.state.clusterId };
   }
@@ -132,8 +156,16 @@ export class FeedCoordinator {
         'the cursor belongs to a feed with another prefix or worker; repeat those, or start without a cursor',
       );
     const epoch = cursor.members.reduce((max, { member }) => Math.max(max, member), cursor.epoch);
-    if (epoch > joinedView(metadata).metadata.epoch)
-      await metadata.catchUp(epoch, (deadlineMs - clock.monotonicMs()) / 2);
+    const ownEpoch = (): number => joinedView(metadata).metadata.epoch;
+    const waitMs = Math.min(LIMITS.requestMs, (deadlineMs - clock.monotonicMs()) / 2);
+    if (epoch <= ownEpoch()) return;
+    await metadata.catchUp(epoch, waitMs).catch(async (error: unknown) => {
+      const before = ownEpoch();
+      await metadata.syncWithVoters(waitMs);
+      if (epoch <= ownEpoch()) return;
+      if (ownEpoch() > before) throw error;
+      throw changesGap('the cluster was rolled back to a time before this cursor');
+    });
   }
 
   /** Looks up the namespace, whose feed must still be `feed` if that is given. @throws KvError */
@@ -161,27 +193,32 @@ export class FeedCoordinator {
     );
   }
 
-  #open(
-    task: { readonly scope: FeedScope; readonly filter: NoteFilter },
-    from: StreamStart,
-  ): FeedStream {
-    if (this.#running + this.#parked.size > FEED_LIMITS.streams) {
-      const [cursor = '', oldest] = this.#parked.entries().next().value ?? [];
-      if (oldest === undefined || this.#parts.clock.monotonicMs() - oldest.sinceMs < ABANDONED_MS)
-        throw new KvError(
-          'KV_OVERLOADED',
-          'this node serves too many change feeds; use another node',
-        );
-      this.#unpark(cursor);
-    }
-    return new FeedStream(this.#parts, task, from);
+  /** @throws KvError KV_OVERLOADED */
+  #makeRoom(place: Place): void {
+    if (this.#running.size + this.#parked.size <= FEED_LIMITS.streams) return;
+    const parked = [...this.#parked.values()];
+    const nowMs = this.#parts.clock.monotonicMs();
+    const others = [...parked, ...this.#running].filter((one) => one !== place);
+    const displaced =
+      parked.find(({ sinceMs }) => nowMs - sinceMs >= ABANDONED_MS) ??
+      displacedBy(place.owner, others);
+    if (displaced === undefined)
+      throw new KvError(
+        'KV_OVERLOADED',
+        'this node serves too many change feeds; use another node',
+      );
+    if (displaced.cursor === undefined) this.#running.delete(displaced);
+    else this.#unpark(displaced.cursor);
   }
 
-  #park(cursor: string, stream: FeedStream): void {
+  #park(cursor: string, stream: FeedStream, place: Place): void {
+    // A consumer that has lost its place meanwhile must ask for a new one.
+    if (!this.#running.delete(place)) return;
+    const owner = { user: place.owner.user, connection: place.owner.connection };
     const { tasks, clock } = this.#parts;
     this.#unpark(cursor);
     const expiry = tasks.after(FEED_LIMITS.streamIdleMs, () => this.#parked.delete(cursor));
-    this.#parked.set(cursor, { stream, sinceMs: clock.monotonicMs(), expiry });
+    this.#parked.set(cursor, { owner, cursor, stream, sinceMs: clock.monotonicMs(), expiry });
   }
 
   /** A cursor takes its stream only once, so the repeat of a lost page drops no change as a repeat. */

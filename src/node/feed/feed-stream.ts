@@ -1,9 +1,9 @@
 import { KvError } from '../../core/errors.js';
 import type { FeedCursor } from '../../core/feed/feed-cursor.js';
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
-import type { KeyChange } from '../../core/feed/feed-messages.js';
+import type { FeedReader, KeyChange } from '../../core/feed/feed-messages.js';
 import type { Note } from '../../core/feed/note.js';
-import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { cursorAfter, decodeCursor } from '../../core/scan/scan-cursor.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
@@ -11,12 +11,14 @@ import { nextTurn } from '../../env/incremental.js';
 import { within } from '../../env/within.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { Deferred } from '../../stdx/deferred.js';
+import { joinedView } from '../joined-view.js';
 import type { ScanCoordinator } from '../scan/scan-coordinator.js';
 import type { ContextParts } from '../services.js';
 import type { FeedPace } from './feed-pace.js';
 import {
   coveringLevel,
   readKeys,
+  valueSizes,
   type KeyReaderParts,
   type KeyState,
   type WantedKey,
@@ -30,20 +32,21 @@ import {
 } from './note-sources.js';
 import { RecentKeys } from './recent-keys.js';
 
-export type StreamStart = FeedCursor | 'now' | 'history' | 'snapshot';
+type StreamStart = FeedCursor | 'now' | 'history' | 'snapshot';
 
 export interface FeedStreamParts extends NoteSourcesParts, KeyReaderParts, ContextParts<'tasks'> {
   readonly scans: Pick<ScanCoordinator, 'page'>;
   readonly pace: FeedPace;
 }
 
-export interface PageTask {
+export interface PageTask extends Pick<FeedReader, 'reserve'> {
   /** Returns the namespace in the latest metadata. @throws KvError if the stream must end */
   readonly scope: () => FeedScope;
   readonly follow: boolean;
   /** Monotonic time. */
   readonly deadlineMs: number;
   readonly maxRecentKeys: number;
+  readonly maxNotes: number;
 }
 
 /** A key's read, and the note that asks for it. */
@@ -70,6 +73,8 @@ export class FeedStream {
   #replied = new Deferred<void>();
   #changes: KeyChange[] = [];
   #pageBytes = 0;
+  /** The page ends early, because its reader got no memory. */
+  #lacksMemory = false;
   /** Keys in the next wave. It shrinks for large values, which would overflow the page. */
   #waveKeys = 8;
   #gatherUntilMs = 0;
@@ -107,6 +112,8 @@ export class FeedStream {
   async page(task: PageTask): Promise<readonly KeyChange[]> {
     this.#changes = [];
     this.#pageBytes = 0;
+    this.#lacksMemory = false;
+    this.#sources.maxNotes = task.maxNotes;
     this.#recent.limit(task.maxRecentKeys);
     if (!this.#sources.hasStarted) await this.#begin(task);
     else if (this.#scan !== undefined) await this.#readSnapshot(this.#scan, task);
@@ -131,7 +138,8 @@ export class FeedStream {
   }
 
   /** A scan does not repair, so it only lists the keys: their values might otherwise go back. */
-  async #readSnapshot(cursor: string, { scope, deadlineMs }: PageTask): Promise<void> {
+  async #readSnapshot(cursor: string, task: PageTask): Promise<void> {
+    const { scope, deadlineMs } = task;
     const { scans, clock } = this.#parts;
     const { prefix, fromToken, toToken } = this.#filter;
     const { namespace } = scope();
@@ -143,11 +151,19 @@ export class FeedStream {
       (deadlineMs - clock.monotonicMs()) / 2,
     );
     this.#sources.review(scope());
+    // A scan gives only the size of the newest sibling.
+    const isSized = namespace.mode !== 'siblings';
     const keys = page.entries
-      .map(({ key }) => ({ key, token: tokenOf(key), reporter: undefined }))
+      .map(({ key, sizeBytes }) => ({
+        key,
+        token: tokenOf(key),
+        reporter: undefined,
+        sizeBytes: isSized ? sizeBytes : undefined,
+      }))
       .filter(({ token }) => token < toToken);
     for (let at = 0; at < keys.length;) {
-      const states = await this.#read(namespace, keys.slice(at, at + this.#waveKeys), deadlineMs);
+      const states = await this.#read(namespace, keys.slice(at, at + this.#waveKeys), task);
+      if (states.length === 0) return;
       for (const state of states) {
         if (state instanceof KvError && at === 0) throw state;
         if (state instanceof KvError || !this.#hasRoom(state)) return;
@@ -172,15 +188,17 @@ export class FeedStream {
       const task = { scope, filter: this.#filter, onReply: () => this.#replied.resolve() };
       this.#sources = new NoteSources(this.#parts, task, this.#sources.positions());
     }
+    this.#sources.maxNotes = 0;
     this.#sources.request();
   }
 
-  async #readNotes({ scope, follow, deadlineMs }: PageTask): Promise<void> {
+  async #readNotes(task: PageTask): Promise<void> {
+    const { scope, follow, deadlineMs } = task;
     const { clock, tasks, pace } = this.#parts;
     const sources = this.#sources;
     const startMs = clock.monotonicMs();
     const endMs = startMs + Math.min(FEED_LIMITS.pageWaitMs, (deadlineMs - startMs) / 2);
-    const wasCaughtUp = sources.isCaughtUp;
+    const [wasCaughtUp, members] = [sources.isCaughtUp, scope().state.members.length];
     if (startMs < this.#gatherUntilMs) {
       await tasks.pause(Math.min(this.#gatherUntilMs - startMs, (endMs - startMs) / 2));
       sources.request({ wantsAll: true });
@@ -190,10 +208,16 @@ export class FeedStream {
       const current = scope();
       sources.review(current);
       if (sources.isCaughtUp && (!follow || !wasCaughtUp)) return;
+      // The client learns of a new member from the cursor, before this node can leave.
+      if (current.state.members.length > members) return;
       sources.request();
       const due = sources.due();
-      if (due.length > 0) await this.#deliver(current.namespace, due, deadlineMs);
-      if (this.#changes.length > 0) break;
+      if (due.length > 0) await this.#deliver(current.namespace, due, task);
+      if (this.#changes.length > 0) {
+        await this.#settle(current.namespace);
+        break;
+      }
+      if (this.#lacksMemory) return;
       if (clock.monotonicMs() >= endMs) {
         const obstacle = sources.obstacle();
         if (obstacle !== undefined) throw obstacle;
@@ -208,6 +232,26 @@ export class FeedStream {
     if (!gathers) sources.request();
   }
 
+  /**
+   * Moves past the other replicas' notes of the page's changes, unless a further change follows.
+   * A consumer that saves only the cursors of changes would lose those notes in a quiet time.
+   */
+  async #settle(namespace: Namespace): Promise<void> {
+    const { clock, metadata } = this.#parts;
+    const endMs = clock.monotonicMs() + FEED_LIMITS.settleMs;
+    const view = joinedView(metadata);
+    const isCovered = (note: Note): boolean => this.#recent.covers(byteText(note.key), note);
+    if (!this.#sources.skip(isCovered)) return;
+    const versionsMs = new Map<NodeId, number>();
+    for (const { key, version } of this.#changes)
+      for (const nodeId of view.ownersOf(namespace, tokenOf(key)).read)
+        versionsMs.set(nodeId, Math.max(versionsMs.get(nodeId) ?? 0, version?.ms ?? 0));
+    while (clock.monotonicMs() < endMs && this.#sources.awaitsNotes(versionsMs)) {
+      await this.#awaitReply(endMs);
+      if (!this.#sources.skip(isCovered)) return;
+    }
+  }
+
   async #awaitReply(endMs: number): Promise<void> {
     const { clock } = this.#parts;
     const replied = (this.#replied = new Deferred());
@@ -217,17 +261,13 @@ export class FeedStream {
   }
 
   /** Reads the keys of the entries' notes, until the page is full. */
-  async #deliver(
-    namespace: Namespace,
-    due: readonly QueuedEntry[],
-    deadlineMs: number,
-  ): Promise<void> {
+  async #deliver(namespace: Namespace, due: readonly QueuedEntry[], task: PageTask): Promise<void> {
     for (let from = 0, hasRoom = true; from < due.length && hasRoom;) {
       const wave = new Map<string, NotedKey>();
       const named = new Map<QueuedEntry, readonly string[]>();
       for (let at = from; at < due.length && wave.size < this.#waveKeys; at++)
         named.set(due[at]!, this.#addToWave(wave, due[at]!));
-      const read = await this.#readWave(namespace, wave, deadlineMs);
+      const read = await this.#readWave(namespace, wave, task);
       for (const [entry, names] of named)
         // The read began after this source had sent these notes, so it has seen their records.
         entry.notes = entry.notes.filter(
@@ -236,7 +276,7 @@ export class FeedStream {
         );
       for (const source of new Set([...named.keys()].map((one) => one.source))) source.advance();
       while (from < due.length && due[from]!.notes.length === 0) from += 1;
-      hasRoom = read.size === wave.size && this.#hasTime(deadlineMs);
+      hasRoom = read.size === wave.size && this.#hasTime(task.deadlineMs);
     }
   }
 
@@ -259,14 +299,15 @@ export class FeedStream {
   async #readWave(
     namespace: Namespace,
     wave: ReadonlyMap<string, NotedKey>,
-    deadlineMs: number,
+    task: PageTask,
   ): Promise<ReadonlyMap<string, NoteSource>> {
-    const states = await this.#read(namespace, [...wave.values()], deadlineMs);
+    const states = await this.#read(namespace, [...wave.values()], task);
     const read = new Map<string, NoteSource>();
     const retryAtMs = this.#parts.clock.monotonicMs() + FEED_LIMITS.retryMs;
     let at = 0;
     for (const [name, { note, source }] of wave) {
-      const state = states[at++]!;
+      const state = states[at++];
+      if (state === undefined) break;
       if (state instanceof KvError) source.fail(state, retryAtMs);
       else if (this.#hasRoom(state)) {
         if (this.#recent.add(name, state, note)) this.#add(state);
@@ -276,17 +317,25 @@ export class FeedStream {
     return read;
   }
 
+  /** Reads as many of the first keys as fit the page. */
   async #read(
     namespace: Namespace,
     keys: readonly WantedKey[],
-    deadlineMs: number,
+    task: PageTask,
   ): ReturnType<typeof readKeys> {
     const { pace } = this.#parts;
-    const read = (): ReturnType<typeof readKeys> => readKeys(this.#parts, namespace, keys);
     // A consumer that had time to gather its changes keeps up, and does not wait.
     const isBehind = this.#gatherUntilMs === 0 || this.#sources.hasBacklog();
     const isPaced = isBehind && keys.length >= this.#waveKeys;
-    const states = await (isPaced ? pace.run(read, deadlineMs) : read());
+    const inTurn = <T>(work: () => Promise<T>): Promise<T> =>
+      isPaced ? pace.run(work, task.deadlineMs) : work();
+    const sizes = await inTurn(() => valueSizes(this.#parts, namespace, keys));
+    const count = await this.#makeRoom(
+      keys.map(({ key }, at) => key.length + sizes[at]!),
+      task,
+    );
+    if (count === 0 && keys.length > 0) return [];
+    const states = await inTurn(() => readKeys(this.#parts, namespace, keys.slice(0, count)));
     let largest = 1;
     for (const one of states)
       if (!(one instanceof KvError)) largest = Math.max(largest, one.sizeBytes);
@@ -296,6 +345,21 @@ export class FeedStream {
     const max = pace.step(Math.min(fitting, FEED_LIMITS.reads));
     this.#waveKeys = Math.min(max, Math.ceil(growth * this.#waveKeys));
     return states;
+  }
+
+  /** Returns how many of these sizes the page takes, once its reader has the memory for them. */
+  async #makeRoom(sizes: readonly number[], { reserve, deadlineMs }: PageTask): Promise<number> {
+    const { pageBytes, smallPageBytes } = SCAN_LIMITS;
+    let [count, bytes] = [0, this.#pageBytes];
+    for (const size of sizes) {
+      if (bytes >= pageBytes || (bytes > 0 && bytes + size > 2 * pageBytes)) break;
+      bytes += size;
+      count += 1;
+    }
+    const leftMs = deadlineMs - this.#parts.clock.monotonicMs();
+    const waitMs = this.#changes.length > 0 ? 0 : Math.min(FEED_LIMITS.pageWaitMs, leftMs / 2);
+    this.#lacksMemory = bytes > smallPageBytes && !(await reserve(waitMs));
+    return this.#lacksMemory ? 0 : count;
   }
 
   /** A page has the bounds of a scan's, which fit the messages of every client. */

@@ -5,8 +5,12 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import type { ClientResult } from '../../core/operations.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
 import { isCountedByCentre } from '../../core/rebalance/owner-quorums.js';
+import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import { oversizedError } from '../../core/siblings/oversized-set.js';
+import { within } from '../../env/within.js';
+import { Deferred } from '../../stdx/deferred.js';
 import { ReadOperation, type ReadResult } from '../coordinator/read.js';
+import { joinedView } from '../joined-view.js';
 import type { OperationContext } from '../routing/operation-context.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 import type { ContextParts } from '../services.js';
@@ -21,6 +25,8 @@ export interface WantedKey {
   readonly key: Uint8Array;
   readonly token: number;
   readonly reporter: NodeId | undefined;
+  /** The size of its value, if a scan has found it. */
+  readonly sizeBytes?: number | undefined;
 }
 
 /** What a quorum read found. */
@@ -32,10 +38,40 @@ export interface KeyState {
 }
 
 const NO_VALUE = new Uint8Array(0);
+/** A wave takes only a few keys whose replica did not tell their size. */
+const UNKNOWN_BYTES = SCAN_LIMITS.pageBytes / 8;
 
 /** The level that finds every write which the feed promises, without knowing who has it. */
 export function coveringLevel(namespace: Namespace): 'quorum' | 'each-quorum' {
   return isCountedByCentre(namespace) ? 'each-quorum' : 'quorum';
+}
+
+/** Asks one replica for the size of each value. A note cannot tell, because the key may have changed since. */
+export async function valueSizes(
+  { context: { router, clock, hlc }, metadata }: KeyReaderParts,
+  namespace: Namespace,
+  keys: readonly WantedKey[],
+): Promise<readonly number[]> {
+  const view = joinedView(metadata);
+  const sizes = keys.map(({ sizeBytes }) => sizeBytes ?? UNKNOWN_BYTES);
+  const remainingMs = FEED_LIMITS.replyMs / 2;
+  const scope = { epoch: view.metadata.epoch, namespace: namespace.id, stamp: hlc.read() };
+  const replied = new Deferred<void>();
+  let left = 1;
+  for (const [at, { key, token, reporter, sizeBytes }] of keys.entries()) {
+    if (sizeBytes !== undefined) continue;
+    const alive = view.ownersOf(namespace, token).read.filter((one) => router.isAlive(one));
+    const nodeId = alive.find((one) => one === (reporter ?? router.ownId)) ?? alive[0];
+    if (nodeId === undefined) continue;
+    left += 1;
+    const request = { kind: 'read', mode: 'digest', key, ...scope } as const;
+    router.send(nodeId, { request, remainingMs }, (reply) => {
+      if (reply.kind === 'digest') sizes[at] = reply.digest?.sizeBytes ?? 0;
+      if (--left === 0) replied.resolve();
+    });
+  }
+  if (--left > 0) await within(clock, remainingMs, replied.promise);
+  return sizes;
 }
 
 /**

@@ -8,7 +8,7 @@ import type {
   NotesRequestBody,
 } from '../../core/feed/feed-messages.js';
 import { feedIds } from '../../core/feed/feed-state.js';
-import { readNotes, writeNote, type Note } from '../../core/feed/note.js';
+import { readNotes, weightOf, writeNote, type Note } from '../../core/feed/note.js';
 import { FieldWriter } from '../../core/fields.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
@@ -142,7 +142,7 @@ export class NoteReplica implements NoteRules {
         if (wanted.length > 0) entries.push({ number, run, atMs, origin, notes: kept });
         [until, untilMs] = [{ chain: after.chain, number, run }, atMs];
         examined += Math.max(1, all.length);
-        matched += wanted.length;
+        matched += weightOf(wanted);
       }
       count = Math.min(2 * count, FEED_LIMITS.pageEntries);
     } while (until.number < head && !isFull());

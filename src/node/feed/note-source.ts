@@ -37,6 +37,8 @@ export class NoteSource {
   /** Why the source cannot go on. Only progress clears it. */
   error: KvError | undefined;
   retryAtMs = 0;
+  /** The time in the highest version that it has noted. */
+  notedMs = 0;
   /** The newest entry when the feed began. A feed of the history starts before it. */
   #startHead: number;
 
@@ -95,6 +97,8 @@ export class NoteSource {
           isInherited: origin !== undefined,
           end: { chain: until.chain, number, run },
         });
+    for (const { notes } of this.queue)
+      for (const { ms } of notes) this.notedMs = Math.max(this.notedMs, ms);
     if (open.length > 0) queue({ notes: readNotes(open) });
     queue({ atMs: untilMs, end: until });
     this.fetched = until;

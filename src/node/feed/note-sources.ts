@@ -3,9 +3,11 @@ import type { FeedCursor, MemberPosition } from '../../core/feed/feed-cursor.js'
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import type { NotesReply, NotesRequestBody } from '../../core/feed/feed-messages.js';
 import { mayFormQuorum } from '../../core/feed/feed-state.js';
+import { weightOf, type Note } from '../../core/feed/note.js';
 import type {
   ClusterMetadata,
   Namespace,
+  NodeId,
   NoteOrigin,
 } from '../../core/metadata/cluster-metadata.js';
 import { within } from '../../env/within.js';
@@ -33,6 +35,8 @@ const LAGGARD_MS = 200;
 
 /** One consumer's positions on all members, and the rounds that show that it missed nothing. FEED.md has the argument. */
 export class NoteSources {
+  /** This consumer's share of the notes that the node's consumers request at a time. */
+  maxNotes = Infinity;
   readonly #parts: NoteSourcesParts;
   readonly #filter: NoteFilter;
   readonly #onReply: () => void;
@@ -168,12 +172,13 @@ export class NoteSources {
   request({ wantsAll = false } = {}): void {
     const nowMs = this.#parts.clock.monotonicMs();
     const { total, min, max } = FEED_LIMITS.requestedNotes;
-    const limit = Math.min(max, Math.max(min, Math.floor(total / this.#sources.size)));
+    const share = Math.floor(Math.min(total, this.maxNotes) / this.#sources.size);
+    const limit = Math.min(max, Math.max(min, share));
     for (const source of this.#sources.values()) {
       if (source.isGone || source.poll !== undefined || source.retryAtMs > nowMs) continue;
       if (this.#start !== undefined && source.roundHead !== undefined && !source.isRecovering)
         continue;
-      const queued = source.queue.reduce((sum, { notes }) => sum + notes.length, 0);
+      const queued = source.queue.reduce((sum, { notes }) => sum + weightOf(notes), 0);
       const isOwed = this.#roundEpoch !== undefined && source.roundHead === undefined;
       const wantsMore = wantsAll || source.behindAtMs !== undefined || isOwed;
       if (queued === 0 || (wantsMore && queued < limit)) void this.#poll(source, limit);
@@ -195,6 +200,23 @@ export class NoteSources {
         if (entry.notes.length > 0 && (entry.atMs <= horizonMs || behindAtMs === horizonMs))
           entries.push(entry);
     return entries.sort((a, b) => a.atMs - b.atMs);
+  }
+
+  /** Moves past the queued notes that need no read, and returns whether that is all of them. */
+  skip(isCovered: (note: Note) => boolean): boolean {
+    for (const source of this.#sources.values()) {
+      if (!source.queue.every(({ notes }) => notes.every(isCovered))) return false;
+      for (const entry of source.queue) entry.notes = [];
+      source.advance();
+    }
+    return true;
+  }
+
+  /** Whether a member that replies has yet to send a note as new as its time here. */
+  awaitsNotes(versionsMs: ReadonlyMap<NodeId, number>): boolean {
+    return [...this.#sources.values()].some(
+      ({ member, error, notedMs }) => !error && notedMs < (versionsMs.get(member.nodeId) ?? 0),
+    );
   }
 
   /** Adds the members that joined since the last round, and judges those that left. */

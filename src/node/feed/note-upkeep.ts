@@ -103,21 +103,21 @@ export class NoteUpkeep {
     const freeBytes = (await disk.freeBytes()) ?? Infinity;
     const { epoch, namespaces, settings } = joinedView(metadata).metadata;
     const isAged = this.#ageRule(settings.clockSkewMaxMs);
-    for (const [feed, ownBytes] of notes.sizes()) {
+    for (const [feed, sizeBytes] of notes.sizes()) {
       // A higher id belongs to an epoch that this node has yet to apply.
       if (feed > epoch) continue;
       const namespace = namespaces.find((one) => one.feed?.id === feed);
       const { changesMs = 0, changesBytes = FEED_LIMITS.sizeBytes.default } = namespace ?? {};
-      const roomBytes = (freeBytes + ownBytes) * FEED_LIMITS.freeShare;
-      // Otherwise inherited notes would push out the node's own, which are as new.
-      const allowedBytes = changesBytes * (notes.hasInherited(feed) ? 2 : 1);
-      const maxBytes = Math.min(allowedBytes, Math.max(roomBytes, FEED_LIMITS.smallBytes));
-      const isDue = (atMs: number, sizeBytes: number): boolean =>
-        sizeBytes > maxBytes || namespace === undefined || isAged(atMs, changesMs);
+      const roomBytes = (freeBytes + sizeBytes) * FEED_LIMITS.freeShare;
+      const bounds = {
+        ownBytes: namespace === undefined ? -1 : changesBytes,
+        totalBytes: Math.max(roomBytes, FEED_LIMITS.smallBytes),
+        isAged: (atMs: number) => isAged(atMs, changesMs),
+      };
       // One busy feed must not keep the others waiting for good.
       const endMs = clock.monotonicMs() + 10 * FEED_LIMITS.trimEveryMs;
       let trimmed: number;
-      do trimmed = await notes.trim(feed, isDue);
+      do trimmed = await notes.trim(feed, bounds);
       while (
         trimmed >= FEED_LIMITS.pageEntries &&
         clock.monotonicMs() < endMs &&

@@ -32,7 +32,7 @@ export function adminFacade(parts: AdminFacadeParts): Omit<ClientFacade, 'execut
     },
     users: () => running().admin.users,
     scan: async (request, ms) => await running().scan(request, ms),
-    changes: async (request, ms) => await running().changes(request, ms),
+    changes: async (request, ms, { reader }) => await running().changes(request, ms, reader),
     security: () => running().security,
     checkRouterSupport: async () => await running().security.checkRouterSupport(),
     forward: async (name, call, ms) => {

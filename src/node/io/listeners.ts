@@ -53,7 +53,10 @@ interface ListenerParts {
 }
 
 /** Opens the ports for clients, peers, HTTP and Redis. @throws KvError as `bind` and `loadTls` */
-export async function openListeners(config: NodeConfig, parts: ListenerParts): Promise<Listeners> {
+export async function openListeners(
+  config: NodeConfig & { readonly pageBudgetBytes: number },
+  parts: ListenerParts,
+): Promise<Listeners> {
   const { env, node, starting } = parts;
   const metadata: MetadataSource = () => node()?.metadata.current()?.metadata;
   const { dataDir, diskReserveBytes: reserveBytes } = config;
@@ -73,6 +76,7 @@ export async function openListeners(config: NodeConfig, parts: ListenerParts): P
     ...tls.listener('client'),
     metadata,
     maxClients: config.maxClients,
+    pageBudgetBytes: config.pageBudgetBytes,
     observer: audit,
     notStarted: () => (node() === undefined ? starting() : undefined),
     facade: {

@@ -1,5 +1,5 @@
 import type { KvError } from '../../core/errors.js';
-import type { ChangesRequest, ChangesResult } from '../../core/feed/feed-messages.js';
+import type { ChangesRequest, ChangesResult, FeedReader } from '../../core/feed/feed-messages.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { Caller } from '../../core/security/caller.js';
@@ -26,7 +26,7 @@ export interface DataFacade {
   readonly changes: (
     request: ChangesRequest,
     remainingMs: number,
-    caller: Caller,
+    by: { readonly caller: Caller; readonly reader: FeedReader },
   ) => Promise<ChangesResult>;
   /** This node's cluster id; empty until it belongs to a cluster. */
   readonly clusterId: () => string;

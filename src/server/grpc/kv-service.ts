@@ -29,13 +29,14 @@ import { remainingOf } from './call-deadline.js';
 import type { DataServiceEnv } from './data-service-env.js';
 import { executeAuthorized } from './execute-authorized.js';
 import { failure } from './failure.js';
+import type { PageBudget } from './page-budget.js';
 import { rawMethod } from './raw-method.js';
-import { changesHandler, scanHandler } from './scan-serving.js';
+import { pageHandlers } from './scan-serving.js';
 import type { FrameServerCall } from './serving-stream.js';
 import type { Sessions } from './sessions.js';
 
 /** Serves kv.v1.Kv on the listener. */
-export function addKvService(env: DataServiceEnv, sessions: Sessions): void {
+export function addKvService(env: DataServiceEnv, sessions: Sessions, budget: PageBudget): void {
   env.listener.server.addService(
     {
       ...KvService,
@@ -49,8 +50,7 @@ export function addKvService(env: DataServiceEnv, sessions: Sessions): void {
       put: unary(env, putRequest, writeResponse),
       delete: unary(env, deleteRequest, writeResponse),
       transact: unary(env, transactRequest, writeResponse),
-      scan: scanHandler(env),
-      changes: changesHandler(env),
+      ...pageHandlers(env, budget),
     },
   );
 }

@@ -74,6 +74,23 @@ export function decodeEntry(key: Uint8Array, value: unknown): StoredEntry | unde
   );
 }
 
+/** Stores a chain's oldest entry. In place of notes, it holds the size of the inherited entries. */
+export function putOldest(
+  feed: number,
+  { number, run, endBytes }: Pick<StoredEntry, 'number' | 'run' | 'endBytes'>,
+  inheritedBytes: number,
+): BatchOperation {
+  return putEntry(
+    entryKey(feed, number),
+    beginEntry({ run, atMs: 0, endBytes }).u48(inheritedBytes),
+  );
+}
+
+/** Returns undefined for an oldest entry of release 0.5.0. */
+export function inheritedBytesOf({ notes }: StoredEntry): number | undefined {
+  return notes.length === 0 ? undefined : readU48be(notes, 0);
+}
+
 /** Encodes `m | o | feed u32be`. */
 export function chainKey(feed: number): Uint8Array {
   return new FieldWriter().raw(CHAIN_KEYS.gte).u32(feed).copy();

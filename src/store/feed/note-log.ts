@@ -32,6 +32,10 @@ interface Chain {
   endBytes: number;
   /** The newest entry that came from a leaving node. */
   inherited: number;
+  inheritedBytes: number;
+  /** The newest aged entry that was examined, and the newest of those that has a prompt note. */
+  aged: number;
+  agedPrompt: number;
   /** The highest entry that was found unreadable. Everything up to it is trimmed. */
   damaged: number;
 }
@@ -44,6 +48,19 @@ export interface NotePage {
   readonly isLost: boolean;
 }
 
+/** What a feed may keep. */
+interface NoteBounds {
+  /** Leaves out inherited notes, which would push out the node's own although those are as new. */
+  readonly ownBytes: number;
+  readonly totalBytes: number;
+  readonly isAged: (atMs: number) => boolean;
+}
+
+const UNEXAMINED = { damaged: 0, aged: 0, agedPrompt: 0 };
+/** The pages of entries that one trim examines beyond a late one. */
+const LOOKAHEAD_PAGES = 16;
+/** In place of a checksum: a serial read has confirmed an expiry, with a tombstone of a new version. */
+const DECIDED_EXPIRY = 0xffff_ffff;
 const NONE: readonly BatchOperation[] = [];
 const NOTE_HEADER = 16;
 
@@ -85,8 +102,19 @@ export class NoteLog implements Derivation {
         last = format.numberOfEntry(entry.key);
         endBytes = format.decodeEntry(entry.key, entry.value)?.endBytes;
       }
-      if (id !== undefined && oldest !== undefined && endBytes !== undefined)
-        log.#chains.set(feed, { id, oldest, last, written: last, endBytes, inherited, damaged: 0 });
+      if (id !== undefined && oldest !== undefined && endBytes !== undefined) {
+        const guess = inherited > number ? Math.ceil((endBytes - oldest.endBytes) / 2) : 0;
+        const sizes = { endBytes, inheritedBytes: format.inheritedBytesOf(oldest) ?? guess };
+        log.#chains.set(feed, {
+          id,
+          oldest,
+          last,
+          written: last,
+          inherited,
+          ...sizes,
+          ...UNEXAMINED,
+        });
+      }
       // What is left of the old chain counts as damaged, so that it is trimmed.
       else Object.assign(log.#begin(feed, Math.min(number, last), true), { last, damaged: last });
     }
@@ -184,49 +212,71 @@ export class NoteLog implements Derivation {
     return { entries, until: { chain: after.chain, number, run }, isLost: false };
   }
 
-  /** Whether it still has notes of a node that left. */
-  hasInherited(feed: number): boolean {
-    const { inherited, oldest } = this.#chainOf(feed);
-    return inherited > oldest.number;
-  }
-
   /** Durably adds the notes of a leaving node. @throws KvError */
   async inherit(
     feed: number,
     entries: readonly Pick<NoteEntry, 'origin' | 'notes'>[],
   ): Promise<void> {
-    for (const { origin, notes } of entries) this.#append(feed, readNotes(notes), origin);
     const chain = this.#chainOf(feed);
+    const before = chain.endBytes;
+    for (const { origin, notes } of entries) this.#append(feed, readNotes(notes), origin);
+    chain.inheritedBytes += chain.endBytes - before;
     chain.inherited = chain.last;
     this.#moveOldest(feed, chain, chain.oldest);
     await this.#flush();
   }
 
-  /**
-   * Deletes the oldest entries for as long as `isDue` holds, one page at most. It receives an
-   * entry's time and the feed's size. Returns how many were deleted. @throws KvError
-   */
-  async trim(feed: number, isDue: (atMs: number, sizeBytes: number) => boolean): Promise<number> {
+  /** Deletes the oldest entries beyond the bounds, one page at most, and counts them. @throws KvError */
+  async trim(feed: number, { ownBytes, totalBytes, isAged }: NoteBounds): Promise<number> {
     const chain = this.#chainOf(feed);
     const head = await this.head(feed);
     const first = chain.oldest.number;
     let { oldest } = chain;
+    let freedInherited = 0;
     // The first entry alone decides the usual case, in which nothing is due.
     for (const count of [1, FEED_LIMITS.pageEntries]) {
       const upTo = Math.min(head, oldest.number + count);
       for (const entry of await this.#load(feed, oldest.number + 1, upTo)) {
         const number = oldest.number + 1;
         const isWhole = entry !== undefined && number > chain.damaged;
-        if (isWhole && !isDue(entry.atMs, chain.endBytes - oldest.endBytes)) break;
+        const bytes = chain.endBytes - oldest.endBytes;
+        const own = bytes - Math.min(bytes, Math.max(0, chain.inheritedBytes - freedInherited));
+        if (isWhole && bytes <= totalBytes && own <= ownBytes) {
+          if (!isAged(entry.atMs)) break;
+          const isKept = number > chain.agedPrompt && isLate(entry);
+          if (isKept && !(await this.#hasAgedPrompt(feed, { after: number, head }, isAged))) break;
+        }
+        if (isWhole && entry.origin) freedInherited += entry.endBytes - oldest.endBytes;
         oldest = isWhole ? entry : { ...oldest, number };
       }
       if (oldest.number === first) return 0;
     }
+    chain.inheritedBytes =
+      chain.inherited > oldest.number ? Math.max(0, chain.inheritedBytes - freedInherited) : 0;
     for (let number = first; number < oldest.number; number++)
       this.#pending.push({ type: 'del', key: format.entryKey(feed, number) });
     this.#moveOldest(feed, chain, oldest);
     await this.#flush();
     return oldest.number - first;
+  }
+
+  /** Whether a later entry has aged too, and is not late. Each entry is examined once. */
+  async #hasAgedPrompt(
+    feed: number,
+    { after, head }: { readonly after: number; readonly head: number },
+    isAged: NoteBounds['isAged'],
+  ): Promise<boolean> {
+    const chain = this.#chainOf(feed);
+    chain.aged = Math.max(chain.aged, after);
+    for (let pages = 0; pages < LOOKAHEAD_PAGES && chain.agedPrompt <= after; pages++) {
+      const upTo = Math.min(head, chain.aged + (pages === 0 ? 1 : FEED_LIMITS.pageEntries));
+      for (const entry of await this.#load(feed, chain.aged + 1, upTo)) {
+        if (entry !== undefined && !isAged(entry.atMs)) return chain.agedPrompt > after;
+        chain.aged += 1;
+        if (entry === undefined || !isLate(entry)) chain.agedPrompt = chain.aged;
+      }
+    }
+    return chain.agedPrompt > after;
   }
 
   /** Forgets a feed that is off, once `trim` has emptied it. @throws KvError */
@@ -245,11 +295,14 @@ export class NoteLog implements Derivation {
     const isCopy = isCold === true && (before === undefined || after === undefined);
     if (isCopy && this.#rules?.isCopying(namespaceOfData(dataKey), token) === true)
       return undefined;
+    const { writerHi, writerLo } = record.version;
+    const isDecidedExpiry =
+      record.tombstone && record.expiresAtMs !== undefined && writerHi === 0 && writerLo === 0;
     return {
       token,
       key: dataKey.subarray(DATA_KEY_HEADER),
       ms: record.version.ms,
-      checksum: record.checksum,
+      checksum: isDecidedExpiry ? DECIDED_EXPIRY : record.checksum,
       isDeletion: after?.tombstone ?? true,
     };
   }
@@ -280,7 +333,8 @@ export class NoteLog implements Derivation {
       written: number,
       endBytes: 0,
       inherited: 0,
-      damaged: 0,
+      inheritedBytes: 0,
+      ...UNEXAMINED,
     };
     this.#chains.set(feed, chain);
     this.#moveOldest(feed, chain, oldest);
@@ -289,8 +343,7 @@ export class NoteLog implements Derivation {
 
   #moveOldest(feed: number, chain: Chain, { number, run, endBytes }: Chain['oldest']): void {
     chain.oldest = { number, run, endBytes };
-    const key = format.entryKey(feed, number);
-    this.#pending.push(format.putEntry(key, format.beginEntry({ run, atMs: 0, endBytes })));
+    this.#pending.push(format.putOldest(feed, chain.oldest, chain.inheritedBytes));
     this.#pending.push(format.putChain(feed, { ...chain, oldest: number }));
   }
 
@@ -320,4 +373,15 @@ export class NoteLog implements Derivation {
     assert(this.#store !== undefined, 'the notes are used only after `start`');
     return this.#store;
   }
+}
+
+/**
+ * Whether another node may have noted all its changes well before. A consumer then gets no change
+ * for it, and so saves no cursor after it. Such an entry ages only with the next one that is prompt.
+ */
+function isLate({ atMs, origin, notes }: NoteEntry): boolean {
+  if (origin !== undefined) return true;
+  return readNotes(notes).every(
+    ({ ms, checksum }) => atMs - ms >= FEED_LIMITS.lateNoteMs || checksum === DECIDED_EXPIRY,
+  );
 }

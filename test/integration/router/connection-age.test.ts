@@ -12,19 +12,23 @@ import { openRouterPort } from '../../support/rpc/router-port.js';
 const MINUTE_MS = 60_000;
 /** The flag and length before each gRPC message. */
 const PREFIX_BYTES = 5;
+const PAGE = { changes: [], cursor: 'next', isCaughtUp: false, clusterId: 'c1' };
+const HEADERS = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' };
 
 /** Connects to a router whose client port runs on virtual time. */
 async function connected() {
   const scheduler = new Scheduler(eachTurn);
-  const { endpoint } = await openRouterPort({ portClock: new SimProcess('r1', scheduler) });
+  const { endpoint } = await openRouterPort({
+    portClock: new SimProcess('r1', scheduler),
+    changes: async ({ cursor }) => (cursor === '' ? PAGE : await new Promise(() => undefined)),
+  });
   const connection = connect(`http://${formatAddress(endpoint)}`);
   onTestFinished(() => connection.destroy());
   const signals: string[] = [];
   connection.on('goaway', () => signals.push('goaway'));
   await once(connection, 'remoteSettings');
   const openSession = async (): Promise<void> => {
-    const headers = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' };
-    const session = connection.request({ ...headers, ':path': KvService.session.path });
+    const session = connection.request({ ...HEADERS, ':path': KvService.session.path });
     session.on('data', (bytes: Buffer) => {
       if (bytes.subarray(PREFIX_BYTES).equals(LEAVE_FRAME)) signals.push('leave');
     });
@@ -37,7 +41,7 @@ async function connected() {
       await new Promise((resolve) => connection.ping(resolve));
     return signals;
   };
-  return { openSession, signalsAfter };
+  return { connection, openSession, signalsAfter };
 }
 
 describe('a router asks a connection to move after 9 to 11 minutes', () => {
@@ -46,6 +50,15 @@ describe('a router asks a connection to move after 9 to 11 minutes', () => {
     await openSession();
     expect(await signalsAfter(9 * MINUTE_MS - 1)).toEqual([]);
     expect(await signalsAfter(2 * MINUTE_MS + 1)).toEqual(['leave']);
+  });
+
+  it('only after its feed has ended, which GOAWAY would cut off', async () => {
+    const { connection, signalsAfter } = await connected();
+    const feed = connection.request({ ...HEADERS, ':path': KvService.changes.path });
+    await once(feed.end(Buffer.alloc(PREFIX_BYTES)), 'data');
+    expect(await signalsAfter(30 * MINUTE_MS)).toEqual([]);
+    feed.close();
+    await once(connection, 'goaway');
   });
 
   it('with GOAWAY otherwise', async () => {

@@ -127,6 +127,7 @@ export interface ClientPortOptions {
   /** By default, every operation returns a found value. */
   readonly execute?: Execute;
   readonly scan?: ClientFacade['scan'];
+  readonly changes?: ClientFacade['changes'];
   readonly admin?: Partial<ServedAdminCalls>;
   readonly clusterId?: string;
   readonly forward?: ClientFacade['forward'];
@@ -166,7 +167,9 @@ export async function openClientPort(options: ClientPortOptions = {}): Promise<C
       scan:
         options.scan ??
         (() => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store'))),
-      changes: () => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store')),
+      changes:
+        options.changes ??
+        (() => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store'))),
       // A call that the test has not stubbed throws.
       admin: (options.admin ?? {}) as ServedAdminCalls,
       forward: options.forward ?? neverCalled,

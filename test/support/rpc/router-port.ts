@@ -20,7 +20,7 @@ export interface RouterPort {
   readonly security: RouterSecurity;
 }
 
-export interface RouterPortOptions extends Pick<ClientPortOptions, 'execute' | 'scan'> {
+export interface RouterPortOptions extends Pick<ClientPortOptions, 'execute' | 'scan' | 'changes'> {
   /** Delays or changes the node's description. */
   readonly describe?: (view: DescribeView, sync: boolean) => Promise<DescribeView>;
   /** Gives the router and the node certificates. Clients may then use TLS. */

@@ -65,6 +65,8 @@ export interface NodeSizes {
   /** The record cache. */
   readonly cacheBytes: number;
   readonly treeCacheBytes: number;
+  /** For the pages of scans and change feeds. */
+  readonly pageBudgetBytes: number;
   readonly openSegments: number;
   /** Set aside for tables, all of which stay open. */
   readonly openTables: number;
@@ -104,6 +106,7 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
       Math.max(DEFAULT_SETTINGS.hintTotalBytes, Math.floor(machine.volumeBytes * HINT_SHARE)),
     cacheBytes,
     treeCacheBytes,
+    pageBudgetBytes: share(8, Infinity),
     openSegments,
     openTables,
     storage: {

@@ -22,7 +22,7 @@ import type { ClientServiceEnv } from './client-facade.js';
 
 /** Serves kv.v1.Admin on the listener. */
 export function addAdminService(env: ClientServiceEnv): Watches {
-  const watches = new Watches('node');
+  const watches = new Watches(env);
   const { admin } = env.facade;
   const handlers = ADMIN_METHODS.map((method): [string, UntypedHandleCall] => [
     method.name,

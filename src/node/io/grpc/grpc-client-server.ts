@@ -10,6 +10,7 @@ import type { CallObserver } from '../../../server/grpc/call-observer.js';
 import { GrpcListener, type ListenerEnv } from '../../../server/grpc/grpc-listener.js';
 import { addHealthService } from '../../../server/grpc/health-service.js';
 import { addKvService } from '../../../server/grpc/kv-service.js';
+import { PageBudget } from '../../../server/grpc/page-budget.js';
 import { addReflectionService } from '../../../server/grpc/reflection-service.js';
 import { Sessions } from '../../../server/grpc/sessions.js';
 import type { Watches } from '../../../server/grpc/watch-serving.js';
@@ -38,6 +39,7 @@ export interface ClientServerEnv extends ListenerEnv {
   /** Returns the error that calls get until the node has loaded its users. */
   readonly notStarted?: (() => KvError | undefined) | undefined;
   readonly maxClients?: number | undefined;
+  readonly pageBudgetBytes?: number | undefined;
   readonly observer?: CallObserver | undefined;
 }
 
@@ -71,7 +73,7 @@ export class GrpcClientServer {
     this.#clock = clock;
     this.#listener = listener;
     this.#sessions = new Sessions({ ...env, ...services }, maxClients);
-    addKvService(services, this.#sessions);
+    addKvService(services, this.#sessions, new PageBudget(env, env.pageBudgetBytes));
     this.#watches = addAdminService(services);
     this.handleAdmin = (call, remainingMs) => serveForwarded(services, call, remainingMs);
     if (facade.security !== undefined) addSecurityService(services, facade.security);

@@ -49,7 +49,7 @@ export function addRelayedServices(env: DataServiceEnv, router: Router): Watches
   ];
   for (const method of services.flatMap((service) => Object.values(service)))
     addRelayed(env, router, method);
-  const watches = new Watches('router');
+  const watches = new Watches(env);
   env.listener.server.addService(
     { describe, watch },
     {

@@ -9,6 +9,7 @@ import type { DataServiceEnv } from '../../../server/grpc/data-service-env.js';
 import { GrpcListener } from '../../../server/grpc/grpc-listener.js';
 import { addHealthService } from '../../../server/grpc/health-service.js';
 import { addKvService } from '../../../server/grpc/kv-service.js';
+import { PageBudget } from '../../../server/grpc/page-budget.js';
 import { addReflectionService } from '../../../server/grpc/reflection-service.js';
 import { Sessions } from '../../../server/grpc/sessions.js';
 import type { Watches } from '../../../server/grpc/watch-serving.js';
@@ -27,6 +28,9 @@ export interface RouterServerParts {
   readonly router: Router;
   readonly security: RouterSecurity;
 }
+
+/** The calls that may stream for hours, and have no way to ask their client to move. */
+const PAGED = /\.(Kv\/Scan|Kv\/Changes|Admin\/Watch)$/;
 
 /** A router's client port: kv.v1.Kv, the calls that only view, health and reflection. */
 export class RouterServer {
@@ -63,7 +67,7 @@ export class RouterServer {
     this.listener = listener;
     this.gate = gate;
     this.#sessions = new Sessions({ log, metrics, ...env }, ROUTER_LIMITS.sessions);
-    addKvService(env, this.#sessions);
+    addKvService(env, this.#sessions, new PageBudget(parts));
     this.#watches = addRelayedServices(env, router);
     this.#setServing = addHealthService(listener.server);
     addReflectionService(listener.server);
@@ -107,9 +111,24 @@ export class RouterServer {
     const { clock, random } = this.#parts;
     const peer = remoteOf(connection.socket);
     const ageMs = ROUTER_LIMITS.connectionAgeMs * (0.9 + 0.2 * random.nextFloat());
-    const timer = clock.after(ageMs, () => {
-      // GOAWAY would soon break the session of a client that does not know `leave`.
+    let [streams, isDue] = [0, false];
+    // Node.js closes a connection after GOAWAY, and its next keepalive ping ends the open calls.
+    const moveIfDue = (): void => {
+      if (!isDue || streams > 0) return;
+      isDue = false;
       if (!this.#sessions.leave(peer)) goAway(connection);
+    };
+    const timer = clock.after(ageMs, () => {
+      isDue = !this.#sessions.leave(peer);
+      moveIfDue();
+    });
+    connection.on('stream', (stream, headers) => {
+      if (!PAGED.test(headers[':path'] ?? '')) return;
+      streams += 1;
+      stream.once('close', () => {
+        streams -= 1;
+        moveIfDue();
+      });
     });
     this.#connections.add(connection);
     connection.once('close', () => {
@@ -138,7 +157,7 @@ function facadeOf(router: Router): DataFacade {
       if (refusal !== undefined) throw refusal;
       return await router.scan({ ...request, caller: caller.routed }, remainingMs);
     },
-    changes: async (request, remainingMs, caller) => {
+    changes: async (request, remainingMs, { caller }) => {
       const refusal = router.leaveRefusal();
       if (refusal !== undefined) throw refusal;
       return await router.changes({ ...request, caller: caller.routed }, remainingMs);

@@ -36,6 +36,7 @@ export type Intercept = (request: DataRequest, done: (reply: DataReply) => void)
  * publish.
  */
 class PublishedMetadata implements MetadataService {
+  readonly syncWithVoters = (): Promise<void> => Promise.resolve();
   opened = 0;
   #view: ClusterView | undefined;
   readonly #process: SimProcess;

@@ -49,6 +49,7 @@ export class DrivenPlan {
     const { clock } = under;
     const log = under.log.logger('topology');
     const metadata: MetadataService = {
+      syncWithVoters: () => Promise.resolve(),
       current: () => this.views.current(),
       subscribe: (listener) => this.views.subscribe(listener),
       catchUp: async () => this.views.now,

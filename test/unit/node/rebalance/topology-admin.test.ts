@@ -34,6 +34,7 @@ beforeEach(() => {
   meanwhile = [];
   down = undefined;
   const metadata: MetadataService = {
+    syncWithVoters: () => Promise.resolve(),
     current: () => views.current(),
     subscribe: (listener) => views.subscribe(listener),
     catchUp: async () => views.now,

@@ -1,0 +1,40 @@
+import { expect, it, vi } from 'vitest';
+import { displacedBy } from '../../../../src/core/fair-share.js';
+import { SCAN_LIMITS } from '../../../../src/core/scan/scan-limits.js';
+import { eachTurn } from '../../../../src/host/turn.js';
+import { PageBudget } from '../../../../src/server/grpc/page-budget.js';
+import { MetricsRecorder } from '../../../../src/sim/recorders.js';
+import { Scheduler } from '../../../../src/sim/scheduler.js';
+import { SimProcess } from '../../../../src/sim/sim-process.js';
+
+const { pageBytes } = SCAN_LIMITS;
+
+function streamOf(user: string, connection: number) {
+  return {
+    owner: { user, connection: `${user} ${connection}` },
+    patienceMs: 1_000,
+    evict: vi.fn(),
+  };
+}
+
+it('a user with many connections gets half of the memory, and evicts no page of a smaller one', async () => {
+  const scheduler = new Scheduler(eachTurn);
+  const env = { clock: new SimProcess('n1', scheduler), metrics: new MetricsRecorder() };
+  const budget = new PageBudget(env, 8 * pageBytes);
+  const { signal } = new AbortController();
+  const many = Array.from({ length: 8 }, (_, i) => streamOf('ann', i));
+  const granted = await Promise.all(many.map((one) => budget.reserve(one, 0, signal)));
+  expect(granted.filter(Boolean)).toHaveLength(4);
+  const slow = streamOf('bob', 0);
+  expect(await budget.reserve(slow, 0, signal)).toBe(true);
+  budget.charge(slow, pageBytes);
+  const waiting = budget.reserve(streamOf('ann', 9), 9_000, signal);
+  expect(await scheduler.settle(waiting, 10_000)).toBe(false);
+  expect(slow.evict).not.toHaveBeenCalled();
+});
+
+it('a place goes only to a user who has at least two fewer', () => {
+  const open = [streamOf('bob', 0), streamOf('ann', 0), streamOf('ann', 1)];
+  const loserTo = (user: string): unknown => displacedBy(streamOf(user, 9).owner, open)?.owner.user;
+  expect(['ann', 'bob', 'eve'].map(loserTo)).toEqual([undefined, undefined, 'ann']);
+});
