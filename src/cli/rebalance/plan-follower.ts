@@ -60,7 +60,8 @@ export async function followPlan(
   for (;;) {
     try {
       const view = await caller.query((node, ms) => node.topology(ms));
-      lastReplyMs = performance.now();
+      if (view.epoch >= plan.id) lastReplyMs = performance.now();
+      else if (performance.now() - lastReplyMs > LOST_MS) break;
       hasReported = false;
       pollMs = Math.max(POLL_MS, POLL_MS_PER_NODE * (view.preview?.nodes.length ?? 0));
       if (isRunning(view, plan)) await seen(view);
@@ -82,6 +83,11 @@ export async function followPlan(
     }
     await sleep(pollMs, undefined, { signal });
   }
+  throw new KvError(
+    'KV_UNAVAILABLE',
+    `the node that responds does not know plan ${jobOf(plan)}: it is cut off, or the cluster was rolled back`,
+    { hints: ['kv status', 'kv job list'] },
+  );
 }
 
 /** Builds the error for a failed watch. The plan continues without a watcher. */

@@ -45,7 +45,7 @@ export class AuditFeed {
   readonly #selection: AuditSelection;
   /** Where each node's unread records begin, by node id. */
   readonly #positions = new Map<string, number>();
-  readonly #shownEpochs = new Set<number>();
+  readonly #shownEntries = new Set<string>();
   #firstPollMs: number | undefined;
 
   constructor(selection: AuditSelection) {
@@ -114,10 +114,12 @@ export class AuditFeed {
     return responses
       .flatMap(({ pages }) => pages.flatMap(({ records }) => records))
       .sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time))
-      .filter(({ action, epoch }) => {
+      .filter(({ action, epoch, target }) => {
         if (!action.startsWith(ENTRY_ACTION)) return true;
-        const isNew = !this.#shownEpochs.has(epoch);
-        this.#shownEpochs.add(epoch);
+        // A rollback uses epochs again.
+        const entry = `${epoch} ${action} ${target ?? ''}`;
+        const isNew = !this.#shownEntries.has(entry);
+        this.#shownEntries.add(entry);
         return isNew;
       });
   }

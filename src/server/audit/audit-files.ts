@@ -87,7 +87,10 @@ export class AuditFiles {
   /** Reads the lines that start at a position. 0 is the start of the log. */
   async after(position: number): Promise<Chunk> {
     const wanted = Math.floor(position / FILE_SPAN);
-    const [number, following] = (await this.#numbers()).filter((one) => one >= wanted);
+    const numbers = await this.#numbers();
+    // After a rollback, the position may be in a file that does not exist yet.
+    const first = Math.min(wanted, numbers.at(-1) ?? 0);
+    const [number, following] = numbers.filter((one) => one >= first);
     if (number === undefined) return { lines: [], start: position, end: position, more: false };
     const offset = number === wanted ? position % FILE_SPAN : 0;
     const { bytes, from } = await this.#read(number, (size) => {

@@ -62,6 +62,15 @@ describe('audit files', () => {
     expect(numbersIn(await pagesOf(filesOf(280)))).toEqual(range(4, 10));
   });
 
+  it('give a follower the new records after a rollback has removed its file', async () => {
+    for (const i of range(0, 4)) await filesOf(280).append(lines(i, i + 1));
+    const position = (await pagesOf(filesOf(280))).at(-1)?.position;
+    rmSync(join(folder, 'a-000002.jsonl'));
+    const files = filesOf(1_000);
+    await files.append(lines(9, 10));
+    expect(numbersIn(await pagesOf(files, { forwards: true, position }))).toContain(9);
+  });
+
   it('give every record once in both directions, across chunks and files', async () => {
     const files = filesOf(700_000);
     for (const i of range(0, 8)) await files.append(lines(i * 500, (i + 1) * 500));

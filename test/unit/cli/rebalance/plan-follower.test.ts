@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { MemberCaller } from '../../../../src/cli/member-caller.js';
 import { followPlan } from '../../../../src/cli/rebalance/plan-follower.js';
 import { KvError } from '../../../../src/core/errors.js';
@@ -70,4 +70,18 @@ describe('a watch whose node leaves', () => {
       expect(viewedFrom).not.toBe(described.name);
     },
   );
+});
+
+it('the watch of a plan that a rollback has removed ends with a code', async () => {
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  const query = async <T>(): Promise<T> => {
+    nowMs += 40_000;
+    if (nowMs > 120_000) throw new Error('still watching');
+    return { epoch: 3 } as T;
+  };
+  const observer = { seen: vi.fn(), lost: vi.fn(), signal: new AbortController().signal };
+  const followed = followPlan({ query }, { id: 9, changes: [] }, observer);
+  await expect(followed).rejects.toMatchObject({ code: 'KV_UNAVAILABLE' });
 });
