@@ -337,6 +337,8 @@ export class KvClient {
   }
 
   async namespaces(): Promise<NamespacesView> {
+    // An idle mirror makes no other call, and must know the members before its endpoint leaves.
+    if (this.#options.routing === 'token') this.#dispatcher.ring.keepFresh();
     return await this.askAny((node, ms) => node.namespaces(ms));
   }
 

@@ -1,5 +1,6 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
+import type { ClusterOptions } from '../cli/connect.js';
 import { ProgressLine } from '../cli/data/progress-line.js';
 import { chooseEndpoints } from '../cli/endpoints.js';
 import { EXIT } from '../cli/errors/exit-codes.js';
@@ -63,9 +64,17 @@ The cursor file is saved only after the target has stored the changes before it.
   };
 
   #cursorFile = new CursorFile(undefined);
+  #isFollowing = false;
+
+  /** A mirror that follows may outlive the endpoints of both sides, so it uses all members. */
+  protected override clusterOptions(): ClusterOptions {
+    const options = super.clusterOptions();
+    return this.#isFollowing ? { overrides: { routing: 'token' }, ...options } : options;
+  }
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Mirror);
+    this.#isFollowing = flags.follow;
     if ((flags.to ?? flags['to-context']) === undefined)
       throw badUsage('name the target cluster with --to or --to-context');
     const onlyCompares = flags.mend
