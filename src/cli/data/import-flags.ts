@@ -127,7 +127,6 @@ export const SOURCE_FLAGS = {
     summary:
       'whether the day or the month comes first in --date and --expiry-column [default: detected]',
     options: ['dmy', 'mdy'] as const,
-    relationships: [{ type: 'some', flags: ['date', 'expiry-column'] }],
   })(),
   'keep-totals': Flags.boolean({
     helpGroup: CSV,
@@ -142,6 +141,8 @@ export const SOURCE_FLAGS = {
 export function sourceOptions(
   flags: Omit<Interfaces.InferredFlags<typeof SOURCE_FLAGS>, 'json'>,
 ): SourceOptions {
+  if (flags['date-order'] !== undefined && (flags.date ?? flags['expiry-column']) === undefined)
+    throw badUsage('--date-order needs --date or --expiry-column');
   return {
     key: flags.key,
     value: flags.value,

@@ -40,9 +40,9 @@ export interface LifetimeOptions extends ExpiryOptions {
 /** Undefined stands for a row without an expiry of its own. */
 export type Lifetime = Omit<RecordValue, 'value'> | undefined;
 
-/** How Redis, SQL databases and Go write that a row does not expire. -0.001 is Redis's -1 ms in seconds. */
+/** How SQL databases and Go write that a row does not expire. */
 const NEVER =
-  /^(?:-1(?:[.,]0+)?(?:e\+?0+)?|-0\.001|null|\\N|none|never|infinity|000[01]-0[01]-0[01].*|)$/i;
+  /^(?:null|\\N|none|never|infinity|000[01]-0[01]-0[01].*|)$/i;
 /** Patterns for a name in lower case and without punctuation. */
 const TTL_NAME =
   /^p?ttl|ttls?$|(?:ttl|expir[a-z]+|retention|lifetime|valid(?:ity|for)?)(?:in)?(?:mins?|minutes|hours|hrs|days|weeks|months|years)$|(?:ttl|retention|lifetime)(?:in)?(?:ms|millis\w*|secs?|seconds)$|(?:time|s)tolive|^maxage|expires?(?:in|after)/;
@@ -80,7 +80,10 @@ export function lifetimeReader(
     // redis-dump-load gives a permanent key the time of the dump as its expiry.
     if (NEVER.test(text) || (dumpedTtl && scalarAt(row, dumpedTtl) === '-0.001')) return undefined;
     const warn: Warn = (topic, message) => input.warn(topic, message, line);
-    if (amountIn(text) === 0) {
+    const amount = amountIn(text);
+    // Redis writes -1 for no expiry, and some tools divide that by 1,000.
+    if (amount === -1 || amount === -0.001) return undefined;
+    if (amount === 0) {
       warn('zero', `0 in ${quoted(column)} is taken to mean that the row has no expiry`);
       return undefined;
     }

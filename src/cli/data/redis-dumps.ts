@@ -77,7 +77,7 @@ export function dumpedName(row: Fields, name: string): string | undefined {
 export function dumpedLifetime(fields: Fields, warn: Warn): Lifetime {
   const given = (name: string): string | undefined => {
     const text = fields.text(name);
-    return text === '' || Number(text) === -1 ? undefined : text;
+    return !text || amountIn(text) === -1 ? undefined : text;
   };
   const [pttl, ttl] = [given('pttl'), given('ttl')];
   if (ttl !== undefined && parseDuration(ttl) !== undefined)

@@ -70,6 +70,7 @@ describe('--ttl-column', () => {
     ['ttl', '20300131', [{ ttlMs: 20_300_131_000 }, has('like a date')]],
     ['ttl', '', [{}]],
     ['ttl', '-1', [{}]],
+    ['ttl', '−1', [{}]],
     ['ttl', '-1.00E+00', [{}]],
     ['ttl', '0', [{}, has('no expiry')]],
     ['ttl', '-2', [EXPIRED]],
