@@ -13,6 +13,7 @@ import { renderVerify, verifyItem } from '../cli/feed/render-verify.js';
 import { verify, wrongKeys, type VerifyReport } from '../cli/feed/verify.js';
 import { LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
 import { LiveText } from '../cli/output/live-text.js';
+import { cleanText } from '../cli/output/show-key.js';
 import { chooseDestination } from '../cli/security/destination.js';
 import type { KvClient } from '../client/client.js';
 import { badUsage } from '../core/errors.js';
@@ -125,6 +126,13 @@ The cursor file is saved only after the target has stored the changes before it.
       );
     if (source.view.mode === 'siblings' && target.view.mode !== 'siblings')
       throw badUsage(`namespace ${namespace} is in siblings mode, so the target must be too`);
+    const { release } = target.cluster;
+    if (target.view.mode === 'siblings' && WITHOUT_SIBLING_EXPIRY.test(release))
+      await this.note(
+        cleanText(
+          `warning: the target runs kv ${release}, where a sibling's expiry drifts and the default TTL applies: for exact expiries, upgrade it`,
+        ),
+      );
     return { source, target, prefix, worker, warn: (warning) => this.warnOnce(warning) };
   }
 
@@ -198,6 +206,8 @@ The cursor file is saved only after the target has stored the changes before it.
   }
 }
 
+/** The releases that take only a TTL in siblings mode. */
+const WITHOUT_SIBLING_EXPIRY = /^0\.[2-5]\./;
 const SOURCE_VARIABLES = /^KV_(?:ENDPOINTS|CONTEXT|CA|CERT|CERT_KEY|USER|PASSWORD|PASSWORD_FILE)$/;
 
 function titleOf({ target, worker }: MirrorPair): string {

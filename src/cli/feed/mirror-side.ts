@@ -20,7 +20,6 @@ export const READS_AT_ONCE = 64;
 /** The version of a key without a record. */
 export const NO_STAMP: Stamp = { ms: 0, logical: 0 };
 const RETRY_MS = 500;
-const DESCRIBE_EVERY_MS = 4_000;
 
 /** A key's values, with the version of its last write or deletion. */
 export interface KeyCopy extends KeyRecord {
@@ -41,7 +40,7 @@ interface SideOptions {
 /** The source or the target of a mirror. */
 export class MirrorSide {
   readonly options: SideOptions;
-  readonly cluster: Pick<DescribeView, 'cluster' | 'clusterId'>;
+  readonly cluster: Pick<DescribeView, 'cluster' | 'clusterId' | 'release'>;
   /** A new namespace of the same name has another id. */
   readonly id: string;
   readonly title: string;
@@ -82,24 +81,32 @@ export class MirrorSide {
     return this.#nowMs();
   }
 
-  /** Requests name a namespace, so they would succeed in its successor. @throws KvError */
-  async check(): Promise<void> {
+  /**
+   * Checks that this is still the same namespace. Requests would succeed in a new one of its name,
+   * and the client follows a new cluster at the same addresses. A description grows with the
+   * cluster, so one that is younger than `maxAgeMs` is trusted. @throws KvError
+   */
+  async check(maxAgeMs = 0): Promise<void> {
     const { client, namespace, clock } = this.options;
-    if (clock.monotonicMs() - this.#describedMs >= DESCRIBE_EVERY_MS) {
-      // The client refuses this reply from another cluster at the same address.
-      this.#nowMs = clusterClock(await this.ask(() => client.describe()), () => clock.wallMs());
+    const { namespaces, epoch } = await this.ask(() => client.namespaces());
+    const view = namespaces.find(({ name }) => name === namespace);
+    const isSame = view?.id === this.#view.id;
+    const hints = ['kv help mirror'];
+    if (!isSame || clock.monotonicMs() - this.#describedMs >= maxAgeMs) {
+      const described = await this.ask(() => client.describe());
+      if (described.clusterId !== this.cluster.clusterId) {
+        const message = `another cluster has replaced the one with ${this.title}: check the addresses, and start again with a new cursor file`;
+        throw new KvError('KV_CLUSTER_MISMATCH', message, { hints });
+      }
+      this.#nowMs = clusterClock(described, () => clock.wallMs());
       this.#describedMs = clock.monotonicMs();
     }
-    const { namespaces, epoch } = await this.ask(() => client.namespaces());
-    if (epoch < this.#view.id) return;
-    const view = namespaces.find(({ name }) => name === namespace);
-    if (view?.id === this.#view.id) {
-      this.#view = view;
-      return;
-    }
+    if (isSame) this.#view = view;
+    // A node that is behind has not heard of the namespace yet.
+    if (isSame || epoch < this.#view.id) return;
     const [again, create] = view ? [' and created again', ''] : ['', 'create it, and '];
-    const message = `${this.title} was dropped${again}, so the copy is lost: ${create}repeat the command with --mend`;
-    throw new KvError('KV_NAMESPACE_UNKNOWN', message, { hints: ['kv help mirror'] });
+    const message = `${this.title} was dropped${again}: to make the target equal to the source, ${create}repeat the command with --mend`;
+    throw new KvError('KV_NAMESPACE_UNKNOWN', message, { hints });
   }
 
   /** Runs a request. It waits for a rate limit, and with `onRetry` for an outage. @throws KvError */

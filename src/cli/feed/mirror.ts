@@ -10,6 +10,7 @@ import { differencesText } from './render-verify.js';
 import { scanShare, verify, wrongKeys } from './verify.js';
 
 const WRITES_AT_ONCE = 512;
+const DESCRIBE_EVERY_MS = 4_000;
 
 export interface MirrorTask extends MirrorPair {
   readonly feed: Pick<ChangesOptions, 'cursor' | 'follow' | 'timeoutMs' | 'onRetry'>;
@@ -44,8 +45,10 @@ export async function mirror(task: MirrorTask): Promise<number> {
     // The next page travels while this one is written.
     const fetching = pages.next().catch((error: unknown) => ({ error }));
     const { cursor, isCaughtUp } = next.value;
-    await target.check();
-    changes += await storePage(next.value, guard);
+    if (isCaughtUp || next.value.changes.length > 0) {
+      await target.check(DESCRIBE_EVERY_MS);
+      changes += await storePage(next.value, guard);
+    }
     if (isCaughtUp) await guard.finish();
     await cursorFile.advance(cursor);
     if (isCaughtUp && !hasCaughtUp && (await isRight(task, beganMs))) {

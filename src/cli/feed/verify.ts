@@ -56,7 +56,7 @@ export async function verify(task: VerifyTask): Promise<VerifyReport> {
   const guard = task.mends === true ? new LoopGuard(task, true) : undefined;
   for await (const keys of candidates(task, report)) {
     const found = await differences(task, keys);
-    await task.target.check();
+    await Promise.all([task.source.check(), task.target.check()]);
     for (const one of await (guard ? mend(task, guard, found) : confirm(task, found))) {
       report[one.kind] += 1;
       if (report.examples.length < EXAMPLES) report.examples.push(one);

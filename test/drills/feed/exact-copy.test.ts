@@ -189,3 +189,18 @@ it('--verify finds a wrong copy, and --mend continues after a gap or with a new 
   expect(await run('-q')).toMatchObject({ code: 0 });
   expect(await contentOf(copy)).toEqual(await contentOf(namespace));
 });
+
+it('a mirror stops when another cluster takes the address of its target', async () => {
+  const namespace = await create('lww');
+  await client.put('k', 'v', { namespace });
+  const others = new RealCluster(stage);
+  const { ready, process } = await others.startNode('first', ['--init']);
+  const line = `mirror -n ${namespace} -e ${cluster.endpoints()} --to ${ready.listen} --to-namespace default --cursor-file d -f`;
+  const running = stage.kv(line.split(' '), { cwd: stage.dir });
+  await using target = others.client();
+  await expect.poll(async () => (await target.get('k')).found, { timeout: 60_000 }).toBe(true);
+  await process.kill();
+  const free = ['--peer-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'];
+  await others.startNode('second', ['--init', '--listen', ready.listen, ...free]);
+  expect(await running.ended).toMatchObject({ code: 78 });
+});
