@@ -32,13 +32,15 @@ export function textWidth(text: string): number {
 /** Replaces the joining characters with stand-ins, so that libraries count cells as a terminal does. */
 export function splitCells(text: string): string {
   if (NARROW.test(text)) return text;
-  return text.replace(JOINING, (one) => String.fromCodePoint(one.codePointAt(0)! + STAND_INS));
+  return text.replace(JOINING, (one) =>
+    String.fromCodePoint((one.codePointAt(0) ?? 0) + STAND_INS),
+  );
 }
 
 /** Reverses `splitCells`. */
 export function joinCells(text: string): string {
   return text.replace(/[\u{f0000}-\u{10ffff}]/gu, (one) =>
-    String.fromCodePoint(one.codePointAt(0)! - STAND_INS),
+    String.fromCodePoint((one.codePointAt(0) ?? 0) - STAND_INS),
   );
 }
 

@@ -51,9 +51,9 @@ export function unitOfColumn(column: string): { readonly unit: TtlUnit; readonly
   const named = words.filter((word) => unitSpelt(word) !== undefined);
   // Elsewhere than at the end, a singular is probably no unit, as in `min_ttl` or `day_pass_ttl`.
   const word = named.findLast((one) => one === words.at(-1) || /..s$/.test(one));
-  if (word === undefined)
+  const unit = unitSpelt(word ?? '');
+  if (unit === undefined)
     return { unit: 's', isSure: named.length === 0 && SECONDS_NAME.test(words.join('')) };
-  const unit = unitSpelt(word)!;
   return { unit, isSure: word !== 'm' && unit !== 'mo' && unit !== 'y' };
 }
 

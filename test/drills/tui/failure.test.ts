@@ -25,7 +25,7 @@ it('the local cluster outlives an unknown key and a failure of its dashboard', a
   session.type('X');
   expect(await session.see('serving until Ctrl-C')).toContain('the dashboard failed: on purpose');
   const { stdout } = await stage.command(['dev', 'status', '--dir', `${stage.dir}/dev`, '--json']);
-  const listen = /"listen": ?"(.+?)"/.exec(stdout)![1]!;
+  const listen = /"listen": ?"(.+?)"/.exec(stdout)?.[1] ?? expect.fail(stdout);
   expect(await stage.command(['put', 'k', 'v', '-e', listen])).toMatchObject({ code: 0 });
   session.type('\x03');
   expect(await session.see('END')).toMatch(/exit=0[^]*\secho\s/);

@@ -145,7 +145,7 @@ describe('--expiry-column', () => {
     ['2030013112', undefined, 2_030_013_112_000, 'Unix time, 2034'],
     ['640316880000000000', undefined, 640_316_880_000, 'Unix time, 1990'],
     ['1970-01-01T00:00:00Z', undefined, 0, 'no expiry'],
-  ])('says how it reads %s', (cell, timeZone, expiresAtMs, warning) =>
+  ])('says how it reads %s', (...[cell, timeZone, expiresAtMs, warning]) =>
     expectInAll(cell, { expiryColumn: 'until', timeZone }, [{ expiresAtMs }, has(warning)]),
   );
 
