@@ -136,7 +136,7 @@ it.each<readonly [string, RegExp, Hunt['plant'], Partial<SimOptions>]>([
     }),
     SERIAL,
   ],
-])('the simulator names the invariant when %s', async (_, invariant, plant, options) => {
+])('the simulator names the invariant when %s', async (...[, invariant, plant, options]) => {
   const takeOut = plant();
   const run = runSeed(1, { nodes: 3, minutes: 0.1, faults: 'none', ...options });
   expect(brokenRules(await run.finally(takeOut)).join('\n')).toMatch(invariant);
