@@ -32,7 +32,7 @@ import type { NodeIntent } from '../wiring/open-directory.js';
 import { describeSized, type DescribedSettings } from './config/describe-settings.js';
 import type { NodeConfig } from './config/node-config.js';
 import type { NodeSizes } from './config/node-sizes.js';
-import { memoryWarning, sizeNode, sizesText, type SizedNode } from './config/size-node.js';
+import { sizeWarning, sizeNode, sizesText, type SizedNode } from './config/size-node.js';
 import { watchDescriptors } from './descriptor-watch.js';
 import { directoryBirth } from './directory-birth.js';
 import { drainNode } from './drain-node.js';
@@ -166,7 +166,7 @@ function processMetrics(): PrometheusMetrics {
 /** Call it once the node runs, because a start that is refused prints only its error. */
 function logSizes(config: NodeConfig, sized: SizedNode, log: PinoLogger): void {
   log.info(sizesText(sized));
-  const warning = memoryWarning(config, sized);
+  const warning = sizeWarning(config, sized);
   if (warning !== undefined) log.warn(warning);
 }
 

@@ -76,9 +76,9 @@ export function sizesText(sized: SizedNode): string {
   return `sized for ${formatSize(memoryBytes)} of memory: record cache ${formatSize(cacheBytes)}, ${derived.join(', ')}, clients ${maxClients}, hint space ${formatSize(hintBytes)}`;
 }
 
-/** Returns a warning if the settings ask for more memory than there is. */
-export function memoryWarning(
-  { memory }: SizeSettings,
+/** Returns a warning if the settings ask for more memory or disk space than there is. */
+export function sizeWarning(
+  { memory, hintBytes = 0 }: SizeSettings,
   { machine, sizes }: SizedNode,
 ): string | undefined {
   if (typeof memory === 'number' && memory > machine.memoryBytes)
@@ -88,6 +88,8 @@ export function memoryWarning(
   const clients = clientsFor(sizes.memoryBytes, machine);
   if (sizes.maxClients > clients)
     return `--max-clients ${sizes.maxClients} is more than the ${clients} that --memory ${formatSize(sizes.memoryBytes)} and ${machine.descriptors} open files allow: lower it or raise those`;
+  if (machine.volumeBytes > 0 && hintBytes > machine.volumeBytes)
+    return `--hint-space ${formatSize(hintBytes)} is more than the ${formatSize(machine.volumeBytes)} of the data volume: lower it`;
   return undefined;
 }
 

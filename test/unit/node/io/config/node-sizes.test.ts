@@ -7,6 +7,7 @@ import {
   type Machine,
   type NodeSizes,
 } from '../../../../../src/node/io/config/node-sizes.js';
+import { sizeWarning } from '../../../../../src/node/io/config/size-node.js';
 import { gatherSettings } from '../../../../../src/server/settings/gather-settings.js';
 
 const MIB = 1024 * 1024;
@@ -122,4 +123,15 @@ it.each([
   { segments: 55_000, tables: 15_000, members: 1200, limit: 131_072, wanted: 131_072 },
 ])('names a limit on open files that is enough: %j', ({ limit, wanted, ...load }) => {
   expect(descriptorsFor(load, limit)).toBe(wanted);
+});
+
+it.each(['memory', 'hint-space'])('warns of a --%s that the machine does not have', (flag) => {
+  const warningAt = (size: string): string | undefined => {
+    const config = nodeConfig(
+      gatherSettings({ flags: { [flag]: size }, env: {}, file: undefined }),
+    );
+    return sizeWarning(config, { machine: LARGE, sizes: nodeSizes(config, LARGE) });
+  };
+  expect(warningAt('900TiB')).toContain(`--${flag} 900 TiB is more than`);
+  expect(warningAt('8GiB')).toBeUndefined();
 });
