@@ -16,7 +16,7 @@ import { HiddenCluster, openTunnel } from './hidden-cluster.js';
 type Row = readonly [command: string, code: number, says: RegExp];
 
 /** Independent groups of commands. The commands within a group run in order. */
-const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
+const GROUPS: readonly (readonly Row[])[] = [
   [
     ['put k v -c all', 0, /^k written by n\d n\d n\d /],
     ['get k -c all', 0, /^v$/],
@@ -168,10 +168,7 @@ const PLAN_ROWS: readonly Row[] = [
 const ELSEWHERE =
   /^(user:(?!list|show).*|dev(:.*)?|(cert|context|sim):.*|backup:(list|verify|delete|keygen)|node:(start|config|health)|version|explain|dashboard|router)$/;
 
-/** Concurrent commands compete for the CPU with each other and with the rest of the machine. */
-const TIMEOUT_MS = 240_000;
-
-describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, () => {
+describe('a cluster with only one reachable address', () => {
   const stage = new WarmStage();
   const cluster = new HiddenCluster(stage);
   const named = { JOB: 'p-?', REPAIR: 'r-?' };
@@ -205,17 +202,18 @@ describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, (
 
   /** Runs the command of a row and checks that it dials no advertised address. */
   async function check([command, code, message]: Row): Promise<void> {
+    const { dials } = cluster;
     const end = await kv(fill(command));
     const output = `${end.stdout}${end.code === 0 ? '' : end.stderr}`;
     if (command.startsWith('cluster commit')) named.JOB = /p-\d+/.exec(output)?.[0] ?? '';
     if (command.startsWith('repair --key')) named.REPAIR = /r-[0-9a-f]+/.exec(output)?.[0] ?? '';
     expect(output, command).toMatch(new RegExp(fill(message.source), message.flags));
     expect(end.code, command).toBe(code);
-    expect(cluster.dials, command).toBe(0);
+    expect(cluster.dials, command).toBe(dials);
   }
 
-  for (const rows of SIDE_BY_SIDE)
-    it.concurrent(`supports kv ${rows.map(([command]) => command).join(', ')}`, async () => {
+  for (const rows of GROUPS)
+    it(`supports kv ${rows.map(([command]) => command).join(', ')}`, async () => {
       for (const row of rows) await check(row);
     });
 
@@ -240,7 +238,7 @@ describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, (
       readonly commands: Readonly<Record<string, unknown>>;
     };
     const callers = Object.keys(manifest.commands).filter((id) => !ELSEWHERE.test(id));
-    const tested = [...SIDE_BY_SIDE.flat(), ...IN_TURN, ...PLAN_ROWS].map(([command]) =>
+    const tested = [...GROUPS.flat(), ...IN_TURN, ...PLAN_ROWS].map(([command]) =>
       ` ${command} `.replace(/^ (\S+) (\S+) .*/, '$1:$2 $1'),
     );
     const missing = callers.filter((id) => !tested.some((words) => words.split(' ').includes(id)));

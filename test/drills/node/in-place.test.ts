@@ -2,9 +2,9 @@ import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { FAST_GOSSIP, spawnNode, startNode, whenReady } from '../../support/processes/real-node.js';
-import { WarmStage } from '../../support/processes/warm-stage.js';
+import { Stage } from '../../support/processes/stage.js';
 
-const stage = new WarmStage();
+const stage = new Stage();
 const tls = (name: string): string[] => [
   ...['--tls-dir', join(stage.dir, '.config/kv/certs/prod/nodes', name)],
   ...FAST_GOSSIP,
