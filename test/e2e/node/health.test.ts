@@ -1,9 +1,9 @@
 import { afterAll, expect, it } from 'vitest';
 import { spawnNode, startNode } from '../../support/processes/real-node.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 import { unusedAddress } from '../../support/processes/unused-address.js';
 
-const stage = new Stage();
+const stage = new WarmStage();
 
 afterAll(async () => {
   await stage.clear();

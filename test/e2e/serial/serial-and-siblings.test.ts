@@ -8,17 +8,16 @@ import { KvClient as GrpcKv } from '../../../src/generated/kv/v1/kv.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { Connection } from '../../../src/rpc/connection.js';
 import { toHex, utf8Encode } from '../../../src/stdx/bytes.js';
-import { runKv } from '../../support/processes/kv-process.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 
 const accounts = { namespace: 'accounts' };
 const carts = { namespace: 'carts' };
-const stage = new Stage();
+const stage = new WarmStage();
 let cluster: RealCluster;
 let client: KvClient;
 
-const kv = (line: string) => runKv([...line.split(' '), '-e', cluster.endpoints()]);
+const kv = (line: string) => stage.command([...line.split(' '), '-e', cluster.endpoints()]);
 const texts = async (key: string, options: typeof carts) =>
   (await client.get(key, options)).values.map((value) => value.text());
 

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { startNode } from '../../support/processes/real-node.js';
-import { Stage } from '../../support/processes/stage.js';
+import { WarmStage } from '../../support/processes/warm-stage.js';
 
-let stage: Stage;
+let stage: WarmStage;
 
 beforeEach(() => {
-  stage = new Stage();
+  stage = new WarmStage();
 });
 
 afterEach(async () => {

@@ -1,10 +1,11 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { bundledScript } from '../../support/processes/bundled-script.js';
 import { TerminalSession } from '../../support/processes/terminal-session.js';
 
+const script = await bundledScript('test/e2e/tui/dashboard-process.ts');
+
 function open(): TerminalSession {
-  const session = new TerminalSession(
-    'CI=true node --import tsx test/e2e/tui/dashboard-process.ts',
-  );
+  const session = new TerminalSession(`CI=true node "${script}"`);
   onTestFinished(() => session.end());
   return session;
 }

@@ -2,15 +2,15 @@ import { execFile } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
+import { bundledScript } from '../../support/processes/bundled-script.js';
 
 it('survives running out of descriptors, and keeps the last ones from connections', async () => {
   const path = await mkdtemp(join(tmpdir(), 'kv-descriptors-'));
   onTestFinished(() => rm(path, { recursive: true, force: true }));
-  const script = fileURLToPath(new URL('./descriptors-process.ts', import.meta.url));
-  const node = [process.execPath, '--import', 'tsx', script, path];
+  const script = await bundledScript('test/integration/store/descriptors-process.ts');
+  const node = [process.execPath, script, path];
   const limited = ['-c', 'ulimit -n 256 && exec "$@"', 'sh', ...node];
 
   const { stdout } = await promisify(execFile)('sh', limited);

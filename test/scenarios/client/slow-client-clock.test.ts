@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, text, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 
 const DAY_MS = 24 * 3_600_000;
 const TTL_MS = 60_000;
@@ -9,7 +9,7 @@ const KEY = utf8Encode('k');
 it.each([2 * 60_000, 11 * DAY_MS, 10_000 * DAY_MS])(
   'a client whose clock is %d ms behind writes without delay, and its TTLs are accurate',
   async (behindMs) => {
-    const cluster = await BootedCluster.of(3, 31);
+    const cluster = await BootedCluster.of(3, 31, withLittleUpkeep);
     const { client, process } = cluster.client('slow');
     process.jumpClock(-behindMs);
     const startMs = cluster.scheduler.nowMs();

@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { DevTraffic } from '../../../src/cli/dev/dev-traffic.js';
 import type { KvClient } from '../../../src/client/client.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { defined } from '../../support/defined.js';
 
 const NAME = 'kv-dev-load';
@@ -10,7 +10,7 @@ let user: KvClient;
 let traffic: DevTraffic;
 
 beforeEach(async () => {
-  cluster = await BootedCluster.of(3, 7);
+  cluster = await BootedCluster.of(3, 7, withLittleUpkeep);
   const { client, process } = cluster.client('user');
   let runs = 0;
   user = client;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { compareVersions, type Version } from '../../../src/core/version/version.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 
 /** Writes several keys in sequence through a node and returns the versions it assigned. */
 async function stamps(
@@ -25,7 +25,7 @@ describe('the clock of a node', () => {
   it.each([-3_000, -500, 0])(
     'issues strictly increasing versions across a crash and a step of %d ms',
     async (stepMs) => {
-      const cluster = await BootedCluster.of(3, 7);
+      const cluster = await BootedCluster.of(3, 7, withLittleUpkeep);
       const before = await stamps(cluster, 'n1', 'a');
       cluster.kill('n1');
       cluster.stepClock('n1', stepMs);
@@ -38,7 +38,7 @@ describe('the clock of a node', () => {
   );
 
   it('fails writes with KV_CLOCK_SKEW after stepping back beyond the skew bound', async () => {
-    const cluster = await BootedCluster.of(3, 8);
+    const cluster = await BootedCluster.of(3, 8, withLittleUpkeep);
     await stamps(cluster, 'n1', 'a');
     cluster.kill('n1');
     cluster.stepClock('n1', -3_600_000);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/stdx/prng.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 
 const NAMES = ['n1', 'n2', 'n3'];
 
@@ -15,7 +15,7 @@ async function startAt(cluster: BootedCluster, ports: Record<string, number>): P
 
 /** Moves all nodes to ports 1, 2 and 3, and returns as soon as they have found each other. */
 async function moved(seed: number): Promise<BootedCluster> {
-  const cluster = await BootedCluster.of(3, seed);
+  const cluster = await BootedCluster.of(3, seed, withLittleUpkeep);
   await cluster.execute('n1', { kind: 'put', key: 'k', value: 'v' });
   for (const name of NAMES) cluster.kill(name);
   await startAt(cluster, { n1: 1, n2: 2, n3: 3 });

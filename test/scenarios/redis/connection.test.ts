@@ -5,7 +5,7 @@ import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { scriptCommand } from '../../../src/redis/scripts/script-command.js';
 import { Scripts } from '../../../src/redis/scripts/scripts.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { overriding } from '../../support/overriding.js';
 import { MemoryListener } from '../../support/redis/memory-client.js';
 import { bytesOf, encode, textOf } from '../../support/redis/resp.js';
@@ -15,7 +15,7 @@ const MIB = 1024 * 1024;
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(1);
+  cluster = await BootedCluster.of(1, 1, withLittleUpkeep);
   const client = new MemoryListener(cluster, 'n1').connect();
   await client.pipeline(['SET a 1', 'SET slow 2', ['SET', 'large', 'v'.repeat(MIB - 100)]]);
 });

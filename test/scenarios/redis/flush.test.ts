@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { overriding } from '../../support/overriding.js';
 import { addNamespace } from '../../support/redis/data-stage.js';
 import { MemoryListener } from '../../support/redis/memory-client.js';
@@ -12,7 +12,7 @@ const sets = (prefix: string, value: string): string[] =>
 
 describe.each(['serial', 'lww'] as const)('a flush in %s mode', (mode) => {
   async function start(nodes: number) {
-    const cluster = await BootedCluster.of(nodes);
+    const cluster = await BootedCluster.of(nodes, 1, withLittleUpkeep);
     for (const name of ['redis', 'redis-1']) await addNamespace(cluster, { name, mode });
     return { cluster, on: (name: string) => new MemoryListener(cluster, name) };
   }
@@ -68,7 +68,7 @@ describe('a flush of busy keys', () => {
 
   /** Runs commands after the flush has begun, and before its first scan or its first delete. */
   async function flushAround(before: 'scan' | 'execute', commands: readonly Step[]) {
-    const cluster = await BootedCluster.of(3);
+    const cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
     await addNamespace(cluster, { name: 'redis' });
     const writer = new MemoryListener(cluster, 'n2').connect();
     await writer.pipeline([...sets('{t}', '100 EX 900'), 'HSET {t}h old 1']);
@@ -129,7 +129,7 @@ describe('a flush of busy keys', () => {
 });
 
 it('a flush in lww mode goes on after the nodes refuse versions as old as its start', async () => {
-  const cluster = await BootedCluster.of(1);
+  const cluster = await BootedCluster.of(1, 1, withLittleUpkeep);
   await addNamespace(cluster, { name: 'redis', mode: 'lww' });
   const listener = new MemoryListener(cluster, 'n1');
   const writer = listener.connect();

@@ -6,7 +6,7 @@ import { Caller } from '../../../src/core/security/caller.js';
 import { admittedCaller } from '../../../src/core/security/requester.js';
 import { certsSinceOf } from '../../../src/core/security/security-state.js';
 import type { HashedUserChange } from '../../../src/core/security/user-entry.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { cheapHash, createNamespace, putUser } from '../../support/security/users.js';
 
 const NODES = ['n1', 'n2', 'n3'];
@@ -16,7 +16,7 @@ const CREATE: HashedUserChange = { action: 'create', name: 'app', roles: ['write
 let cluster: BootedCluster;
 
 beforeEach(async () => {
-  cluster = await BootedCluster.of(3);
+  cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
   await cluster.until(() => NODES.every((node) => cluster.view(node).metadata.voters.length === 3));
 });
 

@@ -2,12 +2,12 @@ import { expect, it } from 'vitest';
 import type { TransactionScope } from '../../../src/client/transaction.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 
 const WHERE = { namespace: NAMESPACE };
 
 async function threeNodes() {
-  const cluster = await BootedCluster.of(3, 5);
+  const cluster = await BootedCluster.of(3, 5, withLittleUpkeep);
   await createNamespace(cluster);
   const { client: kv } = cluster.client('c');
   /** Runs a transaction on the tag `t`, and returns its number of attempts. */

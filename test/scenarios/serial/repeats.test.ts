@@ -3,14 +3,14 @@ import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { ADD, GET } from '../../support/serial/scenarios.js';
 import { A, B, C, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 
 const WHERE = { namespace: NAMESPACE };
 
 async function threeNodes(): Promise<BootedCluster> {
-  const cluster = await BootedCluster.of(3, 5);
+  const cluster = await BootedCluster.of(3, 5, withLittleUpkeep);
   await createNamespace(cluster);
   return cluster;
 }

@@ -2,10 +2,10 @@ import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { createNamespace } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 
 it.each([2, 3])('%i slow coordinators of one partition do not starve each other', async (alive) => {
-  const cluster = await BootedCluster.of(3, 5);
+  const cluster = await BootedCluster.of(3, 5, withLittleUpkeep);
   await createNamespace(cluster);
   const clients = ['n1', 'n2', 'n3']
     .slice(0, alive)
