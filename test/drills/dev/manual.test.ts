@@ -9,9 +9,9 @@ import { PASSWORD, Reader } from './reader.js';
  */
 const NOT_RUN: Readonly<Record<string, string>> = {
   'README.md#kv': 'CI itself runs it',
-  'README.md#start-a-cluster': 'by-hand.test.ts runs it',
-  'README.md#start-a-cluster (2)': 'by-hand.test.ts runs it',
-  'README.md#start-a-cluster (3)': 'by-hand.test.ts runs it',
+  'README.md#start-a-cluster': 'readme-nodes.test.ts runs it',
+  'README.md#start-a-cluster (2)': 'readme-nodes.test.ts runs it',
+  'README.md#start-a-cluster (3)': 'readme-nodes.test.ts runs it',
   'README.md#from-a-program': 'needs a package registry',
   'docs/backup.md#s3': 'needs an S3 server',
   'docs/backup.md#encryption': 'needs nodes with the key',

@@ -1,0 +1,44 @@
+import { mkdirSync, symlinkSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import type { CommandEnd, Stage } from '../processes/stage.js';
+import { ROOT } from '../processes/staged-process.js';
+import { shellBlocksOf } from './pages.js';
+
+function isFree(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', () => resolve(false));
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
+  });
+}
+
+/** Returns a free client port whose peer and HTTP ports are also free. */
+async function freePort(): Promise<number> {
+  for (;;) {
+    const port = 12_000 + Math.floor(Math.random() * 15_000);
+    const needed = await Promise.all([port, port + 1000, port + 2000].map(isFree));
+    if (!needed.includes(false)) return port;
+  }
+}
+
+/** Returns the commands of a section, with a free port in place of each one on the page. */
+export async function commandsOf(page: string, anchor: string): Promise<string> {
+  let commands = shellBlocksOf(page)
+    .filter(({ section }) => section === `${page}#${anchor}`)
+    .flatMap(({ lines }) => lines)
+    .join('\n');
+  for (const address of new Set(commands.match(/127\.0\.0\.1:\d+/g)))
+    commands = commands.replaceAll(address, `127.0.0.1:${await freePort()}`);
+  return commands;
+}
+
+/** Runs a script with `kv` on its path, and waits for its background jobs. */
+export async function runScript(stage: Stage, script: string): Promise<CommandEnd> {
+  const bin = join(stage.dir, 'bin');
+  mkdirSync(bin);
+  symlinkSync(join(ROOT, 'bin/run.js'), join(bin, 'kv'));
+  const env = { PATH: `${bin}:${process.env['PATH'] ?? ''}` };
+  const shell = stage.run(['bash', '-c', `cd "$HOME"\n${script}\nwait`], { env });
+  return { ...(await shell.ended), stdout: shell.stdout, stderr: shell.stderr };
+}
