@@ -179,7 +179,7 @@ describe('every frame', () => {
           }
         },
       ),
-      { numRuns: 60 },
+      { numRuns: 150 },
     );
   });
 
