@@ -5,10 +5,10 @@ type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
 /** Files share their modules, because loading them for each file takes as long as its tests. */
 const SHARED: Options = { isolate: false, restoreMocks: true };
-/** These tests spend much of their time waiting, so more files than cores run at once. */
-const WAITING: Options = { ...SHARED, maxWorkers: 3, sequence: { groupOrder: 1 } };
-/** One file at a time: they measure time, or run `kv dev`, whose clusters prefer the same ports. */
-const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 2 } };
+/** Real clusters start only after the tests that compute have ended, which would starve them. */
+const PROCESSES: Options = { ...SHARED, sequence: { groupOrder: 2 } };
+/** One file at a time: they measure time, count failed calls, or prefer the same ports (`kv dev`). */
+const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 3 } };
 /** Short tests end before V8 has earned back the time that it spends on inlining and on a small heap. */
 const SHORT_RUN_FLAGS = [
   '--no-turbo-inlining',
@@ -17,32 +17,38 @@ const SHORT_RUN_FLAGS = [
   '--initial-old-space-size=768',
 ];
 const SHORT: Options = {
-  ...WAITING,
+  ...SHARED,
   // Ink reads the environment when it loads, and test files import components in any order.
   setupFiles: ['test/support/production-react.ts'],
   execArgv: SHORT_RUN_FLAGS,
 };
-/** These run in virtual time. CI gives them only the CPU time that other tests leave. */
+/** These run in virtual time, so their real time says nothing about the product. */
 const COMPUTING: Options = { testTimeout: 1_200_000, hookTimeout: 1_200_000 };
+
+const IN_PROCESS = '{unit,property,scenarios,size,conformance,integration}';
+/** Files that exceed the CPU budget of `npm test`. Every run of CI includes them. */
+const COSTLY = '**/*.costly.test.{ts,tsx}';
+const filesIn = (folders: string): string => `test/${folders}/**/*.test.{ts,tsx}`;
 
 /**
  * The folder under `test/` decides the project, and a project's name starts with its tier: `npm test`
  * runs `main`, and the others have their own scripts. `.ci/run` names each `full` project.
  */
-const PROJECTS: readonly (readonly [name: string, options: Options, folders: string])[] = [
+const PROJECTS: readonly (readonly [name: string, options: Options, ...include: string[]])[] = [
   // Each project starts new workers, which load and compile the same code again.
-  ['main', SHORT, '{unit,property,scenarios,size,conformance,integration,e2e}'],
+  ['main', { ...SHORT, exclude: [COSTLY] }, filesIn(IN_PROCESS)],
+  ['main-e2e', { ...PROCESSES, exclude: [COSTLY] }, filesIn('e2e')],
+  ['full-costly', SHORT, `test/${IN_PROCESS}/${COSTLY}`],
   // Planted bugs replace modules, so each file needs its own.
-  ['full-planted', { ...COMPUTING, execArgv: SHORT_RUN_FLAGS }, 'planted'],
-  ['full-seeds', { ...SHARED, ...COMPUTING }, '{sim,long}'],
-  ['full-drills', WAITING, 'drills/!(dev|timed)'],
-  ['full-dev', EXCLUSIVE, 'drills/dev'],
-  ['full-timed', EXCLUSIVE, 'drills/timed'],
-  // A Kubernetes cluster or a compiler keeps a core busy.
-  ['deploy', { ...WAITING, maxWorkers: 2, sequence: { groupOrder: 4 } }, 'deploy'],
-  ['redis', { ...WAITING, maxWorkers: 1, sequence: { groupOrder: 3 } }, 'redis'],
-  ['s3', { ...WAITING, testTimeout: 300_000, hookTimeout: 300_000 }, 's3'],
-  ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, 'slow'],
+  ['full-planted', { ...COMPUTING, execArgv: SHORT_RUN_FLAGS }, filesIn('planted')],
+  ['full-seeds', { ...SHARED, ...COMPUTING }, filesIn('{sim,long}')],
+  ['full-drills', PROCESSES, filesIn('drills/!(dev|timed)'), `test/e2e/${COSTLY}`],
+  ['full-dev', EXCLUSIVE, filesIn('drills/dev')],
+  ['full-timed', EXCLUSIVE, filesIn('drills/timed')],
+  ['deploy', PROCESSES, filesIn('deploy')],
+  ['redis', { ...SHARED, ...EXCLUSIVE }, filesIn('redis')],
+  ['s3', { ...PROCESSES, testTimeout: 300_000, hookTimeout: 300_000 }, filesIn('s3')],
+  ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, filesIn('slow')],
 ];
 
 export default defineConfig({
@@ -55,7 +61,9 @@ export default defineConfig({
     execArgv: ['--max-semi-space-size=64', '--single-threaded-gc'],
     // A developer's current context must not direct a test to a real cluster.
     env: { XDG_CONFIG_HOME: '/nonexistent' },
-    setupFiles: ['test/support/test-seed.ts'],
+    setupFiles: ['test/support/test-seed.ts', 'test/support/file-cost.ts'],
+    // The default of one second would make every poll a test of the machine's speed.
+    expect: { poll: { timeout: 30_000 } },
     allowOnly: false,
     testTimeout: 120_000,
     hookTimeout: 120_000,
@@ -63,13 +71,13 @@ export default defineConfig({
     reporters: [
       './scripts/progress-reporter.mjs',
       'minimal',
-      './scripts/slowest-reporter.mjs',
+      './scripts/cost-reporter.mjs',
       './scripts/count-reporter.mjs',
     ],
     coverage: { provider: 'v8', include: ['src/**'], exclude: ['src/generated/**'] },
-    projects: PROJECTS.map(([name, options, folders]) => ({
+    projects: PROJECTS.map(([name, options, ...include]) => ({
       extends: true,
-      test: { ...options, name, include: [`test/${folders}/**/*.test.{ts,tsx}`] },
+      test: { ...options, name, include },
     })),
   },
 });
