@@ -15,7 +15,7 @@ describe('a follower', () => {
     await cluster.scheduler.advance(1_000);
     for (const [at, name] of NODES.entries()) {
       cluster.kill(name);
-      cluster.addMachine(name, images[at]);
+      cluster.addMachine(name, images[at]!);
       cluster.acceptingRollback.add(name);
     }
     await cluster.run(Promise.all(NODES.map((name) => cluster.launch(name).up())));
