@@ -110,6 +110,7 @@ class Replica {
       },
       metadata: {
         current: () => VIEW,
+        syncWithVoters: () => Promise.resolve(),
         catchUp: async () => VIEW,
         open: async () => VIEW,
         change: async () => VIEW,

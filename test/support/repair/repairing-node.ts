@@ -170,6 +170,7 @@ export class RepairingNode {
   #metadata(): MetadataService {
     return {
       current: () => this.#view,
+      syncWithVoters: () => Promise.resolve(),
       catchUp: async () => this.#view,
       open: async () => this.#view,
       change: async () => this.#view,

@@ -260,6 +260,7 @@ export class ThreeReplicas {
       },
       metadata: {
         current: () => view,
+        syncWithVoters: () => Promise.resolve(),
         catchUp: async () => view,
         open: async () => view,
         change: async () => view,

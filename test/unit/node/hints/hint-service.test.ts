@@ -86,6 +86,7 @@ function withSettings(settings: Partial<ClusterSettings>): MetadataService {
       const changed = { ...view.metadata.settings, ...settings };
       return { ...view, ring: view.ring, metadata: { ...view.metadata, settings: changed } };
     },
+    syncWithVoters: () => Promise.resolve(),
     catchUp: (epoch, remainingMs) => metadata.catchUp(epoch, remainingMs),
     open: (remainingMs) => metadata.open(remainingMs),
     change: () => metadata.change(),

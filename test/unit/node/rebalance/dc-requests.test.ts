@@ -124,6 +124,7 @@ class Cluster extends ViewsUnderTest {
       metadata: {
         current: () => this.current(),
         subscribe: (listener) => this.subscribe(listener),
+        syncWithVoters: () => Promise.resolve(),
         catchUp: async () => this.now,
         open: async () => this.now,
         change: async (decide) => {
