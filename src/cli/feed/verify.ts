@@ -7,7 +7,13 @@ import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import type { KeyRecord } from '../data/records.js';
 import { LoopGuard, type MirrorPair } from './loop-guard.js';
-import { hasSameValues, READS_AT_ONCE, type KeyCopy, type MirrorSide } from './mirror-side.js';
+import {
+  hasSameValues,
+  NO_STAMP,
+  READS_AT_ONCE,
+  type KeyCopy,
+  type MirrorSide,
+} from './mirror-side.js';
 
 const BATCH_KEYS = 4_096;
 const EXAMPLES = 10;
@@ -108,11 +114,14 @@ async function* candidates(task: VerifyTask, report: VerifyReport): AsyncGenerat
   const right = scanShare(task.target, task, levelOf(task.target));
   const batch: Uint8Array[] = [];
   let [{ value: a }, { value: b }] = await Promise.all([left.next(), right.next()]);
-  for (let steps = 0; a ?? b; steps++) {
+  for (let steps = 0; ; steps++) {
     const order = a && b ? a.token - b.token || compareBytes(a.key, b.key) : a ? -1 : 1;
-    const { key, token } = (order > 0 ? b : a)!;
+    const first = order > 0 ? b : a;
+    if (first === undefined) break;
+    const { key, token } = first;
+    const isEqual = order === 0 && b !== undefined && hasSameValues(first, b, 0);
     // A view of the key could keep its whole page in memory.
-    if (order !== 0 || !hasSameValues(a!, b!, 0)) batch.push(Uint8Array.from(key));
+    if (!isEqual) batch.push(Uint8Array.from(key));
     if (batch.length === BATCH_KEYS) yield batch.splice(0);
     if (steps % PROGRESS_KEYS === 0)
       await task.progress?.(report.keys, (token - fromToken) / (toToken - fromToken));
@@ -157,7 +166,7 @@ async function confirm(task: VerifyTask, found: readonly Difference[]): Promise<
   const versions = new Map(recent.map(({ key, version }) => [key, version]));
   await source.pause(LAG_MS);
   for (const one of await differences(task, [...versions.keys()])) {
-    const isSame = compareStamps(one.version, versions.get(one.key)!) === 0;
+    const isSame = compareStamps(one.version, versions.get(one.key) ?? NO_STAMP) === 0;
     settled.push(isSame ? one : { ...one, kind: 'unsettled' });
   }
   return settled;

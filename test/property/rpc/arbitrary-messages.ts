@@ -65,6 +65,14 @@ export const dataRequests: fc.Arbitrary<DataRequest> = fc.oneof(
     needsOne: flag,
   }),
   fc.record({
+    kind: fc.constant('assign' as const),
+    epoch: u53,
+    namespace: u53,
+    key: bytes,
+    write: bytes,
+    expiresAtMs: maybe(fc.integer({ min: 1, max: 2 ** 48 - 1 })),
+  }),
+  fc.record({
     kind: fc.constant('discard' as const),
     epoch: u53,
     namespace: u53,
