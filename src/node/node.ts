@@ -201,8 +201,8 @@ export class KvNode {
   }
 
   /**
-   * Whether the node has read a peer's clock since startup, or has no peers. Until then it issues
-   * no timestamps.
+   * Whether the node has read a peer's clock since startup, or has no peers. Until then it takes no
+   * timestamp from its wall clock.
    */
   hasComparedClock(): boolean {
     return this.#opened.hlc.isCompared();

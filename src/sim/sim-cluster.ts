@@ -99,6 +99,7 @@ export class SimCluster {
     Pick<
       NodeOptions,
       | 'acceptLoss'
+      | 'trust'
       | 'handleAdmin'
       | 'backupFiles'
       | 'measurePinned'

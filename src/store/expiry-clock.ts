@@ -57,6 +57,10 @@ export class ExpiryClock implements ExpiryTimes {
     return Math.max(nowMs, near(this.#watermarkMs), near(this.#highestMs), near(this.#formerMs));
   }
 
+  isUnconfirmed(): boolean {
+    return !this.#parts.hlc.isCompared();
+  }
+
   /** Notes a node's watermark. Returns it, or 0 if it is from before the clocks were set back. */
   observe(watermarkMs: number): number {
     if (watermarkMs === 0) return 0;

@@ -1,7 +1,14 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
+import { forgottenAgeMs } from '../core/repair/forgotten-age.js';
 import type { ClusterSettings } from '../core/settings.js';
-import { Hlc, LOGICAL_MAX, type HlcService } from '../core/version/hlc.js';
+import {
+  Hlc,
+  LOGICAL_MAX,
+  unconfirmedClock,
+  type HlcService,
+  type VersionUse,
+} from '../core/version/hlc.js';
 import { VersionTime } from '../core/version/version-time.js';
 import type { Stamp, Version } from '../core/version/version.js';
 import type { Buggify } from '../env/buggify.js';
@@ -21,7 +28,7 @@ export interface HlcParts {
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly store: CeilingStore;
-  readonly settings: () => Pick<ClusterSettings, 'clockSkewMaxMs'>;
+  readonly settings: () => Pick<ClusterSettings, 'clockSkewMaxMs' | 'graceMs' | 'hintWindowMs'>;
   /**
    * Offset of the local clock from the peers', positive when ahead. Undefined until the clock of
    * such a peer as `hasPeers` counts is sampled.
@@ -33,6 +40,10 @@ export interface HlcParts {
   readonly commonWallMs: () => number | undefined;
   /** Whether there are nodes to compare clocks with. Those on this machine count only if all are. */
   readonly hasPeers: () => boolean;
+  /** Whether a peer on this machine has replied, and the store has lost nothing. */
+  readonly mayCount?: (() => boolean) | undefined;
+  /** Called once, if the clock begins to count. */
+  readonly onCounting?: (() => void) | undefined;
   /** Called every `hlcTickMs`, once the clock has been compared. */
   readonly onTick?: (() => void) | undefined;
 }
@@ -49,8 +60,8 @@ export interface HlcParts {
  *
  * Timestamps and ceilings never follow a wrong wall clock, because all nodes merge each other's
  * readings and an HLC never goes back. Until the clock is started and compared with a peer's, it
- * advances only by observed timestamps and issues none. While the wall clock is outside the skew
- * bound, it follows the peers' time and issues no timestamps.
+ * advances only by observed timestamps and issues none, unless it `isCounting`. While the wall clock
+ * is outside the skew bound, it follows the peers' time and issues no timestamps.
  *
  * If most clocks are wrong, nothing can tell. After their correction the clock follows `VersionTime`.
  */
@@ -71,6 +82,9 @@ export class DurableHlc implements HlcService {
   #follows = false;
   #started = false;
   #compared = false;
+  #hasCounted = false;
+  /** The counted time minus the monotonic clock. */
+  #countOffsetMs = -Infinity;
   readonly #tasks: TaskGroup;
 
   constructor(parts: HlcParts) {
@@ -106,6 +120,29 @@ export class DurableHlc implements HlcService {
     if (!this.#compared && this.#follows)
       this.#compared = this.#parts.clockOffsetMs() !== undefined || !this.#parts.hasPeers();
     return this.#compared;
+  }
+
+  /**
+   * Whether the clock issues versions for `order` although only peers on this machine have replied.
+   * It then counts on from its highest timestamp, by the monotonic clock. That is safe whatever the
+   * wall clock says:
+   *
+   * - Ballots, dots and request ids need only be unique and increasing. The durable ceiling ensures
+   *   that, and covers the promises. A store that lost data may have lost it, and does not count.
+   * - The count is a time that the cluster had reached, plus time that has really passed. It lags by
+   *   the downtime. The wall clock can only hold it back or stop it, so no wrong time spreads.
+   * - Nothing ends by it. Sweeps and purges wait for `isCompared`, and commands that would start or
+   *   end a lifetime are refused. So is a version for `time`, with which a write in `lww` could lose
+   *   to an earlier one.
+   * - Its versions stay above the purge watermarks. Those rise only in a repair among all owners,
+   *   and contact with another machine ends the count. In case that contact works in one direction
+   *   only, the count also stops once it is half the purge age behind the wall clock.
+   */
+  isCounting(): boolean {
+    const { clock, mayCount, settings } = this.#parts;
+    if (this.isCompared() || !this.#started || mayCount?.() !== true) return false;
+    const lagMs = clock.wallMs() - this.#countedMs();
+    return lagMs >= -settings().clockSkewMaxMs && lagMs < forgottenAgeMs(settings()) / 2;
   }
 
   read(): Stamp {
@@ -144,23 +181,28 @@ export class DurableHlc implements HlcService {
 
   observe(stamp: Stamp): void {
     this.#hlc.observe(stamp);
-    if (this.isCompared() && stamp.ms + LIMITS.hlcReserveMs / 2 > this.#ceilingMs) this.#raise();
+    const isNear = stamp.ms + LIMITS.hlcReserveMs / 2 > this.#ceilingMs;
+    if (isNear && (this.isCompared() || this.isCounting())) this.#raise();
   }
 
-  issue(): Version {
-    this.#refuseSkew();
-    const heldMs = this.#heldMs(this.versionMs());
+  issue(use: VersionUse = 'time'): Version {
+    if (this.#tasks.isStopping())
+      throw new KvError('KV_NOT_READY', "this node's clock has stopped");
+    if (this.#failed !== undefined) throw this.#failed;
+    const counts = use === 'order' && this.isCounting();
+    if (!counts) this.#refuseSkew();
+    const heldMs = this.#heldMs(counts ? this.#countedMs() : this.versionMs());
     if (!this.#hlc.canIssue(heldMs, this.#ceilingMs)) throw this.#late();
     const { ms, logical } = this.#hlc.issue(heldMs);
     return { ms, logical, writerHi: this.#writer.hi, writerLo: this.#writer.lo };
   }
 
-  /** Issues ascending versions within one millisecond. @throws KvError as `issue` does */
+  /** Issues ascending versions for `order`, within one millisecond. @throws KvError as `issue` does */
   issueMany(count: number): readonly Version[] {
-    let first = this.issue();
+    let first = this.issue('order');
     if (first.logical + count - 1 > LOGICAL_MAX) {
       this.#hlc.observe({ ms: first.ms, logical: LOGICAL_MAX });
-      first = this.issue();
+      first = this.issue('order');
     }
     const { ms, logical, writerHi, writerLo } = first;
     const versions = [first];
@@ -226,11 +268,17 @@ export class DurableHlc implements HlcService {
     return Math.min(timeMs, this.#ceilingMs - 1);
   }
 
+  #countedMs(): number {
+    const { clock } = this.#parts;
+    const monoMs = clock.monotonicMs();
+    const { ms } = this.#hlc.read(0);
+    // A timestamp may come from a ceiling, which is one reserve ahead of its time.
+    this.#countOffsetMs = Math.max(this.#countOffsetMs, ms - LIMITS.hlcReserveMs - monoMs);
+    return Math.max(ms, Math.min(clock.wallMs(), Math.floor(this.#countOffsetMs + monoMs)));
+  }
+
   #refuseSkew(): void {
-    if (this.#tasks.isStopping())
-      throw new KvError('KV_NOT_READY', "this node's clock has stopped");
-    if (this.#failed !== undefined) throw this.#failed;
-    if (!this.#started || !this.isCompared()) throw uncompared();
+    if (!this.#started || !this.isCompared()) throw unconfirmedClock('cannot issue a version');
     const { clockSkewMaxMs } = this.#parts.settings();
     const offsetMs = this.#parts.clockOffsetMs() ?? 0;
     if (Math.abs(offsetMs) > clockSkewMaxMs) throw skewed(offsetMs, clockSkewMaxMs);
@@ -241,9 +289,11 @@ export class DurableHlc implements HlcService {
   }
 
   #tick(): void {
-    if (!this.isCompared()) return;
-    this.#keepReserve();
-    this.#parts.onTick?.();
+    const counts = this.isCounting();
+    if (counts && !this.#hasCounted) this.#parts.onCounting?.();
+    this.#hasCounted ||= counts;
+    if (this.isCompared() || counts) this.#keepReserve();
+    if (this.isCompared()) this.#parts.onTick?.();
   }
 
   #keepReserve(): void {
@@ -260,6 +310,7 @@ export class DurableHlc implements HlcService {
    * is capped at the skew bound.
    */
   #wantedMs(): number {
+    if (this.isCounting()) return this.#countedMs() + LIMITS.hlcReserveMs;
     const timeMs = this.isCompared() ? this.#peekMs() : 0;
     const aheadMs = Math.min(
       this.#hlc.peek(this.#heldMs(timeMs)).ms,
@@ -317,13 +368,6 @@ export class DurableHlc implements HlcService {
 
 function seconds(ms: number): string {
   return `${(Math.abs(ms) / 1000).toFixed(1)} s`;
-}
-
-function uncompared(): KvError {
-  return new KvError(
-    'KV_NOT_READY',
-    "this node's clock has not been compared with its peers yet; retry, or use another node",
-  );
 }
 
 function skewed(offsetMs: number, boundMs: number): KvError {

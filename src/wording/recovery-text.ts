@@ -9,6 +9,16 @@ export function comparingCause(isCopy: boolean | undefined): string {
     : 'dropped the torn or damaged last frame of its log';
 }
 
+/** How to make copies serve while the nodes that they wait for stay down. */
+export const TRUST_COPY = 'if its original has not run since, restart each copy with --trust copy';
+
+/** Says why a recovering replica refuses a request. */
+export function unrecoveredText(isCopy: boolean | undefined): string {
+  return isCopy === true
+    ? `this node ${comparingCause(true)} and has not compared this range yet; start all nodes, or ${TRUST_COPY}`
+    : 'this node lost data in this range and has not recovered it yet';
+}
+
 /** Describes a node's data loss and recovery progress. The text follows the node's name. */
 export function recoveryText(report: RecoveryReport): string {
   const { forMs, ranges, back, droppedFrame, copied } = report;

@@ -130,6 +130,8 @@ class Operation implements Sendable, AttemptOwner {
   #starvedRefusals = 0;
   /** The latest error for each unreachable node. Created on first use. */
   #unreached: Map<ClientConnection, KvError> | undefined;
+  /** The latest KV_NOT_READY, until its node fails in another way. */
+  #notReady: { readonly connection: ClientConnection; readonly error: KvError } | undefined;
   /** Attempts that await a reply: two while a hedge runs. */
   #inFlight = 0;
   #hedge: Attempt | undefined;
@@ -385,6 +387,8 @@ class Operation implements Sendable, AttemptOwner {
     // A failed store rejects everything until a restart, so trying it first would drain the retry
     // budget.
     if (code === 'KV_NOT_READY' || code === 'KV_STORE_FAILED') health.declined(clock.monotonicMs());
+    if (code === 'KV_NOT_READY') this.#notReady = { connection, error };
+    else if (this.#notReady?.connection === connection) this.#notReady = undefined;
     if (code === 'KV_UNREACHABLE') (this.#unreached ??= new Map()).set(connection, error);
     if (code === 'KV_UNREACHABLE' || code === 'KV_EPOCH_CHANGED') refresh();
     if (code === 'KV_RATE_LIMITED') this.#context.stats.rateLimited += 1;
@@ -478,7 +482,10 @@ class Operation implements Sendable, AttemptOwner {
 
   #giveUp(error: KvError): void {
     const unreached = [...(this.#unreached?.values() ?? [])];
-    this.#end(this.#verdict(error.code === 'KV_UNREACHABLE' ? mergeErrors(unreached) : error));
+    // Why a running node refuses tells the caller more than that another one is down.
+    const last =
+      error.code === 'KV_UNREACHABLE' ? (this.#notReady?.error ?? mergeErrors(unreached)) : error;
+    this.#end(this.#verdict(last));
   }
 
   /**

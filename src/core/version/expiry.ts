@@ -10,6 +10,11 @@ export interface ExpiryTimes {
   earliestMs(): number;
   /** The latest that the time can be. A time to live counts from here, so it is never cut short. */
   latestMs(): number;
+  /**
+   * Whether no other machine has confirmed these bounds. No lifetime may start or end by them. A
+   * value that outlives `latestMs` still counts as live, because a wrong clock may delay an expiry.
+   */
+  isUnconfirmed?(): boolean;
 }
 
 /** How a stored record appears to a reader. */

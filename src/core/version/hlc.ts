@@ -1,4 +1,5 @@
 import { assert } from '../../stdx/assert.js';
+import { KvError } from '../errors.js';
 import { compareStamps, type Stamp, type Version } from './version.js';
 
 /** The largest counter within one millisecond. The next timestamp carries into the milliseconds. */
@@ -67,6 +68,22 @@ export function highestOf(ms: number): Version {
   return { ms, logical: LOGICAL_MAX, writerHi: 0xffff_ffff, writerLo: 0xffff_ffff };
 }
 
+/**
+ * What a version is for. In `lww`, its `time` decides which write wins. Ballots, dots and request
+ * ids need only an `order`.
+ */
+export type VersionUse = 'time' | 'order';
+
+/** Builds the refusal of a node that has not read the clock of another machine since its start. */
+export function unconfirmedClock(what: string): KvError {
+  return new KvError(
+    'KV_NOT_READY',
+    `${what}: this node's clock has not been compared with its peers yet; start the other nodes, ` +
+      'or if several run on this machine and its clock is right, restart them with --trust clock',
+    { hints: ['kv status'] },
+  );
+}
+
 /** The node's hybrid logical clock, with its durable ceiling (store/hlc-service.ts). */
 export interface HlcService {
   /**
@@ -100,5 +117,5 @@ export interface HlcService {
    * Issues a version above all issued and observed versions and below the durable ceiling.
    * @throws KvError KV_STORE_FAILED, KV_CLOCK_SKEW
    */
-  issue(): Version;
+  issue(use?: VersionUse): Version;
 }

@@ -8,7 +8,7 @@ import { listAt } from '../../stdx/maps.js';
 import { changesText } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import { isLate } from '../../core/repair/oldest-repair.js';
-import { lostForGoodText, recoveryText } from '../../wording/recovery-text.js';
+import { lostForGoodText, recoveryText, TRUST_COPY } from '../../wording/recovery-text.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import { securityReports } from '../../core/security/security-summary.js';
 import { clientLimitText } from '../../core/views/client-limit.js';
@@ -165,7 +165,8 @@ function recoveryAlerts(context: ViewContext, { name, recovery }: NodeReport): A
     awaited.length === 0 ? '' : `; it waits for ${namesText(awaited)} to return, or to be replaced`;
   const show = awaited.slice(0, 1).map((one) => `kv node show ${one}`);
   if (recovery.droppedFrame === true) {
-    const message = `${recoveryText(recovery)}; it counts towards no quorum for the affected keys until all their owners are up${waits}`;
+    const trust = recovery.copied === true && awaited.length > 0 ? `; ${TRUST_COPY}` : '';
+    const message = `${recoveryText(recovery)}; it counts towards no quorum for the affected keys until all their owners are up${waits}${trust}`;
     return [
       alert('warn', 'KV_RECOVERING', { node: name, message, hints: [...show, 'kv node list'] }),
     ];

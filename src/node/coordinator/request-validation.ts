@@ -17,6 +17,7 @@ import { highestOf, type HlcService } from '../../core/version/hlc.js';
 import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { ExpiryClock } from '../../store/api/access.js';
+import { TRUST_COPY } from '../../wording/recovery-text.js';
 import { REQUEST_OVERHEAD_BYTES } from '../admission/byte-budget.js';
 import { notJoined } from '../joined-view.js';
 import type { ContextParts } from '../services.js';
@@ -118,7 +119,7 @@ export class RequestValidator {
     if (this.#parts.liveness.abstains?.(this.#parts.ownId) === true)
       return new KvError(
         'KV_NOT_READY',
-        'this node runs from a disk image or a copy, and its peers have not confirmed its metadata yet; use another node',
+        `this node runs from a disk image or a copy, and its peers have not confirmed its metadata yet; start all nodes, or ${TRUST_COPY}`,
         { hints: ['kv status'] },
       );
     const skew = this.#versionRefusal(request.version?.ms, settings);

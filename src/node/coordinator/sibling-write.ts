@@ -175,7 +175,7 @@ export class SiblingWriteOperation implements TimedOperation, Waiter {
         "the context is far ahead of this node's clock; check the clocks, then read the key again",
       );
 
-    const id = this.#id ?? issue(hlc);
+    const id = this.#id ?? issue(hlc, 'order');
     if (id instanceof KvError) return id;
     this.#id = id;
     const isPut = request.kind === 'put';

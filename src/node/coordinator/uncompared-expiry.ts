@@ -1,6 +1,6 @@
-import { KvError } from '../../core/errors.js';
+import type { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { HlcService } from '../../core/version/hlc.js';
+import { unconfirmedClock, type HlcService } from '../../core/version/hlc.js';
 import type { RecordHead } from '../../core/version/record.js';
 
 /** The records that a read or a page of a scan found. */
@@ -15,8 +15,8 @@ export interface FoundRecords {
  * error that asks for a retry.
  *
  * A node that is alone uses its own clock, but neither stores that time nor sends it to peers. A
- * node that reaches peers will compare clocks within a round of gossip. Until then it cannot tell an
- * expired value from a wrong clock, and its peers may have just restarted and know no better.
+ * node that reaches peers cannot tell an expired value from a wrong clock, and they may have just
+ * restarted, or share its machine, and know no better.
  */
 export function uncomparedExpiryMs(
   hlc: Pick<HlcService, 'ownMs' | 'read'>,
@@ -28,8 +28,5 @@ export function uncomparedExpiryMs(
   const latestMs = Math.max(ownMs, hlc.read().ms - LIMITS.hlcReserveMs);
   if (records.every(({ tombstone, expiresAtMs = Infinity }) => tombstone || expiresAtMs > latestMs))
     return 0;
-  return new KvError(
-    'KV_NOT_READY',
-    'this node cannot tell whether a value has expired until it has compared its clock with its peers; retry, or use another node',
-  );
+  return unconfirmedClock('cannot tell whether a value has expired');
 }

@@ -4,7 +4,7 @@ import type { DataReply } from '../../core/messages.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
-import type { HlcService } from '../../core/version/hlc.js';
+import type { HlcService, VersionUse } from '../../core/version/hlc.js';
 import { encodeRecord } from '../../core/version/record-codec.js';
 import { expiryOfPut } from '../../core/version/time-to-live.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
@@ -369,9 +369,9 @@ function asRestore(attempt: WriteAttempt): WriteAttempt {
 }
 
 /** Issues a version, or returns the reason why the clock cannot. */
-export function issue(hlc: HlcService): Version | KvError {
+export function issue(hlc: HlcService, use?: VersionUse): Version | KvError {
   try {
-    return hlc.issue();
+    return hlc.issue(use);
   } catch (error) {
     if (error instanceof KvError) return error;
     throw error;

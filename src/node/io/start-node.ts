@@ -178,6 +178,7 @@ function configuredOptions(config: NodeConfig & NodeSizes, known: Identity | und
     location: { host, rack, dc },
     initialNodes: config.initialNodes,
     vnodes: config.vnodes,
+    trust: config.trust,
     gossipIntervalMs: config.gossipIntervalMs,
     scrubCycleMs: config.scrubCycleMs,
     diskReserveBytes: config.diskReserveBytes,

@@ -100,6 +100,10 @@ export class ClockOffsets {
     return this.#samples.has(nodeId);
   }
 
+  knowsAny(): boolean {
+    return this.#samples.size > 0;
+  }
+
   /** Returns a peer's offset from the local clock in ms, positive if the peer is ahead. */
   offsetOf(nodeId: NodeId, own: OwnClocks): number | undefined {
     const sample = this.#samples.get(nodeId);

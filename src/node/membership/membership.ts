@@ -52,6 +52,7 @@ export interface MembershipOptions {
   readonly self: Incarnation & { readonly name: string };
   readonly events: EventSink;
   readonly lead?: ClockOffsets['lead'];
+  readonly trustsClock?: boolean | undefined;
   readonly intervalMs?: number | undefined;
   readonly addresses?: AddressStore | undefined;
   /**
@@ -93,7 +94,7 @@ export class Membership implements LivenessService, PeerDirectory {
     const helpers = (target: NodeId): readonly NodeId[] => this.#helpersFor(target);
     const nameOf = (nodeId: NodeId): string => this.nameOf(nodeId);
     this.#options = options;
-    this.#clocks = new ClockOffsets(options.lead, (id) => this.#memberList.witnessOf(id));
+    this.#clocks = new ClockOffsets(options.lead, (id) => this.#clockOf(id));
     this.#tasks = new TaskGroup(clock);
     this.#table = new EndpointTable(newEndpoint(self));
     this.#links = new PeerLinks(env.transport);
@@ -360,6 +361,11 @@ export class Membership implements LivenessService, PeerDirectory {
     return this.#memberList.hasWitnesses();
   }
 
+  /** Whether the clock of any peer has been read, even one on this machine. */
+  hasReadClock(): boolean {
+    return this.#clocks.knowsAny();
+  }
+
   /** Returns the median time of all known clocks, or undefined if no peer clock has been read. */
   commonWallMs(): number | undefined {
     return this.#clocks.commonWallMs(this.#ownClocks());
@@ -391,6 +397,12 @@ export class Membership implements LivenessService, PeerDirectory {
     if (state !== undefined && factOf(state, FACT.status) === STOPPING) return;
     this.#links.renew(nodeId, state?.boot ?? 0);
     this.#watch.markStarted(nodeId);
+  }
+
+  /** Returns the clock that a peer counts as. With `--trust clock`, each node has its own. */
+  #clockOf(nodeId: NodeId): string | undefined {
+    const isOwn = this.#options.trustsClock === true && this.#memberList.isOther(nodeId);
+    return isOwn ? nodeId : this.#memberList.witnessOf(nodeId);
   }
 
   #helpersFor(target: NodeId): readonly NodeId[] {

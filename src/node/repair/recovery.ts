@@ -45,6 +45,11 @@ export class Recovery {
     return this.#lossMs === undefined;
   }
 
+  /** Whether the node recovers only because its data directory is a copy. */
+  isCopy(): boolean {
+    return this.lostOnlyFrames() && this.#parts.store.droppedFrames.isCopy;
+  }
+
   /** Whether any of these slots lost data and has not been restored yet. */
   hasLost(namespace: number, runs: readonly SlotRun[]): boolean {
     if (this.#parts.store.droppedFrames.touches(namespace, runs)) return true;
@@ -60,7 +65,7 @@ export class Recovery {
 
   /**
    * Whether a request that needs only one replica must go to another owner. If none is alive, local
-   * data is better than no response.
+   * data is better than no response. An owner that runs from a copy or an image knows no better.
    */
   isReadElsewhere(namespace: number, token: Token): boolean {
     const { ownId, liveness, metadata } = this.#parts;
@@ -70,7 +75,12 @@ export class Recovery {
     if (view === undefined || found === undefined) return false;
     // Ignore nodes that are only gaining the slot, which may hold none of its data yet.
     const owners = view.ownersOf(found, token).read;
-    return owners.some((nodeId) => nodeId !== ownId && liveness.stateOf(nodeId) !== 'down');
+    return owners.some(
+      (nodeId) =>
+        nodeId !== ownId &&
+        liveness.stateOf(nodeId) !== 'down' &&
+        liveness.abstains?.(nodeId) !== true,
+    );
   }
 
   /** Reports recovery progress for the given groups; undefined if no recovery is in progress. */

@@ -14,6 +14,7 @@ import {
   type ShardSiblings,
   type Update,
 } from '../../store/api/access.js';
+import { unrecoveredText } from '../../wording/recovery-text.js';
 
 /** The store operations that assigning a dot needs. */
 export interface AssigningStore {
@@ -27,6 +28,7 @@ interface AssignParts {
   readonly hlc: Pick<HlcService, 'issue'>;
   readonly expiry: ExpiryClock;
   readonly isReadElsewhere?: ((namespace: number, token: number) => boolean) | undefined;
+  readonly isCopy?: (() => boolean) | undefined;
 }
 
 /** A request for a key that this node owns in `view`. */
@@ -43,7 +45,7 @@ type AssignOutcome =
 
 /** Applies a client's write on this owner. Reports the whole set only once it is durable. */
 export function assignDot(
-  { store, hlc, expiry, isReadElsewhere }: AssignParts,
+  { store, hlc, expiry, isReadElsewhere, isCopy }: AssignParts,
   { request, view, token, deadlineMs }: AssignTask,
   done: (outcome: AssignOutcome) => void,
 ): void {
@@ -56,7 +58,7 @@ export function assignDot(
     return;
   }
   if (isReadElsewhere?.(namespace, token) === true) {
-    const message = 'this node lost data in this range and has not recovered it yet';
+    const message = unrecoveredText(isCopy?.());
     done({ kind: 'failed', error: new KvError('KV_NOT_READY', message) });
     return;
   }
@@ -64,7 +66,7 @@ export function assignDot(
     write: { expiresAtMs: request.expiresAtMs, ...write },
     expiry,
     owners: view.ownersOf(found, token).read.length,
-    nextDot: () => store.siblings.dotOf(hlc.issue(), token),
+    nextDot: () => store.siblings.dotOf(hlc.issue('order'), token),
   });
   const query = { namespace, token, key, deadlineMs };
   // Read the head first. Unlike the store's writer, a read checks that a damaged index is not

@@ -32,6 +32,7 @@ import type {
   RecordQuery,
   Swap,
 } from '../../store/api/access.js';
+import { unrecoveredText } from '../../wording/recovery-text.js';
 import { notJoined } from '../joined-view.js';
 import type { ContextParts, ReplicaService } from '../services.js';
 import { assignDot, type AssigningStore } from './assign-dot.js';
@@ -52,6 +53,8 @@ export interface ReplicaParts extends ContextParts<'ownId' | 'clock' | 'metadata
   readonly serial?: ((request: SerialRequest, deadlineMs: number, done: Done) => void) | undefined;
   /** This node's version time; undefined until its clock is compared with a peer's. */
   readonly nowMs?: (() => number | undefined) | undefined;
+  /** Whether this node runs from a copy of its data directory, and is still comparing it. */
+  readonly isCopy?: (() => boolean) | undefined;
   /** Whether this node lost data in a key's slot, and has not recovered it. */
   readonly hasLostKey?: ((namespace: number, token: number) => boolean) | undefined;
   /** Whether this node lost data in a key's slot, and another owner is alive to serve it. */
@@ -351,7 +354,7 @@ export class Replica implements ReplicaService {
     // that this node takes for down. It answers a single-replica read if no other owner is alive.
     const refuses = request.needsOne ? this.#parts.isReadElsewhere : this.#parts.hasLostKey;
     if (refuses?.(namespace, token) === true) {
-      const message = 'this node lost data in this range and has not recovered it yet';
+      const message = unrecoveredText(this.#parts.isCopy?.());
       done(failure(new KvError('KV_NOT_READY', message)));
       return;
     }

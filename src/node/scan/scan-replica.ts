@@ -8,6 +8,7 @@ import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/sc
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound, dataOfSlots, type ExpiryClock, type Store } from '../../store/api/access.js';
+import { unrecoveredText } from '../../wording/recovery-text.js';
 import { PageRead, type LocalPage, type PageReadParts } from '../pages/page-read.js';
 import { higher, isBelow, lower } from '../pages/scan-range.js';
 import type { Recovery } from '../repair/recovery.js';
@@ -19,7 +20,7 @@ export interface ScanReplicaParts
   readonly expiry: ExpiryClock;
   readonly store: Store;
   readonly serial: { unsettled(): Promise<Iterable<Lane>> };
-  readonly recovery: Pick<Recovery, 'hasLost'>;
+  readonly recovery: Pick<Recovery, 'hasLost' | 'isCopy'>;
   readonly clients: () => ClientLoad;
 }
 
@@ -77,10 +78,7 @@ export class ScanReplica {
     if (lost === undefined) return body;
     const lt = lower(body.lt, dataOfSlots(namespace, lost).gte);
     if (isBelow(body.gte, lt)) return { ...body, lt };
-    throw new KvError(
-      'KV_NOT_READY',
-      'this node lost data in this range and has not recovered it yet',
-    );
+    throw new KvError('KV_NOT_READY', unrecoveredText(this.#parts.recovery.isCopy()));
   }
 
   #awaitsRecovery(id: number, run: SlotRun): boolean {

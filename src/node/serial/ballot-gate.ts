@@ -5,6 +5,7 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_COUNT, slotOf, type Token } from '../../core/ring/token.js';
 import { ballotAt } from '../../core/serial/paxos-rules.js';
 import type { ClusterSettings } from '../../core/settings.js';
+import { unconfirmedClock } from '../../core/version/hlc.js';
 import type { Version } from '../../core/version/version.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { DurableHlc, Store } from '../../store/api/access.js';
@@ -80,11 +81,7 @@ export class BallotGate {
 
   #boundMs(): number {
     const { hlc, settings } = this.#parts;
-    if (!hlc.isCompared())
-      throw new KvError(
-        'KV_NOT_READY',
-        "this node's clock has not been compared with its peers yet",
-      );
+    if (!hlc.isCompared() && !hlc.isCounting()) throw unconfirmedClock('cannot vote');
     return Math.ceil(hlc.versionMs() + settings().clockSkewMaxMs + LIMITS.hlcReserveMs);
   }
 }

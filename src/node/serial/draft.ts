@@ -16,7 +16,7 @@ import {
 } from '../../core/transaction.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { effectiveView, type ExpiryTimes } from '../../core/version/expiry.js';
-import { highestOf } from '../../core/version/hlc.js';
+import { highestOf, unconfirmedClock } from '../../core/version/hlc.js';
 import { originOf, withOrigin } from '../../core/version/origin.js';
 import { decodeRecord, makeRecord } from '../../core/version/record-codec.js';
 import type { RecordContent, StoredRecord } from '../../core/version/record.js';
@@ -117,6 +117,8 @@ export class Draft {
   /** The keys whose values have expired, and still need a decided tombstone. */
   readonly #expired: { readonly key: Uint8Array; readonly expiresAtMs: number }[] = [];
   readonly #snapshot: Snapshot | undefined;
+  /** Set while the clock is unconfirmed: the keys whose values have expired by it. */
+  readonly #doubtful: Set<string> | undefined;
   #newest: Version;
   #needsDecision: boolean;
   /** The clock is read once, so that the values of one transaction expire together. */
@@ -127,6 +129,7 @@ export class Draft {
   constructor(basis: DraftBasis) {
     const { keys, states, quorumState } = basis;
     this.#basis = basis;
+    this.#doubtful = basis.expiry.isUnconfirmed?.() === true ? new Set() : undefined;
     this.#newest = quorumState.version ?? ballotAt(0);
     this.#needsDecision = !quorumState.isAgreed;
     for (const state of states) if (state !== undefined) this.#learn(state.receipts);
@@ -184,6 +187,8 @@ export class Draft {
   /** Runs a command. A write gives `version` to its records. */
   run(command: Command, version: Version): Effect {
     if (command.kind === 'write') return this.#write(command, version);
+    const refusal = this.#refuseUnconfirmed(command);
+    if (refusal !== undefined) return refusal;
     if (command.kind === 'scan') return { kind: 'scanned', snapshot: this.#snapshot };
     if (command.kind === 'snapshot') {
       const entries = command.keys.map((key) => this.#stateOf(key, command.keysOnly));
@@ -198,6 +203,20 @@ export class Draft {
       };
     this.#needsDecision = true;
     return { kind: 'settled' };
+  }
+
+  /** Refuses a command that would start or end a lifetime by an unconfirmed clock. */
+  #refuseUnconfirmed(command: Command): Effect | undefined {
+    const doubtful = this.#doubtful;
+    if (doubtful === undefined) return undefined;
+    const refused = (what: string): Effect => ({ kind: 'refused', error: unconfirmedClock(what) });
+    if (keysReadBy(command).some((key) => doubtful.has(byteText(key))))
+      return refused('cannot tell whether a value has expired');
+    if (command.kind !== 'write') return undefined;
+    if (isUserId(command.id)) return refused('cannot tell how long to keep the id');
+    const isTimed = (write: TransactionWrite): boolean =>
+      write.kind !== 'delete' && (this.#hasPassed(write) || this.#ttlOf(write) !== undefined);
+    return command.writes.some(isTimed) ? refused('cannot set an expiry') : undefined;
   }
 
   #learn(receipts: readonly Receipt[]): void {
@@ -241,6 +260,10 @@ export class Draft {
     const { expiresAtMs, version } = record;
     if (expiresAtMs === undefined || expiresAtMs <= this.#passedEverywhereMs()) return;
     if (isDecidedExpiry(record) || effectiveView(record, this.#nowMs()) === 'found') return;
+    if (this.#doubtful !== undefined && !record.tombstone) {
+      this.#doubtful.add(byteText(key));
+      return;
+    }
     this.#expired.push({ key, expiresAtMs });
     this.#needsDecision = true;
     // The tombstone has the lowest writer, so it needs a later timestamp than the value.
@@ -269,7 +292,8 @@ export class Draft {
   }
 
   #nowMs(): number {
-    return (this.#passedMs ??= this.#basis.expiry.earliestMs());
+    const { expiry } = this.#basis;
+    return (this.#passedMs ??= this.#doubtful ? expiry.latestMs() : expiry.earliestMs());
   }
 
   #stateOf(key: Uint8Array, keysOnly: boolean): KeyState {
@@ -298,6 +322,8 @@ export class Draft {
     // The receipt of so old a request may be gone, so running it could apply it twice.
     if (call.ms + SERIAL_LIMITS.retryMs <= nowMs)
       return { kind: 'refused', error: tooOld(call.ms, nowMs) };
+    const refusal = this.#refuseUnconfirmed(write);
+    if (refusal !== undefined) return refusal;
     const counter = isAddition(write) ? this.#liveOf(write.writes[0]!.key) : undefined;
     const version = counter ? withOrigin(issued, originOf(counter.version)) : issued;
     const result =
@@ -367,12 +393,17 @@ export class Draft {
   #expiryOf(write: Exclude<TransactionWrite, { kind: 'delete' }>): number | undefined {
     if (write.kind === 'put' && write.expiresAtMs !== undefined)
       return write.expiresAtMs === 'never' ? undefined : write.expiresAtMs;
-    const counter = write.kind === 'add' ? this.#liveOf(write.key) : undefined;
-    if (counter !== undefined && write.ttlMs === undefined) return counter.expiresAtMs;
-    const ttlMs = write.ttlMs ?? this.#basis.defaultTtlMs;
-    return ttlMs === undefined
-      ? undefined
-      : expiryOf(ttlMs, (this.#fromMs ??= this.#basis.expiry.latestMs()));
+    const ttlMs = this.#ttlOf(write);
+    if (ttlMs !== undefined)
+      return expiryOf(ttlMs, (this.#fromMs ??= this.#basis.expiry.latestMs()));
+    return write.kind === 'add' ? this.#liveOf(write.key)?.expiresAtMs : undefined;
+  }
+
+  /** Returns the time to live that a write starts. A counter keeps its expiry by default. */
+  #ttlOf(write: Exclude<TransactionWrite, { kind: 'delete' }>): number | undefined {
+    if (write.kind === 'put' && write.expiresAtMs !== undefined) return undefined;
+    const hasCounter = write.kind === 'add' && this.#liveOf(write.key) !== undefined;
+    return write.ttlMs ?? (hasCounter ? undefined : this.#basis.defaultTtlMs);
   }
 
   #dataKey(key: Uint8Array): Uint8Array {

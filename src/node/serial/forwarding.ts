@@ -89,7 +89,7 @@ export function forwardingOf(
     return undefined;
   const route = { nodeId: first, isOptional, isNeeded: needs(first) };
   if (!isWrite(request)) return { request, ...route };
-  const stamped = { ...request, version: request.version ?? hlc.issue() };
+  const stamped = { ...request, version: request.version ?? hlc.issue('order') };
   const repeatable = stamped.kind === 'transact' ? { ...stamped, isRetry: true } : stamped;
   return { request: repeatable, ...route };
 }

@@ -199,7 +199,7 @@ export class Proposer {
     if (basis === undefined) return false;
     const { isDecided, isAgreed } = basis.quorumState;
     const draft = isDecided && isAgreed ? new Draft(basis) : undefined;
-    // A clock that was never compared may miss an expiry. A ballot refuses such a clock.
+    // A clock that was never compared may miss an expiry. A ballot checks it as far as it can.
     const hasValidTime = draft?.usesClock !== true || this.#parts.context.hlc.isCompared();
     this.#completeSettles(round, basis, batch);
     for (const waiting of batch) {
@@ -403,9 +403,9 @@ export class Proposer {
   }
 
   #complete(waiting: QueuedCommand, effect: Effect, round: Round): void {
-    // An id that is too old does not show whether an earlier ballot applied this command, so
-    // `#fail` adds the outcome.
-    if (effect.kind === 'refused' && effect.error.code === 'KV_SUPERSEDED')
+    // A refusal for an old id or an unconfirmed clock does not show whether an earlier ballot applies
+    // this command, so `#fail` adds the outcome.
+    if (effect.kind === 'refused' && ['KV_SUPERSEDED', 'KV_NOT_READY'].includes(effect.error.code))
       this.#fail(waiting, effect.error);
     // A rival may have finished this command's own proposal. Its receipt is then no repeat. The
     // receipt of a user's id names its call instead, because two calls can propose one version.

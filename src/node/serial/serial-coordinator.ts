@@ -282,7 +282,7 @@ export class SerialCoordinator {
       request.kind === 'put' ? valueRefusal(request.value, SERIAL_LIMITS.valueBytes) : undefined;
     if (refusal !== undefined) throw refusal;
     // Without an id, the proposer could not tell whether another one finished its proposal.
-    const first = request.version ?? this.#parts.context.hlc.issue();
+    const first = request.version ?? this.#parts.context.hlc.issue('order');
     const transaction = transactionOf(request);
     const { conditions, writes } = transaction;
     const id = encodeId(userIdOf(request) ?? first);

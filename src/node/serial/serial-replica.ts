@@ -9,6 +9,7 @@ import type {
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { HlcService } from '../../core/version/hlc.js';
+import { unrecoveredText } from '../../wording/recovery-text.js';
 import type { ContextParts } from '../services.js';
 import type { Acceptor, OnReply } from './acceptor.js';
 import type { Lane, Lanes } from './lanes.js';
@@ -17,7 +18,7 @@ import type { RangeState } from './range-state.js';
 export interface SerialReplicaParts extends ContextParts<'clock' | 'metadata'> {
   readonly hlc: HlcService;
   readonly readiness: { failure(): KvError | undefined };
-  readonly recovery: { hasLostKey(namespace: number, token: number): boolean };
+  readonly recovery: { hasLostKey(namespace: number, token: number): boolean; isCopy(): boolean };
   readonly isOwned: (address: PartitionAddress) => boolean;
   readonly lanes: Lanes;
   readonly acceptor: Acceptor;
@@ -166,10 +167,7 @@ export class SerialReplica {
     // needs every voter.
     if (isUnanimous === true && kind !== 'fetch') return undefined;
     if (!recovery.hasLostKey(namespace, token)) return undefined;
-    return new KvError(
-      'KV_NOT_READY',
-      'this node lost data in this range and has not recovered it yet',
-    );
+    return new KvError('KV_NOT_READY', unrecoveredText(recovery.isCopy()));
   }
 }
 

@@ -119,6 +119,7 @@ function wireMembership(
     self: { nodeId, name, ...boot },
     events,
     lead,
+    trustsClock: options.trust?.includes('clock'),
     intervalMs: options.gossipIntervalMs,
     addresses: { storage: directory.meta, stored: directory.addresses, onFailed: failLog },
     onEpochSeen: (epoch, holder) => late.services.cluster.metadata.observeEpoch(epoch, holder),

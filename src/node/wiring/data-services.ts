@@ -47,6 +47,7 @@ export function wireData(node: NodeContext, opened: OpenedNode, parts: DataParts
       late.services.data.serial.replica.handle(request, deadlineMs, done),
     nowMs: () => (hlc.isCompared() ? hlc.versionMs() : undefined),
     isReadElsewhere: (namespace, token) => recovery.isReadElsewhere(namespace, token),
+    isCopy: () => recovery.isCopy(),
     hasLostKey: (namespace, token) => recovery.hasLostKey(namespace, token),
   });
   const hot = new HotKeys(node);

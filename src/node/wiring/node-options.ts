@@ -29,6 +29,8 @@ export interface NodeOptions {
   readonly acceptLoss?: boolean | undefined;
   /** Continues from an old disk image, as a node that has lost data and votes. */
   readonly acceptRollback?: boolean | undefined;
+  /** What the operator vouches for, so that the node need not wait for other machines. */
+  readonly trust?: readonly ('clock' | 'copy')[] | undefined;
   /** Returns a value that differs in a copy of the open data directory, if the system has one. */
   readonly directoryBirth?: (() => Promise<string | undefined>) | undefined;
   readonly storage?: StorageOptions | undefined;

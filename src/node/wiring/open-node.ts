@@ -3,6 +3,7 @@ import type { NodeEnv } from '../../env/env.js';
 import { TaskGroup } from '../../env/task-group.js';
 import { comparingCause } from '../../wording/recovery-text.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
+import { unconfirmedClock } from '../../core/version/hlc.js';
 import { rebuiltText } from '../../core/views/log-views.js';
 import { midSentence } from '../../stdx/wording.js';
 import {
@@ -92,7 +93,7 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
     reserve.reclaimFrom(store.engine);
     const { rebuilt } = store.engine.logFigures();
     if (rebuilt !== undefined) reportRebuilt(events, rebuilt);
-    await checkCopy(options, directory, store.droppedFrames);
+    await checkCopy({ options, directory, store, events });
     if (store.droppedFrames.atMs !== undefined) reportDroppedFrame(events, store.droppedFrames);
     const { hlc, expiry, lead } = clocksOf(env, store, { events, late });
     const close = async (): Promise<void> => {
@@ -129,17 +130,30 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
  * Detects that the data directory is a copy. A copy cannot tell what its original has acknowledged
  * since, and the peers that saw it may be down. It therefore compares its data and metadata with
  * theirs before it counts towards a quorum.
+ *
+ * Even a majority of copies cannot vouch for each other: one original and an absent node may have
+ * formed a quorum since. Only the operator knows that no original has run, and says so with
+ * `--trust copy`. Peers still refuse a directory that is older than one that they have seen.
  */
-async function checkCopy(
-  options: NodeOptions,
-  { starts, stored }: OpenedDirectory,
-  dropped: DroppedFrames,
-): Promise<void> {
+async function checkCopy({
+  options,
+  directory: { starts, stored },
+  store,
+  events,
+}: Pick<OpenedNode, 'options' | 'directory' | 'store' | 'events'>): Promise<void> {
+  const dropped = store.droppedFrames;
   const birth = await options.directoryBirth?.();
   const members = stored.log.state?.members.filter(({ state }) => state !== 'removed') ?? [];
   const isCopy = starts.isCopy(birth) && members.length > 1 && options.acceptRollback !== true;
   if (isCopy) await dropped.noteCopy();
   await starts.noteBirth(birth, isCopy);
+  // An accepted loss or rollback is a reason of its own to wait.
+  if (!dropped.isCopy || store.lossMs() !== undefined || options.trust?.includes('copy') !== true)
+    return;
+  await starts.endAbstention();
+  await dropped.forget();
+  const message = `this node ${comparingCause(true)}, and serves without comparing it: remove --trust copy before the next start`;
+  events.emit({ kind: 'store', severity: 'warn', message });
 }
 
 function clocksOf(
@@ -159,6 +173,13 @@ function clocksOf(
     clockOffsetMs,
     commonWallMs,
     hasPeers: () => late.ifWired?.cluster.membership.hasWitnesses() ?? true,
+    mayCount: () =>
+      late.ifWired?.cluster.membership.hasReadClock() === true &&
+      (store.lossMs() ?? store.droppedFrames.atMs) === undefined,
+    onCounting: () => {
+      const { message } = unconfirmedClock('refuses operations that depend on the time');
+      events.emit({ kind: 'clock', severity: 'warn', message });
+    },
     onTick: () => lead.tick(),
   });
   const expiry = new ExpiryClock({ clock, hlc, store, settings, clockOffsetMs, commonWallMs });

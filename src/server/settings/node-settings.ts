@@ -229,6 +229,12 @@ export const NODE_SETTINGS = [
     fallback: '20s',
     help: 'longest time that a busy node serves before it lets a rolling restart go on, 0 to 5m',
   },
+  {
+    name: 'trust',
+    value: 'list',
+    helpValue: 'clock,copy',
+    help: "serve without waiting for absent nodes to confirm this machine's clock, or a copied data directory",
+  },
   ...PROCESS_SETTINGS,
 ] as const satisfies readonly Setting[];
 

@@ -77,6 +77,13 @@ const parseAddresses: Parse<readonly HostPort[]> = (text) => {
   return addresses;
 };
 
+const parseTrust: Parse<readonly ('clock' | 'copy')[]> = (text) => {
+  const words = splitList(text.toLowerCase());
+  return words.every((word) => word === 'clock' || word === 'copy')
+    ? words
+    : { wanted: 'use clock, copy or clock,copy' };
+};
+
 function oneOf<const T extends readonly string[]>(values: T): Parse<T[number]> {
   return (text) =>
     values.find((value) => value === text.toLowerCase()) ?? {
@@ -114,6 +121,7 @@ const PARSERS = {
   's3-addressing': oneOf(['path', 'virtual'] as const),
   'backup-key-file': parsePath,
   'warm-up': parseWarmUp,
+  trust: parseTrust,
   'scrub-interval': parseScrubInterval,
   'gossip-interval': parseGossipInterval,
   'ready-file': parsePath,

@@ -120,10 +120,10 @@ export async function noteDroppedFrame(
   env: DroppedFramesEnv,
   frame: Frame | 'unreadable',
 ): Promise<void> {
-  const { atMs = env.clock.wallMs(), slots: earlier = [] } = (await readNote(env)) ?? {};
+  const { atMs = env.clock.wallMs(), slots: earlier = [], ...rest } = (await readNote(env)) ?? {};
   const added = frame === 'unreadable' ? 'all' : slotsIn(frame);
   const slots = earlier === 'all' || added === 'all' ? 'all' : [...earlier, ...added];
-  await writeNote(env, { atMs, slots, owesBatch: true });
+  await writeNote(env, { ...rest, atMs, slots, owesBatch: true });
 }
 
 function slotsIn(frame: Frame): Slots {

@@ -14,6 +14,7 @@ import {
   countWriters,
 } from '../../core/siblings/sibling-set.js';
 import type { ExpiryTimes } from '../../core/version/expiry.js';
+import { unconfirmedClock } from '../../core/version/hlc.js';
 import { highestOf } from '../../core/version/hlc.js';
 import { isSetRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
@@ -126,6 +127,11 @@ export class DotAssignment implements RecordUpdate {
     // Other replicas would take a value under such a dot for one that was already replaced.
     if (covers(before.clock, dot))
       throw new KvError('KV_NOT_READY', "this node's clock is behind the key's; retry");
+    if (expiry.isUnconfirmed?.() === true) {
+      if (write.ttlMs !== undefined) throw unconfirmedClock('cannot set an expiry');
+      if (withoutExpired(before, expiry.latestMs()).values.length < before.values.length)
+        throw unconfirmedClock('cannot tell whether a value has expired');
+    }
     const nowMs = expiry.earliestMs();
     const timed = { fromMs: expiry.latestMs(), ...write };
     const after = applyWrite(withoutExpired(before, nowMs), timed, dot);

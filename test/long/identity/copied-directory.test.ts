@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
 
@@ -34,7 +35,7 @@ describe('a copy of a data directory', () => {
     expect(await cluster.get('n1', 'k0')).toBe('new');
   });
 
-  it.each([1, 3])('needs no operator if %i of three nodes have moved', async (count) => {
+  it.each([1, 2, 3])('needs no operator if %i of three nodes have moved', async (count) => {
     const cluster = await ChangingCluster.of(3, 1, withLittleUpkeep);
     const moved = NAMES.slice(0, count);
     for (const name of moved) replaceByCopy(cluster, name);
@@ -51,5 +52,62 @@ describe('a copy of a data directory', () => {
     await cluster.start('n1');
     expect(await cluster.get('n1', 'k0')).toBe('v k0');
     expect(cluster.scheduler.nowMs() - startMs).toBeLessThan(1_000);
+  });
+});
+
+describe('copies of two of three data directories, without the third node', () => {
+  const COPIED = ['n1', 'n2'];
+  const SERIAL = { key: 'k', namespace: NAMESPACE, level: 'serial' };
+
+  async function copied(): Promise<ChangingCluster> {
+    const cluster = await ChangingCluster.of(3, 1, withLittleUpkeep);
+    await createNamespace(cluster);
+    await cluster.execute('n1', { kind: 'put', ...SERIAL });
+    cluster.kill('n3');
+    for (const name of COPIED) replaceByCopy(cluster, name);
+    return cluster;
+  }
+
+  async function start(cluster: ChangingCluster, trust: readonly 'copy'[] = []): Promise<void> {
+    for (const { machine } of cluster.running()) cluster.kill(machine.name);
+    cluster.startOptions = { ...cluster.startOptions, trust };
+    await cluster.run(Promise.all(COPIED.map((name) => cluster.launch(name).up())));
+  }
+
+  async function expectServes(cluster: ChangingCluster): Promise<void> {
+    expect(await cluster.get('n1', 'k0')).toBe('v k0');
+    await cluster.put('n2', 'k1', 'new');
+    expect(await cluster.execute('n1', { kind: 'get', ...SERIAL })).toMatchObject({ found: true });
+  }
+
+  it('serve reads at one, and name the flag with which they serve the rest', async () => {
+    const cluster = await copied();
+    await start(cluster);
+    expect(await cluster.get('n1', 'k0', 'one')).toBe('v k0');
+    for (const kind of ['get', 'put'] as const)
+      for (const where of [{ key: 'k0' }, SERIAL]) {
+        const refusal = await cluster.failure(cluster.execute('n1', { kind, ...where }));
+        expect(refusal.message).toContain('--trust copy');
+      }
+    expect((await alertsAt(cluster, 'n1')).join()).toContain('--trust copy');
+    await start(cluster, ['copy']);
+    await expectServes(cluster);
+  });
+
+  it('serve with that flag at their first start, and without it afterwards', async () => {
+    const cluster = await copied();
+    for (const trust of [['copy'], []] as const) {
+      await start(cluster, trust);
+      await expectServes(cluster);
+    }
+  });
+
+  it('still wait with that flag once a rollback was accepted', async () => {
+    const cluster = await copied();
+    await start(cluster);
+    for (const name of COPIED) cluster.acceptingRollback.add(name);
+    await start(cluster);
+    await start(cluster, ['copy']);
+    expect((await cluster.failure(cluster.put('n1', 'k0', 'new'))).code).toBe('KV_NOT_READY');
   });
 });

@@ -73,6 +73,7 @@ export function describeSized(
     'scrub-interval': formatDuration(config.scrubCycleMs),
     'gossip-interval': `${config.gossipIntervalMs / 1000}s`,
     'warm-up': `${config.warmUpMs / 1000}s`,
+    trust: config.trust.join(','),
     'ready-file': config.readyFile === undefined ? '' : resolve(config.readyFile),
     'log-level': config.logLevel,
     'log-format': config.logFormat,

@@ -55,6 +55,7 @@ export interface NodeConfig extends ServerConfig, BackupAccess {
   readonly gossipIntervalMs: number;
   /** The longest time for which a busy node delays its ready file after a start. */
   readonly warmUpMs: number;
+  readonly trust: readonly ('clock' | 'copy')[];
 }
 
 const PEER_OFFSET = 1000;
@@ -101,6 +102,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     s3Addressing: raw['s3-addressing']?.value,
     backupKeyFile: raw['backup-key-file']?.value,
     warmUpMs: raw['warm-up']?.value ?? WARM_UP_MS,
+    trust: raw.trust?.value ?? [],
     scrubCycleMs: raw['scrub-interval']?.value ?? STORE_LIMITS.scrubCycleMs,
     gossipIntervalMs: raw['gossip-interval']?.value ?? GOSSIP_LIMITS.intervalMs,
     readyFile: raw['ready-file']?.value,

@@ -15,3 +15,10 @@ describe('a setting with limits', () => {
     expect(JSON.stringify(parseSetting(name, outside))).toMatch(advice);
   });
 });
+
+describe('the setting trust', () => {
+  it('takes only what a node can trust', () => {
+    expect(parseSetting('trust', 'Clock, copy')).toEqual(['clock', 'copy']);
+    expect(parseSetting('trust', 'clock,disk')).toHaveProperty('wanted');
+  });
+});
