@@ -56,6 +56,19 @@ export const REPAIR_LIMITS = {
   sourcePages: { permits: 4, maxWaiting: 64 },
   streamWrites: { permits: 3, maxWaiting: 4_096 },
   /**
+   * The records in flight over one link are what it delivers in `queueMs` and `roundTrips`, or at
+   * most in `spanMaxMs`. A burst can hide a link's rate, so they grow by at most `growth` at a time.
+   */
+  window: {
+    firstBytes: 256 * 1024,
+    queueMs: 300,
+    roundTrips: 3,
+    spanMaxMs: 2_500,
+    growth: 8,
+    requestMaxMs: 30_000,
+    maxWaiting: 4_096,
+  },
+  /**
    * Applying a batch is never slow below `slowMs` and always slow above `slowestMs`. A write queue
    * above `busyBytes` means the node is busy.
    */

@@ -18,6 +18,7 @@ import type { Random } from '../../env/random.js';
 import type { PurgeWatermarks } from '../../store/api/access.js';
 import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
 import type { ContextParts } from '../services.js';
+import { LinkWindow } from './link-window.js';
 import { RangeRepair, type BegunReply, type RangeRepairParts } from './range-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { isCurrent, type RepairGroup } from './repair-groups.js';
@@ -99,6 +100,8 @@ export class GroupRepairs {
   /** Per-node rate limits. */
   readonly pace: RepairPace;
   readonly #streams: StreamPace;
+  /** One for each other data centre, and one for each peer in this one. */
+  readonly #windows = new Map<string, LinkWindow>();
 
   constructor(parts: GroupRepairParts) {
     this.#parts = parts;
@@ -152,7 +155,7 @@ export class GroupRepairs {
       checkpoint();
     };
     const owners = group.owners.filter((nodeId) => options.without?.includes(nodeId) !== true);
-    const found = this.#findPartners({ ...group, owners }, tries.refusals, wait);
+    const found = this.#findPartners({ ...group, owners }, tries.refusals, { wait, checkpoint });
     const [queried, partners] = [[...found.keys()], [...found.values()]];
     const isEnough = options.isEnough?.(queried) !== false;
     // A sole owner is trivially in sync, and still needs repairs to purge old tombstones.
@@ -298,13 +301,14 @@ export class GroupRepairs {
   #findPartners(
     { owners, namespace, gainers }: RepairGroup,
     refusals: Map<NodeId, KvError>,
-    wait: (delayMs: number) => Promise<void>,
+    { wait, checkpoint }: { wait: (delayMs: number) => Promise<void>; checkpoint: () => void },
   ): ReadonlyMap<NodeId, RepairPartner> {
     const partners = new Map<NodeId, RepairPartner>();
     for (const nodeId of owners) {
       const partner = refusals.has(nodeId) ? undefined : this.partnerOf(nodeId, namespace);
       if (partner === undefined) continue;
-      const noting = notingRefusals(partner, (refusal) => refusals.set(nodeId, refusal));
+      const limited = this.#withWindow(nodeId, partner, checkpoint);
+      const noting = notingRefusals(limited, (refusal) => refusals.set(nodeId, refusal));
       const watched = this.pace.watch(nodeId, noting, wait);
       partners.set(
         nodeId,
@@ -312,6 +316,21 @@ export class GroupRepairs {
       );
     }
     return partners;
+  }
+
+  #withWindow(nodeId: NodeId, partner: RepairPartner, checkpoint: () => void): RepairPartner {
+    const { ownId, clock, liveness } = this.#parts;
+    if (nodeId === ownId) return partner;
+    const dc = this.#dcOf(nodeId) ?? '';
+    const link = dc === this.#dcOf(ownId) ? nodeId : `dc ${dc}`;
+    const window = this.#windows.get(link) ?? new LinkWindow(clock);
+    this.#windows.set(link, window);
+    return window.limit(partner, () => {
+      checkpoint();
+      // Otherwise each waiting request would hold up the others until its own timeout.
+      if (liveness.stateOf(nodeId) === 'down')
+        throw new KvError('KV_UNREACHABLE', `${partner.name} is unreachable`);
+    });
   }
 
   #describeAbsent({ owners }: RepairGroup, present: readonly NodeId[]): string {
@@ -365,9 +384,9 @@ export class GroupRepairs {
     const link = peers.linkTo(nodeId);
     if (link === undefined) return undefined;
     const name = peers.nameOf(nodeId);
-    const call = async (body: RepairRequestBody): Promise<RepairReply> => {
+    const call: RepairPartner['call'] = async (body, timeoutMs = REPAIR_LIMITS.requestMs) => {
       try {
-        return await link.repair({ epoch, namespace, body }, REPAIR_LIMITS.requestMs);
+        return await link.repair({ epoch, namespace, body }, timeoutMs);
       } catch (error) {
         if (!(error instanceof KvError) || error.code !== 'KV_UNREACHABLE') throw error;
         // The link's error gives an address, but operators know nodes by name.

@@ -13,7 +13,7 @@ export interface RepairPartner {
   /** Set if the partner is in another data centre than the driver, and can forward records. */
   readonly remote?: { readonly nodeId: NodeId; readonly dc: string } | undefined;
   /** @throws KvError */
-  call(request: RepairRequestBody): Promise<RepairReply>;
+  call(request: RepairRequestBody, timeoutMs?: number): Promise<RepairReply>;
 }
 
 /**

@@ -23,6 +23,7 @@ interface Put {
   readonly namespace?: string;
   readonly level?: string;
   readonly trace?: boolean;
+  readonly valueBytes?: number;
 }
 
 /** Data centres of three nodes each, which counts the bytes that cross between them. */
@@ -56,6 +57,16 @@ export class LinkedCentres extends ChangingCluster {
     return cluster;
   }
 
+  /** Lets all traffic from one data centre to another share this bandwidth. */
+  limitLink(bytesPerMs: number): void {
+    const { rules } = this.network;
+    const queue = rules.queue.bind(rules);
+    rules.queue = ({ from, to, bytes }, nowMs) => {
+      const link = { from: centreOf(from), to: centreOf(to), bytes };
+      return link.from === link.to ? 0 : queue(link, nowMs, bytesPerMs);
+    };
+  }
+
   async create(name: string, spec: Partial<NamespaceSpec>): Promise<void> {
     const defaults = { mode: 'lww', replication: undefined, defaultTtlMs: undefined } as const;
     const defaultLevel = spec.mode === 'serial' ? 'serial' : 'quorum';
@@ -68,7 +79,7 @@ export class LinkedCentres extends ChangingCluster {
   /** Writes a value of `VALUE_BYTES` through n1. */
   write(key: string, put: Put = {}): Promise<ClientResult | KvError> {
     const { namespace = 'default', level = '', trace = false } = put;
-    const value = new Uint8Array(VALUE_BYTES);
+    const value = new Uint8Array(put.valueBytes ?? VALUE_BYTES);
     const fields = { namespace, level, trace, value, ttlMs: undefined, version: undefined };
     return new Promise((resolve) => {
       this.at('n1').node.execute({ kind: 'put', key: utf8Encode(key), ...fields }, 2_000, resolve);
