@@ -350,7 +350,13 @@ export class RestoreRun {
       keys.done = now === 'verifying' ? total : done;
       this.#options.onProgress(now, done, total);
     };
-    const written = await writeShare({ writer, snapshot, onProgress, ...plan });
+    const written = await writeShare({
+      writer,
+      snapshot,
+      onProgress,
+      share: source.share,
+      ...plan,
+    });
 
     this.#reporter.stop();
     const finish = { epoch: epoch ?? 0, ...this.#changeOf('finish', targets, version) };

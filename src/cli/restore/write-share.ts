@@ -1,6 +1,7 @@
-import type { OnProgress, Piece, Snapshot } from '../../core/backup/snapshot.js';
+import type { OnProgress, Piece, Share, Snapshot } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
+import { RING_SIZE } from '../../core/ring/token.js';
 import { formatVersion, type Version } from '../../core/version/version.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
@@ -27,6 +28,8 @@ interface ShareTask extends WritePlan {
   readonly writer: RestoreWriter;
   readonly snapshot: Snapshot;
   readonly onProgress: OnProgress;
+  /** With this, progress includes an estimate for the worker's other processes. */
+  readonly share?: Share;
 }
 
 export type CheckedCounts = Pick<Comparison, 'verified' | 'changed'>;
@@ -88,11 +91,12 @@ async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
   const found = isResumed && !snapshot.streamed ? await comparePiece(task, piece, 'resuming') : [];
   const totalBytes = ownBytes(snapshot);
   let [done, doneBytes, written] = [piece.keysBefore, piece.bytesBefore, 0];
+  const abreast = piecesAbreast(piece, task.share);
   const onKeys = (count: number, sizeBytes: number): void => {
     written += count;
     // A streamed piece has only about as many keys as its range, which may be empty.
-    done = Math.min(done + count, ownKeys(snapshot));
-    doneBytes += sizeBytes;
+    done = Math.min(done + count * abreast, ownKeys(snapshot));
+    doneBytes += sizeBytes * abreast;
     // Keys differ in size, so the total is projected from their bytes.
     if (count > 0 && done > 0)
       onProgress('writing', done, done / Math.min(1, doneBytes / totalBytes));
@@ -104,7 +108,7 @@ async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
   for (const [at, { read }] of sources.entries()) {
     // The last keys of the earlier run may lack replicas or siblings.
     const skip = Math.max(0, (found[at]?.reached ?? 0) - writer.windowKeys);
-    done += skip;
+    done += skip * abreast;
     await writer.write({
       clusterId,
       namespaceIds,
@@ -118,15 +122,23 @@ async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
   return written;
 }
 
+/** Counts the pieces that a worker's processes work on together with this one, at about its pace. */
+function piecesAbreast({ fromToken, toToken }: Piece, share: Share | undefined): number {
+  if (share === undefined || share.jobs === 1) return 1;
+  const endToken = (RING_SIZE * share.worker) / share.workers;
+  return Math.min(share.jobs, Math.round((endToken - fromToken) / (toToken - fromToken)));
+}
+
 function comparePiece(
-  { writer, snapshot, clusterId, targets, version, onProgress }: ShareTask,
+  { writer, snapshot, clusterId, targets, version, onProgress, share }: ShareTask,
   piece: Piece,
   step: 'resuming' | 'verifying',
 ): Promise<readonly Comparison[]> {
   const total = ownKeys(snapshot);
+  const abreast = piecesAbreast(piece, share);
   return writer.retrying(async (client, signal) => {
     let done = piece.keysBefore;
-    const onKey = (): void => onProgress(step, ++done, total);
+    const onKey = (): void => onProgress(step, Math.min(total, (done += abreast)), total);
     const found: Comparison[] = [];
     for (const [at, { read }] of snapshot.namespaces.entries()) {
       const target = { client, namespace: targets[at]!, signal };

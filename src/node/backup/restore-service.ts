@@ -59,7 +59,6 @@ interface RestoreParts
     RestoredRunsParts {
   readonly coordinator: Pick<Coordinator, 'context' | 'admitRestored' | 'restore'>;
   readonly hlc: HlcService;
-  readonly syncWithVoters: (remainingMs: number) => Promise<void>;
 }
 
 const STEPS = new Map([
@@ -172,7 +171,7 @@ export class RestoreService implements RestoreCalls {
     if (epoch !== undefined) throw restoreCancelled();
     if (this.#recorded.get(namespaceId) !== version) return;
     // The restore may have begun again through another node.
-    await this.#parts.syncWithVoters(remainingMs);
+    await this.#parts.metadata.syncWithVoters(remainingMs);
     if (!isRecorded()) throw restoreCancelled();
   }
 

@@ -80,7 +80,6 @@ export function wireData(node: NodeContext, opened: OpenedNode, parts: DataParts
     hlc,
     coordinator,
     hints,
-    syncWithVoters: (ms) => late.services.cluster.metadata.syncWithVoters(ms),
     lateUntilMs: new Map(),
     partnerOf: (nodeId, namespace) => late.services.repair.repairs.partnerOf(nodeId, namespace),
   });
