@@ -90,17 +90,18 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     }
     running = await startNode({ ...config, name }, context);
   }
-  if (await isOpenToOthers(config.dataDir))
-    log.warn(
-      `the data directory is open to other accounts on this machine: close it with chmod o-rwx ${shellQuote(config.dataDir)}`,
-    );
   const { drain, failed, reportWaiting } = running;
   void reportWaiting(options.waiting).catch((error: unknown) => {
     log.warn('could not determine whether this node is waiting to join', { error });
   });
   stopListening?.();
   process.once('exit', abandonHungThreads);
-  return await runDaemon({ log, drain, failed });
+  const end = runDaemon({ log, drain, failed });
+  if (await isOpenToOthers(config.dataDir))
+    log.warn(
+      `the data directory is open to other accounts on this machine: close it with chmod o-rwx ${shellQuote(config.dataDir)}`,
+    );
+  return await end;
 }
 
 /** An ordinary exit waits for every thread of the pool, but the end by a signal does not. */

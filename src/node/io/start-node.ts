@@ -14,6 +14,7 @@ import { notifySystemd } from '../../server/process/notify-systemd.js';
 import type { PinoLogger } from '../../server/process/pino-logger.js';
 import { NodeProcessFacts } from '../../server/process/process-facts.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
+import { holdStopSignals } from '../../server/process/daemon.js';
 import { clearReadyFile, writeReadyFile } from '../../server/process/ready-file.js';
 import { SystemRandom } from '../../server/process/system-random.js';
 import type { RawSettings } from '../../server/settings/gather-settings.js';
@@ -131,6 +132,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   }
   try {
     logSizes(given, sized, log);
+    holdStopSignals();
     return serve({ config, env: base, listeners, node, fatal, ballast, disk });
   } catch (error) {
     await node.stop();

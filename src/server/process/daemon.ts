@@ -26,6 +26,14 @@ export type DaemonEnd =
 const SAME_SIGNAL_MS = 500;
 
 /**
+ * Keeps SIGTERM and SIGINT from killing a process that is about to say that it is ready. They reach
+ * `runDaemon` instead, if that is called in the same turn of the event loop.
+ */
+export function holdStopSignals(): void {
+  for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => undefined);
+}
+
+/**
  * Runs a node until it receives a signal, loses the pipe to its parent, or fails. SIGTERM and
  * SIGINT drain the node. A second signal stops it immediately.
  */

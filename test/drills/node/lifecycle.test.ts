@@ -247,3 +247,23 @@ async function insist({ process }: RealNode): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
+
+it.each(['node', 'router'])('a %s drains if SIGTERM comes with its ready file', async (kind) => {
+  const hook = join(stage.dir, 'hook.cjs');
+  writeFileSync(
+    hook,
+    `const fs = require('node:fs');
+    const { renameSync } = fs;
+    fs.renameSync = (from, to) => {
+      renameSync(from, to);
+      if (process.argv.includes(to)) process.kill(process.pid, 'SIGTERM');
+    };`,
+  );
+  const router = ['router', '--listen', '127.0.0.1:0', '--ready-file', join(stage.dir, 'ready')];
+  const args =
+    kind === 'node'
+      ? nodeArguments(stage, 'n1', ['--init'])
+      : [...router, '--join', (await startNode(stage, 'n1', ['--init'])).ready.listen];
+  const end = await stage.command(args, { nodeOptions: ['--require', hook] });
+  expect(end).toMatchObject({ code: 0, signal: null });
+});
