@@ -69,7 +69,7 @@ describe('the simulator catches a change feed', () => {
       return function (this: RecentKeys, ...[name, state, note]) {
         const isNew = right.call(this, name, state, note);
         if (!first.has(name)) first.set(name, { ...state.change });
-        else if (note.ms % 8 === 0) Object.assign(state.change, first.get(name));
+        else if (note.ms % 2 === 0) Object.assign(state.change, first.get(name));
         return isNew;
       };
     });
