@@ -96,7 +96,13 @@ class CountedReplica {
       },
       metadata: {
         current: () => VIEW,
-        ...{ catchUp: unused, open: unused, change: unused, subscribe: unused },
+        ...{
+          catchUp: unused,
+          syncWithVoters: () => Promise.resolve(),
+          open: unused,
+          change: unused,
+          subscribe: unused,
+        },
       },
       purge: purgeOf({ store, clock: env.clock, limit: hashTree.readLimit }, NEVER),
       times: new RepairTimes({ store, clock: env.clock, log: env.log }),
