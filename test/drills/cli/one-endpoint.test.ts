@@ -46,6 +46,7 @@ const GROUPS: readonly (readonly Row[])[] = [
     ['compact --detach', 0, /n1[^]*n2[^]*n3/],
     ['compact status', 0, /n1[^]*n2[^]*n3/],
     ['compact stop', 0, /no compaction is running|is stopping/],
+    ['compact cancel', 0, /no compaction is running|is stopping/],
   ],
   [
     ['hints pause n3', 0, /^no hints are stored yet/],
