@@ -8,7 +8,12 @@ import { isWildcard, type HostPort } from '../../host/host-port.js';
 import { leaveClusterWorker } from '../../host/supervised.js';
 import { listenHttp, type HttpListener } from '../../server/metrics/http-server.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
-import { reloadAtHangup, runDaemon, type DaemonEnd } from '../../server/process/daemon.js';
+import {
+  holdStopSignals,
+  reloadAtHangup,
+  runDaemon,
+  type DaemonEnd,
+} from '../../server/process/daemon.js';
 import { tuneHeap } from '../../server/process/heap.js';
 import { notifySystemd } from '../../server/process/notify-systemd.js';
 import type { PinoLogger } from '../../server/process/pino-logger.js';
@@ -121,6 +126,7 @@ class Primary {
       await this.#http.close();
       throw error;
     }
+    holdStopSignals();
     this.#phase = 'listening';
     const facts = this.#facts();
     const redis = facts.redis === undefined ? '' : `, Redis clients on ${facts.redis}`;
