@@ -228,7 +228,7 @@ class Operation implements Sendable, AttemptOwner {
     if (step.kind !== 'retry') return;
     this.#timer = clock.after(step.delayMs, () => {
       if (isClosed() || clock.monotonicMs() >= this.#state.deadlineMs) return;
-      const tried = [...this.#tried, this.#stalled!];
+      const tried = this.#tried.concat(this.#stalled ?? []);
       const other = retryRoute(hedge.request, sources, { tried, isWaiting: true });
       this.#sendHedge(other === undefined || other === this.#stalled ? hedge.connection : other);
     });

@@ -78,7 +78,9 @@ describe('two nodes of one host that restart while the other host is down', () =
     await restart(cluster, 2 * HOUR_MS);
     for (const where of [SERIAL, SIBLINGS]) {
       const { version } = await cluster.execute('n1', { kind: 'put', key: 'k', ...where });
-      expect(Math.abs(version!.ms - cluster.machine('n3').clock.wallMs())).toBeLessThan(10_000);
+      expect(Math.abs((version?.ms ?? 0) - cluster.machine('n3').clock.wallMs())).toBeLessThan(
+        10_000,
+      );
     }
     for (const where of MODES)
       await expectRefused(cluster, cluster.execute('n1', { kind: 'get', key: 'lock', ...where }));
