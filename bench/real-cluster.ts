@@ -83,7 +83,7 @@ export async function startRealCluster(
     get pids() {
       return nodes.running().flatMap(({ process: { pid } }) => (isAlive(pid) ? pid : []));
     },
-    redisPorts: redis ? nodes.running().map(({ ready }) => endpointOf(ready.redis!).port) : [],
+    redisPorts: redis ? nodes.running().map(({ ready }) => endpointOf(ready.redis ?? '').port) : [],
     client: (router) => nodes.client(router ? [router] : endpoints),
     addRouter: async () => {
       const flags = ['--join', nodes.endpoints(), '--drain-delay', '0s', ...QUIET];

@@ -31,7 +31,7 @@ export class RedisConnection {
     this.server = server;
     const decoder = new ReplyDecoder();
     let cause = 'the listener closed the connection without a reply';
-    this.#socket = connect({ noDelay: true, ...endpointOf(server.addresses.redis!) })
+    this.#socket = connect({ noDelay: true, ...endpointOf(server.addresses.redis ?? '') })
       .on('data', (bytes) => {
         decoder.add(bytes);
         for (const reply of decoder.replies.splice(0))

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** The result of one run of the built program. */
-export interface KvRun {
+interface KvRun {
   readonly code: number | null;
   readonly stdout: string;
   readonly bytes: Buffer;
