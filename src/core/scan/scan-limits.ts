@@ -38,8 +38,11 @@ export const SCAN_LIMITS = {
   budgetBytes: 128 * 1024 * 1024,
   /** A feed's page up to this size never waits for memory. */
   smallPageBytes: 16 * 1024,
-  /** How long a page may stay unread while a call waits for its memory, by that call's deadline. */
-  unreadMs: { min: 1_000, max: 5_000 },
+  /**
+   * How long a page may stay unread while a call waits for its memory, by that call's deadline.
+   * `alike` applies between calls of one connection with similar deadlines.
+   */
+  unreadMs: { min: 1_000, max: 5_000, alike: 60_000 },
   /** The longest pause before a page. */
   restMs: 500,
 } as const;

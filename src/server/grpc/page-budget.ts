@@ -103,10 +103,8 @@ export class PageBudget {
   /** Users who hold less come first, and then calls with a short deadline. */
   #waiters(): readonly PageHolder[] {
     const shares = this.#shares;
-    const isPatient = (one: PageHolder): number =>
-      Number(one.patienceMs >= SCAN_LIMITS.unreadMs.max);
     return [...this.#waiting.keys()].sort(
-      (a, b) => shares.compare(a.owner, b.owner) || isPatient(a) - isPatient(b),
+      (a, b) => shares.compare(a.owner, b.owner) || Number(isPatient(a)) - Number(isPatient(b)),
     );
   }
 
@@ -126,6 +124,7 @@ export class PageBudget {
       for (const [holder, { sentMs }] of unread) {
         if (nowMs - sentMs < waiter.patienceMs || !this.#held.has(holder)) continue;
         if (this.#fits(waiter) || shares.compare(holder.owner, waiter.owner) < 0) continue;
+        if (isAlike(holder, waiter) && nowMs - sentMs < SCAN_LIMITS.unreadMs.alike) continue;
         this.#hold(holder, 0);
         evicted.push(holder);
       }
@@ -136,4 +135,17 @@ export class PageBudget {
     this.#timer = undefined;
     this.#review();
   }
+}
+
+function isPatient({ patienceMs }: PageHolder): boolean {
+  return patienceMs >= SCAN_LIMITS.unreadMs.max;
+}
+
+/** On a slow connection, such streams would keep discarding each other's pages in transit. */
+function isAlike(a: PageHolder, b: PageHolder): boolean {
+  return (
+    a.owner.connection === b.owner.connection &&
+    a.owner.user === b.owner.user &&
+    isPatient(a) === isPatient(b)
+  );
 }

@@ -38,3 +38,15 @@ it('a place goes only to a user who has at least two fewer', () => {
   const loserTo = (user: string): unknown => displacedBy(streamOf(user, 9).owner, open)?.owner.user;
   expect(['ann', 'bob', 'eve'].map(loserTo)).toEqual([undefined, undefined, 'ann']);
 });
+
+it('the streams of one slow connection let each other finish their pages', async () => {
+  const scheduler = new Scheduler(eachTurn);
+  const env = { clock: new SimProcess('n1', scheduler), metrics: new MetricsRecorder() };
+  const budget = new PageBudget(env, 3 * pageBytes);
+  const [sending, next] = [streamOf('ann', 0), streamOf('ann', 0)];
+  budget.charge(sending, pageBytes);
+  scheduler.after(7_000, () => budget.release(sending));
+  const waiting = budget.reserve(next, 9_000, new AbortController().signal);
+  expect(await scheduler.settle(waiting, 10_000)).toBe(true);
+  expect(sending.evict).not.toHaveBeenCalled();
+});
