@@ -151,7 +151,7 @@ async function checkCopy({
   if (!dropped.isCopy || store.lossMs() !== undefined || options.trust?.includes('copy') !== true)
     return;
   await starts.endAbstention();
-  await dropped.forget();
+  await dropped.trustCopy();
   const message = `this node ${comparingCause(true)}, and serves without comparing it: remove --trust copy before the next start`;
   events.emit({ kind: 'store', severity: 'warn', message });
 }

@@ -24,6 +24,8 @@ interface Note {
   readonly owesBatch: boolean;
   /** Set if the data directory is a copy, which lacks whatever its original wrote later. */
   readonly isCopy?: boolean;
+  /** In a copy, the slots that dropped frames account for, if there were any. */
+  readonly frameSlots?: Slots | undefined;
 }
 
 /** Stored outside the log, because it must be durable before the log is truncated. */
@@ -44,7 +46,12 @@ export class DroppedFrames {
 
   private constructor(env: DroppedFramesEnv, note: Note | undefined) {
     this.#env = env;
+    this.#adopt(note);
+  }
+
+  #adopt(note: Note | undefined): void {
     this.#note = note;
+    this.#slots.clear();
     if (note === undefined || note.slots === 'all') return;
     for (const [namespace, slot] of note.slots)
       this.#slotsOf(namespace).set({ from: slot, to: slot + 1 }, 1);
@@ -65,9 +72,19 @@ export class DroppedFrames {
 
   /** Durably notes that the directory is a copy, so that all slots are compared. @throws KvError */
   async noteCopy(): Promise<void> {
-    this.#note = { atMs: this.#env.clock.wallMs(), slots: 'all', owesBatch: false, isCopy: true };
-    this.#slots.clear();
-    await writeNote(this.#env, this.#note);
+    await this.#replace({ slots: 'all', isCopy: true, frameSlots: frameSlotsOf(this.#note) });
+  }
+
+  /** Undoes `noteCopy`. The slots of dropped frames are still compared. @throws KvError */
+  async trustCopy(): Promise<void> {
+    const slots = frameSlotsOf(this.#note);
+    await (slots === undefined ? this.forget() : this.#replace({ slots }));
+  }
+
+  async #replace(fields: Omit<Note, 'atMs' | 'owesBatch'>): Promise<void> {
+    const note = { atMs: this.#env.clock.wallMs(), owesBatch: false, ...fields };
+    this.#adopt(note);
+    await writeNote(this.#env, note);
   }
 
   /** Whether any of these slots is still to be compared. */
@@ -120,10 +137,16 @@ export async function noteDroppedFrame(
   env: DroppedFramesEnv,
   frame: Frame | 'unreadable',
 ): Promise<void> {
-  const { atMs = env.clock.wallMs(), slots: earlier = [], ...rest } = (await readNote(env)) ?? {};
+  const note = await readNote(env);
+  const earlier = frameSlotsOf(note) ?? [];
   const added = frame === 'unreadable' ? 'all' : slotsIn(frame);
   const slots = earlier === 'all' || added === 'all' ? 'all' : [...earlier, ...added];
-  await writeNote(env, { ...rest, atMs, slots, owesBatch: true });
+  const fields = note?.isCopy === true ? { ...note, frameSlots: slots } : { slots };
+  await writeNote(env, { atMs: note?.atMs ?? env.clock.wallMs(), ...fields, owesBatch: true });
+}
+
+function frameSlotsOf(note: Note | undefined): Slots | undefined {
+  return note?.isCopy === true ? note.frameSlots : note?.slots;
 }
 
 function slotsIn(frame: Frame): Slots {

@@ -76,3 +76,14 @@ it('keeps the frame until the note is durable', async () => {
   disk.failFiles(false);
   expect(await slotsToCompare()).toEqual([2]);
 });
+
+it('still compares the frames that a trusted copy dropped, before and after it was noticed', async () => {
+  const read = () => DroppedFrames.read({ disk, clock: { wallMs: () => 0 } });
+  await crashAfter([putIn(1)]);
+  expect(await slotsToCompare()).toEqual([1]);
+  await (await read()).noteCopy();
+  await crashAfter([putIn(3)]);
+  expect(await slotsToCompare()).toEqual(SLOTS);
+  await (await read()).trustCopy();
+  expect(await slotsToCompare()).toEqual([1, 3]);
+});
