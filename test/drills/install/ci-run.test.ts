@@ -28,7 +28,7 @@ function project(): (
   git('init');
   return (args = [], FAILS = 'nothing') => {
     git('-c user.name=test -c user.email=test commit --allow-empty -m next');
-    return spawnSync('.ci/run', args, { cwd, env: { FAILS, ...env }, encoding: 'utf8' });
+    return spawnSync(join(cwd, '.ci/run'), args, { cwd, env: { FAILS, ...env }, encoding: 'utf8' });
   };
 }
 
