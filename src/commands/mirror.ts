@@ -7,7 +7,7 @@ import { EXIT } from '../cli/errors/exit-codes.js';
 import { CursorFile } from '../cli/feed/cursor-file.js';
 import { FEED_FLAGS, feedOptions } from '../cli/feed/feed-flags.js';
 import type { MirrorPair } from '../cli/feed/loop-guard.js';
-import { MirrorSide } from '../cli/feed/mirror-side.js';
+import { LOST_SOURCE_ADVICE, MirrorSide } from '../cli/feed/mirror-side.js';
 import { mirror } from '../cli/feed/mirror.js';
 import { renderVerify, verifyItem } from '../cli/feed/render-verify.js';
 import { verify, wrongKeys, type VerifyReport } from '../cli/feed/verify.js';
@@ -240,7 +240,7 @@ async function loadCursor(
     return true;
   });
   if (cursor === undefined) return undefined;
-  const { scope, filter } = decodeFeedCursor(cursor);
+  const { scope, filter, feed } = decodeFeedCursor(cursor);
   const share = { worker: worker?.index ?? 1, workers: worker?.count ?? 1 };
   const own = feedIdentity(source.cluster.clusterId, {
     namespace: source.view.name,
@@ -250,6 +250,11 @@ async function loadCursor(
   if (scope !== own.scope)
     throw badUsage(
       `${path} belongs to a mirror from another namespace or cluster: name another file`,
+    );
+  // Both are epochs, so the cursor is older than the namespace.
+  if (mend && feed < source.view.id)
+    throw badUsage(
+      `${source.title} was dropped and created again, so ${LOST_SOURCE_ADVICE}; to overwrite the target instead, delete ${path}`,
     );
   if (filter !== own.filter)
     needsMend('a mirror with another --prefix or --worker: to change them');

@@ -22,6 +22,8 @@ export interface RecordTarget {
   readonly signal: AbortSignal;
   /** Ends the wait for a rate limit. */
   readonly halted: AbortSignal;
+  /** Awaited before each attempt to write. */
+  readonly beforeWrite?: (() => Promise<void>) | undefined;
 }
 
 /**
@@ -34,7 +36,9 @@ export async function storeRecord(
   target: RecordTarget,
   onStored?: () => void,
 ): Promise<Version> {
-  const { client, hasSiblings, namespace, level, signal, halted } = target;
+  const { client, hasSiblings, namespace, level, signal, halted, beforeWrite } = target;
+  const write = (attempt: () => Promise<WriteResult>): Promise<WriteResult> =>
+    retryWhileLimited(halted, beforeWrite ? () => beforeWrite().then(attempt) : attempt);
   const read = hasSiblings
     ? await retryWhileLimited(halted, () => client.exists(key, { namespace, level, signal }))
     : undefined;
@@ -47,10 +51,10 @@ export async function storeRecord(
         : ttlMs === 'never'
           ? { expiresAtMs: ttlMs, ...options }
           : { ttlMs, ...options };
-    last = await retryWhileLimited(halted, () => putWithExpiry(target, { key, value }, timed));
+    last = await write(() => putWithExpiry(target, { key, value }, timed));
     onStored?.();
   }
-  return (last ?? (await retryWhileLimited(halted, () => client.delete(key, options)))).version;
+  return (last ?? (await write(() => client.delete(key, options)))).version;
 }
 
 /**

@@ -75,7 +75,7 @@ export class CursorFile {
     const message =
       this.#target === ''
         ? `${error.message}, but first empty the copy and delete ${this.#path}`
-        : `${error.message.replace(/; [^;]*$/, '')}; repeat the command with --mend, which also deletes the keys that the source lacks`;
+        : `${error.message.replace(/; [^;]*$/, '')}; unless the source has lost data, repeat the command with --mend, which also deletes the keys that the source lacks`;
     return new KvError(error.code, message, { cause: error });
   }
 }

@@ -55,7 +55,7 @@ export function feedOptions(
 const WARN_EVERY_MS = 30_000;
 
 /** Returns a function that reports an outage now and then, while a command waits for its end. */
-export function retryWarning(printer: Pick<Printer, 'note'>): (error: Error) => void {
+function retryWarning(printer: Pick<Printer, 'note'>): (error: Error) => void {
   let warnedMs = -Infinity;
   return ({ message }) => {
     if (performance.now() - warnedMs < WARN_EVERY_MS) return;

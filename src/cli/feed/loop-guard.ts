@@ -131,8 +131,10 @@ export class LoopGuard {
   /** Stores a record in the target, after the marks that cover it. @throws KvError */
   async store(record: KeyRecord): Promise<void> {
     const { target } = this.#pair;
-    await this.#begin(target.view.changesMs === undefined ? RENEW_MS.idle : RENEW_MS.busy);
-    await target.store(record);
+    const maxAgeMs = target.view.changesMs === undefined ? RENEW_MS.idle : RENEW_MS.busy;
+    await this.#begin(maxAgeMs);
+    // After an outage or a rate limit, a write gets a new version, which the marks must cover too.
+    await target.store(record, () => this.#begin(maxAgeMs));
   }
 
   /** Marks the end of the writes so far, so that later ones count as the target's own. */

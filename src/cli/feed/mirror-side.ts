@@ -19,6 +19,8 @@ import { cleanText } from '../output/show-key.js';
 export const READS_AT_ONCE = 64;
 /** The version of a key without a record. */
 export const NO_STAMP: Stamp = { ms: 0, logical: 0 };
+export const LOST_SOURCE_ADVICE =
+  'the target may hold the only copy; to get the data back, mirror in the other direction';
 const RETRY_MS = 500;
 
 /** A key's values, with the version of its last write or deletion. */
@@ -86,7 +88,7 @@ export class MirrorSide {
    * and the client follows a new cluster at the same addresses. A description grows with the
    * cluster, so one that is younger than `maxAgeMs` is trusted. @throws KvError
    */
-  async check(maxAgeMs = 0): Promise<void> {
+  async check(role: 'source' | 'target', maxAgeMs = 0): Promise<void> {
     const { client, namespace, clock } = this.options;
     const { namespaces, epoch } = await this.ask(() => client.namespaces());
     const view = namespaces.find(({ name }) => name === namespace);
@@ -105,7 +107,11 @@ export class MirrorSide {
     // A node that is behind has not heard of the namespace yet.
     if (isSame || epoch < this.#view.id) return;
     const [again, create] = view ? [' and created again', ''] : ['', 'create it, and '];
-    const message = `${this.title} was dropped${again}: to make the target equal to the source, ${create}repeat the command with --mend`;
+    const advice =
+      role === 'source'
+        ? LOST_SOURCE_ADVICE
+        : `to make the target equal to the source, ${create}repeat the command with --mend`;
+    const message = `${this.title} was dropped${again}: ${advice}`;
     throw new KvError('KV_NAMESPACE_UNKNOWN', message, { hints });
   }
 
@@ -141,12 +147,13 @@ export class MirrorSide {
   }
 
   /** The nodes decide whether a value has expired, so no wrong clock here drops one. @throws KvError */
-  async store(record: KeyRecord): Promise<Stamp> {
+  async store(record: KeyRecord, beforeWrite?: () => Promise<void>): Promise<Stamp> {
     const { mode, defaultTtlMs } = this.#view;
     const target = {
       hasSiblings: mode === 'siblings',
       ttlMs: defaultTtlMs === undefined ? undefined : ('never' as const),
       nowMs: this.#nowMs,
+      beforeWrite,
       halted: this.options.signal,
       ...this.options,
     };

@@ -1,10 +1,11 @@
-import type { ChangesOptions, ChangesPage } from '../../client/feed.js';
+import { isOutage, type ChangesOptions, type ChangesPage } from '../../client/feed.js';
+import { expected } from '../../core/errors.js';
 import { withoutMarks } from '../../core/feed/mirror-marks.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { CursorFile } from './cursor-file.js';
 import { LoopGuard, type MirrorPair } from './loop-guard.js';
-import { NO_STAMP } from './mirror-side.js';
+import { MirrorSide, NO_STAMP } from './mirror-side.js';
 import { recordOf } from './render-changes.js';
 import { differencesText } from './render-verify.js';
 import { scanShare, verify, wrongKeys } from './verify.js';
@@ -46,7 +47,7 @@ export async function mirror(task: MirrorTask): Promise<number> {
     const fetching = pages.next().catch((error: unknown) => ({ error }));
     const { cursor, isCaughtUp } = next.value;
     if (isCaughtUp || next.value.changes.length > 0) {
-      await target.check(DESCRIBE_EVERY_MS);
+      await target.check('target', DESCRIBE_EVERY_MS);
       changes += await storePage(next.value, guard);
     }
     if (isCaughtUp) await guard.finish();
@@ -80,11 +81,25 @@ async function storePage(page: ChangesPage, guard: LoopGuard): Promise<number> {
 
 /** A snapshot has no deletions, so only a comparison shows whether it has corrected an older copy. */
 async function isRight(task: MirrorTask, beganMs: number): Promise<boolean> {
-  await task.target.check();
+  await task.target.check('target');
   if (!task.cursorFile.isUnverified) return true;
-  const report = await verify({ untilMs: beganMs, ...task });
-  if (wrongKeys(report) === 0) return true;
-  const message = `${task.target.title} differs from its source (${differencesText(report)}): repeat the command with --mend`;
-  task.warn({ code: 'KV_COPY_DIFFERS', message });
+  // A comparison needs more replicas than the mirror's writes may, so it must not wait for them.
+  const withoutRetries = ({ options }: MirrorSide): Promise<MirrorSide> =>
+    MirrorSide.open({ ...options, onRetry: undefined });
+  let finding: string;
+  try {
+    const [source, target] = await Promise.all([
+      withoutRetries(task.source),
+      withoutRetries(task.target),
+    ]);
+    const report = await verify({ ...task, source, target, untilMs: beganMs });
+    if (wrongKeys(report) === 0) return true;
+    finding = `differs from its source (${differencesText(report)}): repeat the command with --mend`;
+  } catch (error) {
+    const failure = expected(error);
+    if (!isOutage(failure)) throw error;
+    finding = `may differ from its source, because the comparison failed with ${failure.code}: compare them later with --verify`;
+  }
+  task.warn({ code: 'KV_COPY_DIFFERS', message: `${task.target.title} ${finding}` });
   return false;
 }

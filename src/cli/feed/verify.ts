@@ -62,13 +62,13 @@ export async function verify(task: VerifyTask): Promise<VerifyReport> {
   const guard = task.mends === true ? new LoopGuard(task, true) : undefined;
   for await (const keys of candidates(task, report)) {
     const found = await differences(task, keys);
-    await Promise.all([task.source.check(), task.target.check()]);
+    await Promise.all([task.source.check('source'), task.target.check('target')]);
     for (const one of await (guard ? mend(task, guard, found) : confirm(task, found))) {
       report[one.kind] += 1;
       if (report.examples.length < EXAMPLES) report.examples.push(one);
     }
   }
-  await task.target.check();
+  await task.target.check('target');
   return report;
 }
 

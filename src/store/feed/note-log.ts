@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
+import { hasMarkPrefix } from '../../core/feed/mirror-marks.js';
 import type { NoteEntry, NotePosition } from '../../core/feed/feed-messages.js';
 import { readNotes, writeNote, type Note } from '../../core/feed/note.js';
 import type { NoteOrigin } from '../../core/metadata/cluster-metadata.js';
@@ -378,10 +379,12 @@ export class NoteLog implements Derivation {
 /**
  * Whether another node may have noted all its changes well before. A consumer then gets no change
  * for it, and so saves no cursor after it. Such an entry ages only with the next one that is prompt.
+ * A mirror's marks count too, because consumers never get them.
  */
 function isLate({ atMs, origin, notes }: NoteEntry): boolean {
   if (origin !== undefined) return true;
   return readNotes(notes).every(
-    ({ ms, checksum }) => atMs - ms >= FEED_LIMITS.lateNoteMs || checksum === DECIDED_EXPIRY,
+    ({ key, ms, checksum }) =>
+      atMs - ms >= FEED_LIMITS.lateNoteMs || checksum === DECIDED_EXPIRY || hasMarkPrefix(key),
   );
 }

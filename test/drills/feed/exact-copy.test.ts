@@ -188,6 +188,11 @@ it('--verify finds a wrong copy, and --mend continues after a gap or with a new 
   await client.put('c', '3', { namespace });
   expect(await run('-q')).toMatchObject({ code: 0 });
   expect(await contentOf(copy)).toEqual(await contentOf(namespace));
+
+  await kv(`namespace drop ${namespace} --confirm ${namespace}`);
+  await create('lww', namespace);
+  expect(await run('--mend')).toMatchObject({ code: 2 });
+  expect(await contentOf(copy)).toHaveLength(2);
 });
 
 it('a mirror stops when another cluster takes the address of its target', async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { MirrorPair } from '../../../src/cli/feed/loop-guard.js';
+import { LoopGuard, type MirrorPair } from '../../../src/cli/feed/loop-guard.js';
 import { MirrorSide } from '../../../src/cli/feed/mirror-side.js';
 import { mirror } from '../../../src/cli/feed/mirror.js';
 import { verify, type VerifyReport } from '../../../src/cli/feed/verify.js';
@@ -56,16 +56,16 @@ class Mirror {
   }
 
   verify(mends = false): Promise<VerifyReport> {
-    return cluster.run(this.#pair(false).then((pair) => verify({ mends, ...pair })));
+    return cluster.run(this.pair(false).then((pair) => verify({ mends, ...pair })));
   }
 
   async #run(follow: boolean): Promise<number> {
     const onCaughtUp = async (): Promise<void> => void (this.hasCaughtUp = true);
     const feed = { follow, cursor: this.#cursor };
-    return await mirror({ feed, cursorFile: this, onCaughtUp, ...(await this.#pair(follow)) });
+    return await mirror({ feed, cursorFile: this, onCaughtUp, ...(await this.pair(follow)) });
   }
 
-  async #pair(follows: boolean): Promise<MirrorPair> {
+  async pair(follows: boolean): Promise<MirrorPair> {
     const warn = ({ code }: { code: string }): void => void this.warnings.add(code);
     const side = (namespace: string, node: string): Promise<MirrorSide> => {
       const endpoints = [clientAddressOf(node)];
@@ -244,4 +244,38 @@ it("a mirror that follows waits while the target's clock is wrong, and keeps the
   await cluster.until(() => resumed.hasCaughtUp);
   const [wanted] = await entriesOf('shop');
   expect(await entriesOf('copy')).toMatchObject([{ expiresAtMs: wanted?.expiresAtMs }]);
+});
+
+it('a write that an outage delays is still known as an echo', async () => {
+  await boot();
+  const back = new Mirror('copy', 'shop');
+  await back.once();
+  await set('shop', 'new', ['k']);
+  const guard = new LoopGuard(await cluster.run(new Mirror().pair(true)), false);
+  await cluster.run(guard.store({ key: utf8Encode('first'), values: [] }));
+  cluster.kill('n1');
+  const delayed = guard.store({ key: utf8Encode('k'), values: [{ value: utf8Encode('old') }] });
+  await cluster.scheduler.advance(20_000);
+  await cluster.start('n1');
+  await cluster.run(delayed);
+  await expect(back.once()).rejects.toMatchObject({ code: 'KV_USAGE' });
+  expect(await valuesOf('shop')).toEqual(['new']);
+});
+
+it('a mirror goes on with a warning if a dead data centre keeps it from comparing', async () => {
+  cluster = await FeedCluster.withFeed(2, { replication: { east: 1 } }, (one) => {
+    one.locationOf = (host) => ({ host, rack: 'a', dc: host === 'n1' ? 'east' : 'west' });
+  });
+  const replication = { east: 1, west: 1 };
+  await cluster.create({ name: 'copy', replication, defaultLevel: 'local-quorum' });
+  kv = cluster.via('n1');
+  await set('copy', 'old');
+  cluster.kill('n2');
+  const one = await new Mirror().follow();
+  await cluster.scheduler.advance(30_000);
+  await set('shop', 'new');
+  await cluster.scheduler.advance(2_000);
+  expect(await valuesOf('copy')).toEqual(all('new'));
+  expect(one).toMatchObject({ hasCaughtUp: false, isUnverified: true });
+  expect(one.warnings).toContain('KV_COPY_DIFFERS');
 });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { MARK_PREFIX } from '../../../src/core/feed/mirror-marks.js';
 import { pause } from '../../../src/env/pause.js';
 import { faultyLinks } from '../../support/cluster/link-faults.js';
 import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
@@ -38,6 +39,14 @@ describe('the cursor of the last change outlasts a quiet time', () => {
     await live.stop();
     expect(live.changes).toHaveLength(1);
     expect((await cluster.read({ cursor: live.changes[0]?.cursor })).keys).toEqual([]);
+  });
+
+  it('in which a mirror renews its marks', async () => {
+    const cluster = await FeedCluster.withFeed(1, KEPT);
+    const cursor = await cluster.mark();
+    await cluster.run(cluster.kv.delete(`${MARK_PREFIX}begun`, SHOP));
+    await cluster.scheduler.advance(30_000);
+    expect((await cluster.read({ cursor })).keys).toEqual([]);
   });
 
   it('after a node has handed its notes over', async () => {
