@@ -140,7 +140,7 @@ export async function noteDroppedFrame(
   const note = await readNote(env);
   const earlier = frameSlotsOf(note) ?? [];
   const added = frame === 'unreadable' ? 'all' : slotsIn(frame);
-  const slots = earlier === 'all' || added === 'all' ? 'all' : [...earlier, ...added];
+  const slots: Slots = earlier === 'all' || added === 'all' ? 'all' : [...earlier, ...added];
   const fields = note?.isCopy === true ? { ...note, frameSlots: slots } : { slots };
   await writeNote(env, { atMs: note?.atMs ?? env.clock.wallMs(), ...fields, owesBatch: true });
 }
