@@ -3,6 +3,7 @@ import type { Buggify } from '../env/buggify.js';
 import type { Clock } from '../env/clock.js';
 import type { BatchOperation, RecordStorage, ValueHead } from '../env/storage.js';
 import { StoreDamage } from '../env/store-damage.js';
+import { asError } from '../stdx/as-error.js';
 import { assert } from '../stdx/assert.js';
 import { Deferred } from '../stdx/deferred.js';
 import { whenReady, type Eventually } from '../stdx/eventually.js';
@@ -134,14 +135,18 @@ export class StoreWriter {
     if (this.#scheduled) return;
     this.#scheduled = true;
     const { clock } = this.#parts;
-    // With a promise, the simulator sees a failed assertion as an unhandled rejection.
-    if (clock.afterSends === undefined) void Promise.resolve().then(this.#woken);
+    if (clock.afterSends === undefined) queueMicrotask(this.#woken);
     else clock.afterSends(this.#woken);
   }
 
   readonly #woken = (): void => {
     this.#scheduled = false;
-    this.#advance();
+    try {
+      this.#advance();
+    } catch (error) {
+      // A rejection ends a real process as a throw does, and the simulator can report it too.
+      void Promise.reject(asError(error));
+    }
   };
 
   #advance(): void {
