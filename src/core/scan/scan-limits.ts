@@ -42,7 +42,7 @@ export const SCAN_LIMITS = {
    * How long a page may stay unread while a call waits for its memory, by that call's deadline.
    * `alike` applies between calls of one connection with similar deadlines.
    */
-  unreadMs: { min: 1_000, max: 5_000, alike: 60_000 },
+  unreadMs: { min: 1_000, max: 5_000, alike: 30_000 },
   /** The longest pause before a page. */
   restMs: 500,
 } as const;

@@ -85,7 +85,7 @@ it('an unread page is discarded only for a call that waits', async () => {
   const { scheduler, open, heldPages } = await openPort('scan');
   const calls = await open(3);
   await expect.poll(heldPages, WAIT).toBe(2);
-  await scheduler.advance(2 * unreadMs.alike);
+  await scheduler.advance(10 * unreadMs.max);
   expect(await pagesIn(calls.slice(1))).toBe(2);
   expect(calls[0]?.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM);
 });
