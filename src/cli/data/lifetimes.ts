@@ -41,8 +41,7 @@ export interface LifetimeOptions extends ExpiryOptions {
 export type Lifetime = Omit<RecordValue, 'value'> | undefined;
 
 /** How SQL databases and Go write that a row does not expire. */
-const NEVER =
-  /^(?:null|\\N|none|never|infinity|000[01]-0[01]-0[01].*|)$/i;
+const NEVER = /^(?:null|\\N|none|never|infinity|000[01]-0[01]-0[01].*|)$/i;
 /** Patterns for a name in lower case and without punctuation. */
 const TTL_NAME =
   /^p?ttl|ttls?$|(?:ttl|expir[a-z]+|retention|lifetime|valid(?:ity|for)?)(?:in)?(?:mins?|minutes|hours|hrs|days|weeks|months|years)$|(?:ttl|retention|lifetime)(?:in)?(?:ms|millis\w*|secs?|seconds)$|(?:time|s)tolive|^maxage|expires?(?:in|after)/;

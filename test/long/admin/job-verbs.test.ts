@@ -15,7 +15,7 @@ import { BackupCluster, SPEC } from '../../support/backup/backup-cluster.js';
 import { defined } from '../../support/defined.js';
 import { addNamespace, BackupDir, loggedCluster } from '../../support/restore/backup-dir.js';
 import { startRestore, type RestoreRequest } from '../../support/restore/run-restore.js';
-import { runCommand, type CommandRun } from '../../unit/cli/run-command.js';
+import { runCommand, type CommandRun } from '../../support/cli/run-command.js';
 
 const KEYS = Array.from({ length: 120 }, (_, at) => `r${at}`);
 /** Every job here ends within this time, unless something stops it. */

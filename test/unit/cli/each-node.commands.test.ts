@@ -16,7 +16,7 @@ import { PLAIN_OPTIONS } from '../../support/cli/plain-options.js';
 import { DESCRIBE } from '../../support/views/every-field.js';
 import { repairJob } from '../../support/views/example-repair.js';
 import { exampleStatus, healthyStatus } from '../../support/views/example-views.js';
-import { runCommand } from './run-command.js';
+import { runCommand } from '../../support/cli/run-command.js';
 
 const done: StorageJobView = { ...NO_JOB, node: 'n1', kind: 'compact', state: 'done' };
 const failing = (code: ErrorCode) => async (): Promise<never> => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ClientConnection } from '../../../src/client/transport.js';
 import Get from '../../../src/commands/get.js';
-import { runCommand } from '../cli/run-command.js';
+import { runCommand } from '../../support/cli/run-command.js';
 
 let folder: string;
 

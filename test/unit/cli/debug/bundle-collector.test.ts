@@ -7,7 +7,7 @@ import { quoteBytes } from '../../../../src/core/quote-bytes.js';
 import { temporaryDir } from '../../../support/temporary-dir.js';
 import { DESCRIBE, EVENTS, GOSSIP, STATUS } from '../../../support/views/every-field.js';
 import { HOT_VIEW } from '../../../support/views/traffic-views.js';
-import { runCommand } from '../run-command.js';
+import { runCommand } from '../../../support/cli/run-command.js';
 
 const key = Buffer.from('MARK');
 const describe = async () => DESCRIBE;

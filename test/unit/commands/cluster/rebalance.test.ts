@@ -3,7 +3,7 @@ import ClusterRebalance from '../../../../src/commands/cluster/rebalance.js';
 import RingBalance from '../../../../src/commands/ring/balance.js';
 import { stagedPlan } from '../../../support/views/example-plans.js';
 import { ringResponses } from '../../../support/views/example-ring.js';
-import { runCommand } from '../../cli/run-command.js';
+import { runCommand } from '../../../support/cli/run-command.js';
 
 /** Vnodes move only within a rack, so all nodes share one. */
 const described = {

@@ -4,7 +4,7 @@ import { KvError } from '../../../../src/core/errors.js';
 import type { EndedPlan } from '../../../../src/core/metadata/cluster-metadata.js';
 import { noPlan, runningPlan } from '../../../support/views/example-plans.js';
 import { DESCRIBE } from '../../../support/views/every-field.js';
-import { runCommand } from '../../cli/run-command.js';
+import { runCommand } from '../../../support/cli/run-command.js';
 
 it.each([
   ['done', 'p-43 is not running: it is done (n6 joins)', 2],

@@ -18,7 +18,7 @@ import { runningPlan } from '../../../support/views/example-plans.js';
 import { repairJob } from '../../../support/views/example-repair.js';
 import { exampleStorage } from '../../../support/views/example-storage.js';
 import { exampleGossip, healthyStatus } from '../../../support/views/example-views.js';
-import { runCommand } from '../../cli/run-command.js';
+import { runCommand } from '../../../support/cli/run-command.js';
 
 const status = { ...healthyStatus, nodes: healthyStatus.nodes.slice(0, 1) };
 const own = { ...DEFAULT_NAMESPACE, copies: { dc1: 3 } };

@@ -5,7 +5,7 @@ import { KvError } from '../../../../src/core/errors.js';
 import type { TopologyView } from '../../../../src/core/rebalance/topology-views.js';
 import type { DescribeView } from '../../../../src/core/views/describe-views.js';
 import { noPlan, runningPlan } from '../../../support/views/example-plans.js';
-import { runCommand } from '../../cli/run-command.js';
+import { runCommand } from '../../../support/cli/run-command.js';
 
 const running = runningPlan();
 const ended: TopologyView = {

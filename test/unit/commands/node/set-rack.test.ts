@@ -6,7 +6,7 @@ import type { TopologyChange } from '../../../../src/core/rebalance/topology-vie
 import type { NodeView } from '../../../../src/core/views/node-views.js';
 import { stagedPlan } from '../../../support/views/example-plans.js';
 import { ringResponses } from '../../../support/views/example-ring.js';
-import { runCommand } from '../../cli/run-command.js';
+import { runCommand } from '../../../support/cli/run-command.js';
 
 const { described, status } = ringResponses;
 const first = status.nodes[0]!;
