@@ -134,7 +134,7 @@ function jobLines({ jobs }: StatusView, { width, wide }: RenderOptions): readonl
   const all = (jobs?.rows ?? []).toSorted((a, b) => jobRank(b) - jobRank(a)).map(kindAndLine);
   const more = wide ? 0 : all.length - MAX_JOBS_SHOWN;
   const shown =
-    more > 0 ? [...all.slice(0, MAX_JOBS_SHOWN), `and ${more} more in kv job list`] : all;
+    more > 0 ? [...all.slice(0, MAX_JOBS_SHOWN), `and ${more} more; -o wide lists all`] : all;
   return shown.flatMap((line) => wrapText(cleanText(line), width));
 }
 

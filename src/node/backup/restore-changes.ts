@@ -72,6 +72,6 @@ function refuseOther(target: Namespace, change: RestoreChange): void {
   throw new KvError(
     'KV_RESTORE_REFUSED',
     `the unfinished restore of ${target.name} uses ${difference}: repeat its options, or cancel it`,
-    { hints: [`kv job show ${restoreId(running)}`, `kv job cancel ${restoreId(running)}`] },
+    { hints: [`kv job show ${restoreId(running)}`] },
   );
 }

@@ -131,8 +131,9 @@ function Holders({ state, status, hints, rows }: HoldersProps): ReactNode {
   if (rows === 0) return null;
   const more = holders.length - rows;
   const holder = nameColumn(holders, { id: 'on', text: ({ node }) => node });
-  const next = awayState(status, hints) === '' ? 'hints replay' : 'node show';
-  const action = hints.state === 'paused' ? 'hints resume' : next;
+  const next =
+    awayState(status, hints) === '' ? `kv hints replay ${target}` : `kv node show ${target}`;
+  const command = hints.state === 'paused' ? `kv hints resume ${target}` : next;
   return (
     <>
       <Rule title={`hints for ${target}`} note={more > 0 && <Text role="warn">{more} more</Text>} />
@@ -141,7 +142,7 @@ function Holders({ state, status, hints, rows }: HoldersProps): ReactNode {
         rows={holders.slice(0, rows)}
         width={bodyArea(state).width}
       />
-      <Advice state={state} command={`kv ${action} ${target}`} />
+      <Advice state={state} command={command} />
     </>
   );
 }
