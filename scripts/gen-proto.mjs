@@ -11,6 +11,7 @@ import {
 import { fileURLToPath } from 'node:url';
 import { fromBinary, toJson } from '@bufbuild/protobuf';
 import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
+import { listFiles } from './build-stamp.mjs';
 
 /**
  * Generates src/generated from the files under proto/. The output is identical on every machine.
@@ -70,8 +71,19 @@ if (status !== 0) process.exit(status ?? 1);
 writeFileSync(`${fresh}/client-descriptors.ts`, descriptorModule(readFileSync(compiled)));
 rmSync(compiled);
 
-rmSync('src/generated', { recursive: true, force: true });
-renameSync(fresh, 'src/generated');
+// Tests may be loading the code, so it stays in place unless it has changed.
+if (existsSync('src/generated') && contentOf(fresh) === contentOf('src/generated')) {
+  rmSync(fresh, { recursive: true });
+} else {
+  rmSync('src/generated', { recursive: true, force: true });
+  renameSync(fresh, 'src/generated');
+}
+
+function contentOf(folder) {
+  return JSON.stringify(
+    listFiles(folder).map((file) => [file.slice(folder.length), readFileSync(file, 'utf8')]),
+  );
+}
 
 /** Returns the module with the descriptors that the client port serves through reflection. */
 function descriptorModule(bytes) {
