@@ -71,6 +71,8 @@ export class SimCluster {
   diskDelayMs: DiskDelay = () => 0;
   /** Decides buggify points for all nodes. */
   buggify: Buggify = () => false;
+  /** When buggify last discarded each node's index, and with it the notes of its feeds. */
+  readonly indexDiscardedMs = new Map<string, number>();
   observer: ClusterObserver | undefined;
   /** A machine's location. By default each has a separate host. */
   locationOf: (name: string) => NodeOptions['location'] = (name) => ({
@@ -351,7 +353,12 @@ export class SimCluster {
     const random = new SeededRandom(this.random.nextU32());
     const disk = machine.disk.session((step) => this.#holdDisk(process, step));
     const log = machine.log.logger(name);
-    const buggify: NodeEnv['buggify'] = (point) => this.buggify(point);
+    const buggify: NodeEnv['buggify'] = (point) => {
+      const isForced = this.buggify(point);
+      if (isForced && point === 'store.rebuilt-index')
+        this.indexDiscardedMs.set(name, this.scheduler.nowMs());
+      return isForced;
+    };
     const logEnv = { disk, clock: process, random, log, buggify, costlyChecks: true };
     const records = new LogDisk(logEnv, this.logLimits);
     const env: NodeEnv = {

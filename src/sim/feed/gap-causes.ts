@@ -82,7 +82,9 @@ export class GapCauses {
       const unseenMs = this.#unseenJumpsMs(name, state.settings.clockSkewMaxMs);
       if (unseenMs > 0 && nowMs - caughtUpMs + unseenMs >= keptMs) return true;
       // A later member is read from its first note, so any loss counts.
-      return (this.#lostMs.get(name) ?? -1) >= (start === undefined ? 0 : beganMs);
+      const sinceMs = start === undefined ? 0 : beganMs;
+      const losses = [this.#lostMs, this.#cluster.indexDiscardedMs];
+      return losses.some((atMs) => (atMs.get(name) ?? -1) >= sinceMs);
     };
     const lost = state.members.filter(
       (one) => !feed.cancelled.includes(one.joinedEpoch) && hasLost(one),
