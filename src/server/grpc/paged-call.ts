@@ -55,7 +55,7 @@ class PagedCall<Q, R> {
   }
 }
 
-/** The open calls of one streaming method. At the limit, whoever has the most gives one up. */
+/** The open calls of one streaming method. At the limit, the owner with the most calls loses one. */
 export class PagedCalls<Q, R> {
   readonly open = new Set<PagedCall<Q, R>>();
   readonly #env: DataServiceEnv;

@@ -34,7 +34,7 @@ interface Chain {
   /** The newest entry that came from a leaving node. */
   inherited: number;
   inheritedBytes: number;
-  /** The newest aged entry that was examined, and the newest of those that has a prompt note. */
+  /** The newest aged entry that was examined, and the newest such entry with a prompt note. */
   aged: number;
   agedPrompt: number;
   /** The highest entry that was found unreadable. Everything up to it is trimmed. */
