@@ -19,7 +19,12 @@ export interface ClusterSettings {
   readonly hintTotalBytes: number;
   /** Minimum age of a tombstone before it may be purged. */
   readonly graceMs: number;
+  /** What operators have set, by name. Absent until then, because kv 0.5.0 cannot read it. */
+  readonly chosen?: Readonly<Record<string, SettingValue>> | undefined;
 }
+
+/** Whole milliseconds, bytes, or the word of a choice. */
+export type SettingValue = number | string;
 
 export const DEFAULT_SETTINGS: ClusterSettings = {
   valueBytesMax: 1024 * 1024,
@@ -31,3 +36,48 @@ export const DEFAULT_SETTINGS: ClusterSettings = {
   hintTotalBytes: 4 * 1024 * 1024 * 1024,
   graceMs: 10 * 24 * 3_600_000,
 };
+
+/** A setting that `kv cluster settings` shows and changes. */
+export type Setting = { readonly summary: string } & (
+  | { readonly kind: 'choice'; readonly choices: readonly string[]; readonly byDefault: string }
+  | {
+      readonly kind: 'duration' | 'size';
+      readonly min: number;
+      readonly max: number;
+      /** Undefined if each node derives its own. */
+      readonly byDefault: number | undefined;
+      /** The field that holds the value in force, for a setting that is older than the command. */
+      readonly field?: 'valueBytesMax' | 'hintWindowMs' | 'graceMs';
+    }
+);
+
+/**
+ * The settings that an operator can change. A row is all that the command, the log and the audit
+ * need. A node stores a name that it does not know and ignores it, so a new row needs a new metadata
+ * format only if nodes must agree on its value.
+ */
+export const SETTINGS = {
+  'latency-target': {
+    summary: 'p99 that reads and writes should stay below',
+    kind: 'duration',
+    min: 1,
+    max: 5_000,
+    byDefault: 10,
+  },
+} as const satisfies Record<string, Setting>;
+
+export type SettingName = keyof typeof SETTINGS;
+
+type ValueOf<S extends Setting> = S extends { readonly choices: readonly (infer Word)[] }
+  ? Word
+  : number | S['byDefault'];
+
+/** Returns the value in force. Read it at each use, because it changes while the node runs. */
+export function settingOf<N extends SettingName>(
+  settings: ClusterSettings | undefined,
+  name: N,
+): ValueOf<(typeof SETTINGS)[N]> {
+  const row: Setting = SETTINGS[name];
+  const value = 'field' in row ? settings?.[row.field] : settings?.chosen?.[name];
+  return (value ?? row.byDefault) as ValueOf<(typeof SETTINGS)[N]>;
+}
