@@ -159,6 +159,8 @@ const everywhere = {
   'no-unreachable': 'error',
   'no-unsafe-finally': 'error',
   'no-var': 'error',
+  // oxlint has no setting that forbids inline suppressions.
+  'no-warning-comments': ['error', { terms: ['oxlint-disable'], location: 'anywhere' }],
   'object-shorthand': 'error',
   'prefer-const': 'error',
   'max-lines': ['error', { max: 600, skipBlankLines: true, skipComments: true }],
@@ -166,27 +168,18 @@ const everywhere = {
   'no-restricted-syntax': ['error', ...house],
 };
 
-const typed = {
+/** .oxlintrc.json has the rules that need types. */
+const typescript = {
   'max-params': 'off',
   '@typescript-eslint/max-params': ['error', { max: 3 }],
-  '@typescript-eslint/consistent-type-exports': 'error',
   '@typescript-eslint/consistent-type-imports': 'error',
-  '@typescript-eslint/no-confusing-void-expression': ['error', { ignoreArrowShorthand: true }],
   '@typescript-eslint/no-explicit-any': 'error',
-  '@typescript-eslint/no-floating-promises': 'error',
-  '@typescript-eslint/no-misused-promises': 'error',
   '@typescript-eslint/no-non-null-assertion': 'off',
-  // Without a comparator, numbers sort as strings.
-  '@typescript-eslint/require-array-sort-compare': ['error', { ignoreStringArrays: true }],
   '@typescript-eslint/no-shadow': ['error', { ignoreTypeValueShadow: true }],
   '@typescript-eslint/no-unused-vars': [
     'error',
     { argsIgnorePattern: '^_', caughtErrors: 'all', ignoreRestSiblings: true },
   ],
-  '@typescript-eslint/restrict-template-expressions': ['error', { allowNumber: true }],
-  '@typescript-eslint/switch-exhaustiveness-check': 'error',
-  // A synchronous implementation uses async without await to turn a throw into a rejection.
-  '@typescript-eslint/require-await': 'off',
 };
 
 const noDefaultExport = {
@@ -205,11 +198,8 @@ export default defineConfig(
   { files: ['**/*.{js,mjs,cjs,ts,tsx}'], rules: everywhere },
   {
     files: ['**/*.{ts,tsx}'],
-    extends: [tseslint.configs.strictTypeChecked],
-    languageOptions: {
-      parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname },
-    },
-    rules: typed,
+    extends: [tseslint.configs.strict],
+    rules: typescript,
   },
   {
     files: ['src/**'],
@@ -229,11 +219,6 @@ export default defineConfig(
       'no-restricted-properties': ['error', ...unrepeatable],
       'no-restricted-syntax': ['error', ...house, power, unordered, whereabouts],
     },
-  },
-  {
-    // The caller supplies the JSON type, as in a cast. It cannot be inferred from the arguments.
-    files: ['src/client/get-result.ts', 'src/client/scan-entry.ts', 'src/client/feed.ts'],
-    rules: { '@typescript-eslint/no-unnecessary-type-parameters': 'off' },
   },
   {
     // `OpenFacts` leaves the names of an error's facts free for the subclasses of programs.

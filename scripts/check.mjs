@@ -23,12 +23,8 @@ const tool = (path, ...args) => [
   `node_modules/${path}`,
   ...args,
 ];
-/** The types of all files take nearly the 4 GiB that V8 allows by default. */
-const LINT = tool('eslint/bin/eslint.js', '--no-warn-ignored').toSpliced(
-  1,
-  0,
-  '--max-old-space-size=6144',
-);
+const LINT = tool('eslint/bin/eslint.js', '--no-warn-ignored');
+const TYPED_LINT = tool('oxlint/bin/oxlint', '--no-error-on-unmatched-pattern');
 const LAYERS = tool('dependency-cruiser/bin/dependency-cruise.mjs');
 const FORMAT = tool(
   'prettier/bin/prettier.cjs',
@@ -58,6 +54,7 @@ async function checkAll() {
     ['freshness', ['git', 'diff', '--exit-code', '--stat', '--', ...GENERATED]],
     ['no stray generated file', ['git', ...UNTRACKED, '--', ...GENERATED], { isSilent: true }],
     ['types', TYPES],
+    ['lint with types', TYPED_LINT],
     ['dead code', tool('knip/bin/knip.js')],
     ['layers', [...LAYERS, ...LAYERED]],
     ['format', [...FORMAT, '.']],
@@ -71,6 +68,7 @@ async function checkFiles(files) {
   console.log(`files that differ from ${commit}: ${files.length}`);
   await runOnAllCores([
     ...over('lint', LINT, code),
+    ...over('lint with types', TYPED_LINT, code),
     ...over('format', FORMAT, files),
     ['types', TYPES],
     ...over('layers', LAYERS, layered),

@@ -1,7 +1,10 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ESLint } from 'eslint';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -112,36 +115,11 @@ describe('lint rules', () => {
 
   it.each<readonly [what: string, rule: string, text: string]>([
     [
-      'a floating promise',
-      '@typescript-eslint/no-floating-promises',
-      'async function f(): Promise<void> {}\nf();\n',
-    ],
-    [
-      'an async function whose result is ignored',
-      '@typescript-eslint/no-misused-promises',
-      'export const f = (g: (h: () => void) => void): void => g(async () => undefined);\n',
-    ],
-    [
-      'a non-exhaustive switch',
-      '@typescript-eslint/switch-exhaustiveness-check',
-      "export function f(x: 'a' | 'b'): 1 | 2 {\n  switch (x) {\n    case 'a':\n      return 1;\n  }\n  return 2;\n}\n",
-    ],
-    [
       'an import of a type as a value',
       '@typescript-eslint/consistent-type-imports',
       "import { Deferred } from './deferred.js';\nexport type T = Deferred<number>;\n",
     ],
     ['any', '@typescript-eslint/no-explicit-any', 'export const f = (x: any): unknown => x;\n'],
-    [
-      'numbers sorted as strings',
-      '@typescript-eslint/require-array-sort-compare',
-      'export const f = (x: number[]): number[] => x.sort();\n',
-    ],
-    [
-      'numbers sorted as strings by toSorted',
-      '@typescript-eslint/require-array-sort-compare',
-      'export const f = (x: number[]): number[] => x.toSorted();\n',
-    ],
     [
       'a fourth parameter',
       '@typescript-eslint/max-params',
@@ -149,6 +127,7 @@ describe('lint rules', () => {
     ],
     ['a default export', 'no-restricted-exports', 'export default 1;\n'],
     ['a suppression', 'no-restricted-exports', '/* eslint-disable */\nexport default 1;\n'],
+    ['a suppression for oxlint', 'no-warning-comments', '// oxlint-disable-next-line\n'],
     ['a re-export', 'no-restricted-syntax', "export * from './deferred.js';\n"],
     ['an enum', 'no-restricted-syntax', 'export enum E {\n  A,\n}\n'],
     ['a namespace', 'no-restricted-syntax', 'export namespace N {\n  export const a = 1;\n}\n'],
@@ -168,5 +147,42 @@ describe('lint rules', () => {
     const found = await lint('src/stdx/assert.ts', text);
 
     expect(found.map((line) => line.split(' ')[1])).toContain(rule);
+  });
+});
+
+describe('lint rules that need types', () => {
+  it.each<readonly [what: string, rule: string, text: string]>([
+    ['a floating promise', 'no-floating-promises', 'async function f(): Promise<void> {}\nf();\n'],
+    [
+      'an async function whose result is ignored',
+      'no-misused-promises',
+      'export const f = (g: (h: () => void) => void): void => g(async () => undefined);\n',
+    ],
+    [
+      'a non-exhaustive switch',
+      'switch-exhaustiveness-check',
+      "export function f(x: 'a' | 'b'): 1 | 2 {\n  switch (x) {\n    case 'a':\n      return 1;\n  }\n  return 2;\n}\n",
+    ],
+    [
+      'numbers sorted as strings',
+      'require-array-sort-compare',
+      'export const f = (x: number[]): number[] => x.sort();\n',
+    ],
+    [
+      'numbers sorted as strings by toSorted',
+      'require-array-sort-compare',
+      'export const f = (x: number[]): number[] => x.toSorted();\n',
+    ],
+  ])('reject %s with %s', (_what, rule, text) => {
+    const folder = mkdtempSync(join(tmpdir(), 'kv-lint-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    writeFileSync(join(folder, 'tsconfig.json'), '{ "compilerOptions": { "lib": ["es2023"] } }');
+    writeFileSync(join(folder, 'planted.ts'), `/* eslint-disable */\n${text}`);
+    const args = ['node_modules/oxlint/bin/oxlint', '--config', '.oxlintrc.json', folder];
+
+    const { status, stdout } = spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
+
+    expect(stdout).toContain(rule);
+    expect(status).toBe(1);
   });
 });
