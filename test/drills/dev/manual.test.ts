@@ -57,6 +57,8 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'docs/upgrading.md#upgrade-a-cluster': 'needs other machines',
   'docs/upgrading.md#upgrading-by-rack': 'needs other machines',
   'docs/upgrading.md#upgrading-by-rack (2)': 'needs other machines',
+  'docs/upgrading.md#a-revision-of-chart-040': 'test/deploy runs it',
+  'docs/upgrading.md#from-the-manifests-of-030': 'test/deploy runs it',
   'docs/users.md#recover-access': 'asks for a password',
 };
 
