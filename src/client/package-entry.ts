@@ -30,7 +30,7 @@ export type { ScanEntry } from './scan-entry.js';
 export type { Scan, ScanOptions, ScanPage } from './scan.js';
 export type { ConditionInput, TransactionInput, WriteInput } from './input/transaction-input.js';
 export type { TransactionScope } from './transaction.js';
-export type { Endpoint } from './transport.js';
+export type { Endpoint, OperationMessage } from './transport.js';
 export { ERRORS, KvError, isErrorCode } from '../core/errors.js';
 export type {
   ErrorCode,

@@ -69,6 +69,26 @@ export function showsStarvation({ code, retryAfterMs }: KvError): boolean {
 /** Returns an error if the client must not use a node of the given cluster. */
 export type AdmitsCluster = (clusterId: string) => KvError | undefined;
 
+/** What the tracing channel `kv:operation` publishes. All events of an operation get the same object. */
+export interface OperationMessage {
+  /** `scan` and `changes` stand for one page. */
+  readonly operation: ClientRequest['kind'] | 'scan' | 'changes';
+  readonly namespace: string;
+  /** The first key. A page has none. */
+  readonly key: Uint8Array | undefined;
+  /** Empty for the namespace's default. */
+  readonly level: string;
+  /** Set once it has succeeded. A page has neither field. */
+  readonly result?: { readonly coordinator?: string; readonly tookMs?: number };
+  /** Set once it has failed. */
+  readonly error?: unknown;
+}
+
+export interface OperationTracer {
+  isActive(): boolean;
+  trace<T>(message: OperationMessage, run: () => Promise<T>): Promise<T>;
+}
+
 /** How a client reaches nodes: gRPC in production, function calls in the simulator. */
 export interface ClientTransport {
   /**
@@ -79,6 +99,8 @@ export interface ClientTransport {
   connect(endpoint: Endpoint, admits?: AdmitsCluster): ClientConnection;
   /** Reports a warning of a client that has no `onWarning`. */
   warn?(warning: KvError): void;
+  /** Publishes the operations of its clients. */
+  readonly tracer?: OperationTracer | undefined;
 }
 
 /** A call was not forwarded and did not reach its target, so another route may be tried. */

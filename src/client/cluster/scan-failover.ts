@@ -61,7 +61,7 @@ export async function fetchPage(
   options: ReadOptions,
 ): Promise<ScanResult> {
   const send: PageCall<ScanResult>['send'] = (node, ms) => node.scan?.(request, ms);
-  const { page } = await fetchWithFailover(source, { request, send }, options);
+  const { page } = await fetchTraced(source, { operation: 'scan', request, send }, options);
   observeAll(source, request.namespace, page.entries);
   return page;
 }
@@ -84,7 +84,7 @@ export async function fetchChanges(
   holders.delete(nameOf(request.cursor));
   const send: PageCall<ChangesResult>['send'] = (node, ms) => node.changes?.(request, ms);
   const call = { request: { tag: new Uint8Array(0), level: '', ...request }, send, preferred };
-  const { page, node } = await fetchWithFailover(source, call, options);
+  const { page, node } = await fetchTraced(source, { operation: 'changes', ...call }, options);
   // The cursor has a position for each member, so a new length means that one has joined or left.
   if (
     request.follow &&
@@ -111,6 +111,7 @@ function observeAll(
 }
 
 interface PageCall<P> {
+  readonly operation: 'scan' | 'changes';
   readonly request: Pick<ScanRequest, 'tag' | 'namespace' | 'level' | 'cursor'> & {
     readonly follow?: boolean;
   };
@@ -119,6 +120,17 @@ interface PageCall<P> {
   /** The node to try first. */
   readonly preferred?: ClientConnection | undefined;
 }
+
+const fetchTraced: typeof fetchWithFailover = (source, call, options) => {
+  const { tracer } = source.options.transport;
+  const fetch = () => fetchWithFailover(source, call, options);
+  if (tracer?.isActive() !== true) return fetch();
+  const { namespace, level } = call.request;
+  const message = { operation: call.operation, namespace, key: undefined, level };
+  // Subscribers get the page, without the connection that served it.
+  let fetched: ReturnType<typeof fetch>;
+  return tracer.trace(message, async () => (await (fetched = fetch())).page).then(() => fetched);
+};
 
 async function fetchWithFailover<P extends { readonly clusterId: string }>(
   source: PageSource,

@@ -26,6 +26,7 @@ import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from 
 import { actingCaller } from './acting-caller.js';
 import { ClientChannel } from './client-channel.js';
 import { ForwardingCaller } from './forwarding-caller.js';
+import { OPERATION_CHANNEL } from './operation-channel.js';
 import { changesPage, scanPage } from './scan-call.js';
 import { dialSecurityOf } from './security-options.js';
 import { SessionStream, type SessionGroup } from './session-stream.js';
@@ -34,6 +35,7 @@ import { TlsRenewal } from './tls-renewal.js';
 
 /** The client's gRPC transport: one connection per node, dialled on first use. */
 export class GrpcClientTransport implements ClientTransport {
+  readonly tracer: ClientTransport['tracer'] = OPERATION_CHANNEL;
   readonly #env: StreamEnv & SystemEnv;
   readonly #dialMs: number | undefined;
   readonly #onNotice: OnNotice | undefined;

@@ -123,7 +123,14 @@ export class Dispatcher {
   }
 
   /** Runs one operation. @throws KvError */
-  async run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {
+  run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {
+    const { tracer } = this.#options.transport;
+    if (tracer?.isActive() !== true) return this.#run(request, options);
+    const { kind: operation, namespace, key, level } = request;
+    return tracer.trace({ operation, namespace, key, level }, () => this.#run(request, options));
+  }
+
+  async #run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {
     this.calls.beginRequest();
     try {
       const refusal = requestRefusal(request, this.#options.clock);
