@@ -20,6 +20,7 @@ import type { NamespaceChange, NamespaceChanged, NamespacesView } from './views/
 import type { DiagnosticsView, DrainView, NodeDetailView } from './views/node-views.js';
 import type { OwnersQuery, OwnersView, RingView } from './views/ring-views.js';
 import type { RouterReport, RouterReported } from './views/router-views.js';
+import type { SlowQuery, SlowView } from './views/slow-views.js';
 import type { StatusQuery, StatusView } from './views/status-views.js';
 import type {
   StorageJobRequest,
@@ -57,6 +58,10 @@ export interface AdminCalls {
   tombstones(timeoutMs: number): Promise<TombstonesView>;
   /** Returns the receiving node's settings and metrics. */
   diagnostics?(timeoutMs: number): Promise<DiagnosticsView>;
+  /** Returns the receiving node's slowest requests, without the keys that the caller may not read. */
+  slow?(query: SlowQuery, timeoutMs: number): Promise<SlowView>;
+  /** Returns a gzipped CPU profile of the receiving node. */
+  profile?(durationMs: number, timeoutMs: number): Promise<Uint8Array>;
   /** Controls a job on the receiving node's store. */
   storageJob(request: StorageJobRequest, timeoutMs: number): Promise<StorageJobView>;
   namespaces(timeoutMs: number): Promise<NamespacesView>;

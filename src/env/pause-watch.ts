@@ -75,6 +75,11 @@ export class PauseWatch {
     return unnoticedMs;
   }
 
+  /** The longest pause through which the input of a socket that is being read may have waited, or 0. */
+  get unreadMs(): number {
+    return this.longestSince(this.readMs);
+  }
+
   /** Calls `run` once the input that has arrived is handled, which includes a client's close. */
   afterInput(run: () => void, turns = READ_TURNS): void {
     const { clock } = this;

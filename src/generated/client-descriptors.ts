@@ -1065,6 +1065,78 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
       syntax: "proto3",
     },
     {
+      name: "kv/v1/slow.proto",
+      package: "kv.v1",
+      messageType: [
+        {
+          name: "SlowQuery",
+          field: [
+            {"name":"since_ms","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"sinceMs","proto3Optional":true},
+            {"name":"limit","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":1,"jsonName":"limit","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_since_ms"},
+            {"name":"_limit"},
+          ],
+        },
+        {
+          name: "SlowRequests",
+          field: [
+            {"name":"requests","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.SlowRequest","jsonName":"requests"},
+            {"name":"target_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"targetMs"},
+          ],
+        },
+        {
+          name: "SlowRequest",
+          field: [
+            {"name":"at_ms","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"atMs"},
+            {"name":"took_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"tookMs"},
+            {"name":"protocol","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"protocol"},
+            {"name":"operation","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"operation"},
+            {"name":"client","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"client"},
+            {"name":"user","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"user","proto3Optional":true},
+            {"name":"namespace","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+            {"name":"key","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":1,"jsonName":"key","proto3Optional":true},
+            {"name":"key_bytes","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"keyBytes"},
+            {"name":"size_bytes","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"sizeBytes"},
+            {"name":"level","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"level"},
+            {"name":"outcome","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"outcome"},
+            {"name":"waits","number":13,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.RequestWait","jsonName":"waits"},
+            {"name":"router","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":2,"jsonName":"router","proto3Optional":true},
+            {"name":"client_name","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":3,"jsonName":"clientName","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_user"},
+            {"name":"_key"},
+            {"name":"_router"},
+            {"name":"_client_name"},
+          ],
+        },
+        {
+          name: "RequestWait",
+          field: [
+            {"name":"kind","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"kind"},
+            {"name":"node","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"node"},
+            {"name":"ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"ms"},
+          ],
+        },
+        {
+          name: "ProfileRequest",
+          field: [
+            {"name":"duration_ms","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"durationMs"},
+          ],
+        },
+        {
+          name: "ProfileResponse",
+          field: [
+            {"name":"gzipped","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"gzipped"},
+          ],
+        },
+      ],
+      options: {"javaPackage":"kv.v1","goPackage":"kv/v1;kvv1"},
+      syntax: "proto3",
+    },
+    {
       name: "kv/v1/admin.proto",
       package: "kv.v1",
       dependency: [
@@ -1072,6 +1144,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
         "kv/v1/backup.proto",
         "kv/v1/hot.proto",
         "kv/v1/kv.proto",
+        "kv/v1/slow.proto",
       ],
       messageType: [
         {
@@ -1374,9 +1447,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"cache_misses_per_second","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"cacheMissesPerSecond"},
             {"name":"redis","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RedisReport","oneofIndex":0,"jsonName":"redis","proto3Optional":true},
             {"name":"host","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"host"},
+            {"name":"slow","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SlowRequests","oneofIndex":1,"jsonName":"slow","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_redis"},
+            {"name":"_slow"},
           ],
         },
         {
@@ -1384,6 +1459,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           field: [
             {"name":"cluster_id","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"clusterId"},
             {"name":"epoch","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
+            {"name":"latency_target_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"latencyTargetMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_latency_target_ms"},
           ],
         },
         {
@@ -2914,6 +2993,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"Storage","inputType":".kv.v1.StorageRequest","outputType":".kv.v1.StorageResponse"},
             {"name":"Tombstones","inputType":".kv.v1.TombstonesRequest","outputType":".kv.v1.TombstonesResponse"},
             {"name":"Diagnostics","inputType":".kv.v1.DiagnosticsRequest","outputType":".kv.v1.DiagnosticsResponse"},
+            {"name":"Slow","inputType":".kv.v1.SlowQuery","outputType":".kv.v1.SlowRequests"},
+            {"name":"Profile","inputType":".kv.v1.ProfileRequest","outputType":".kv.v1.ProfileResponse"},
             {"name":"StorageJob","inputType":".kv.v1.StorageJobRequest","outputType":".kv.v1.StorageJobResponse"},
             {"name":"Namespaces","inputType":".kv.v1.NamespacesRequest","outputType":".kv.v1.NamespacesResponse"},
             {"name":"ChangeNamespace","inputType":".kv.v1.ChangeNamespaceRequest","outputType":".kv.v1.ChangeNamespaceResponse"},

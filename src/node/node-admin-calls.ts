@@ -9,8 +9,11 @@ import type { KvNode } from './node.js';
 /** Runs a call on a node: directly in the gRPC server, and across the network in the simulator. */
 export type OnNode = <T>(timeoutMs: number, call: (node: KvNode) => Promise<T>) => Promise<T>;
 
-/** The audit log, settings and metrics are outside the node, and exist only in a real process. */
-type NodeAdminCalls = Omit<ServedAdminCalls, 'audit' | 'changeAudit' | 'diagnostics'>;
+/** What the omitted calls serve is outside the node, and exists only in a real process. */
+type NodeAdminCalls = Omit<
+  ServedAdminCalls,
+  'audit' | 'changeAudit' | 'diagnostics' | 'slow' | 'profile'
+>;
 
 /** The share of a call's time that the voters get. The rest is for reporting that they are silent. */
 const SYNC_SHARE = 0.8;

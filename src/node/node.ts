@@ -8,6 +8,7 @@ import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { ClusterSettings } from '../core/settings.js';
 import { pause } from '../env/pause.js';
 import type { TaskGroup } from '../env/task-group.js';
+import type { WaitLog } from '../env/wait-log.js';
 import { within } from '../env/within.js';
 import { formatDuration } from '../stdx/duration.js';
 import { namesText } from '../stdx/wording.js';
@@ -216,6 +217,11 @@ export class KvNode {
   /** The cluster that this node belongs to. */
   clusterId(): string {
     return this.#clusterId;
+  }
+
+  /** What the operations that this node coordinates have lately waited for. */
+  get waits(): WaitLog {
+    return this.#services.data.coordinator.context.router.monitor.waits;
   }
 
   /** Runs one client operation; `done` is called exactly once. */

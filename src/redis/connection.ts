@@ -6,8 +6,10 @@ import type { Backlog, PauseWatch } from '../env/pause-watch.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import { formatSize } from '../stdx/size.js';
 import { Client, loginFailure } from './client.js';
+import type { Args } from './data/command.js';
 import { wordOf } from './data/commands/arguments.js';
 import type { DataCommands } from './data/data-commands.js';
+import { DATA_LIMITS } from './data/data-limits.js';
 import { failureReply } from './data/failure-reply.js';
 import { replyBytes } from './data/run-steps.js';
 import { InputAge, type Staleness } from './input-age.js';
@@ -17,8 +19,9 @@ import { errorReply, isErrorReply, type ErrorReply, type Reply } from './reply.j
 import { RequestParser, type ParsedCommand, type ParseProblem } from './request-parser.js';
 import { resolve, type CommandLookup } from './server/command-lookup.js';
 import type { Command } from './server/listener-command.js';
-import type { CloseReason, ListenerMetrics } from './server/listener-metrics.js';
+import { codeOf, type CloseReason, type ListenerMetrics } from './server/listener-metrics.js';
 import type { Listener } from './server/listener.js';
+import { firstKeyOf } from './server/slowlog-command.js';
 
 /** What a connection needs from its socket. No method may call the connection before it returns. */
 export interface RedisSocket {
@@ -61,6 +64,11 @@ interface Slot {
   readonly startMs: number;
   readonly command: Command | undefined;
   readonly staleness: Staleness;
+  readonly database: number;
+  readonly unreadMs: number;
+  /** Set once the command runs. */
+  args: Args | undefined;
+  readonly queuedKey: Uint8Array | undefined;
   reply: Reply | undefined;
   /** The estimated size of the reply, if it is large, and whether an error has replaced it. */
   largeBytes: number;
@@ -102,6 +110,10 @@ export class Connection {
   readonly #writer = new ReplyWriter();
   readonly #slots = new FifoQueue<Slot>();
   #slotBytes = 0;
+  /** The longest pause through which the latest input may have waited. */
+  #unreadMs = 0;
+  /** The first key after MULTI, which stands for the transaction. */
+  #queuedKey: Uint8Array | undefined;
   /** The large replies that wait for an earlier one. */
   #waitingBytes = 0;
   /** The size of recent replies. It limits how many commands run at once, to bound their memory. */
@@ -153,6 +165,7 @@ export class Connection {
         this.#schedule();
       });
     }
+    this.#unreadMs = this.#context.pauses.unreadMs;
     this.#parser.push(chunk);
     this.#startCommands();
     this.#schedule();
@@ -323,6 +336,9 @@ export class Connection {
     const { staleness } = slot;
     const done = (reply: Reply): void => this.#finish(slot, reply);
     client.lastCommand = command.name;
+    slot.args = args;
+    if (session.queued === undefined) this.#queuedKey = undefined;
+    else this.#queuedKey ??= firstKeyOf(command, args);
     try {
       if (!('run' in command)) {
         const { access, database } = client;
@@ -421,6 +437,10 @@ export class Connection {
       startMs,
       command,
       staleness,
+      database: this.#client.database,
+      unreadMs: this.#unreadMs,
+      args: undefined,
+      queuedKey: this.#queuedKey,
       reply: undefined,
       largeBytes: 0,
       isDropped: false,
@@ -442,7 +462,10 @@ export class Connection {
     }
     const reply = slot.isDropped ? droppedReply(slot.command) : result;
     slot.reply = reply;
-    metrics.finished(listener.clock.monotonicMs() - slot.startMs);
+    const endMs = listener.clock.monotonicMs();
+    metrics.finished(endMs - slot.startMs);
+    if (listener.slow?.wants(slot.unreadMs + endMs - slot.startMs, endMs) === true)
+      this.#recordSlow(slot, reply, endMs);
     if (isErrorReply(reply)) metrics.failed(reply);
     for (let first = this.#slots.peek(); first?.reply !== undefined; first = this.#slots.peek()) {
       this.#slots.shift();
@@ -453,6 +476,32 @@ export class Connection {
     }
     if (this.#slots.size === 0) this.#isInBarrier = false;
     this.#schedule();
+  }
+
+  /** Logins are left out: they are slow by design, and strangers could fill the record with them. */
+  #recordSlow(slot: Slot, reply: Reply, endMs: number): void {
+    const { command, args, startMs, unreadMs } = slot;
+    const { slow, namespaces } = this.#context.listener;
+    const client = this.#client;
+    if (!command || !args || !client.isLoggedIn || command.flags.includes('no_auth')) return;
+    slow?.record({
+      startMs,
+      endMs,
+      unreadMs,
+      protocol: 'redis',
+      operation: command.name,
+      client: client.parts.address,
+      clientName: client.name || undefined,
+      user: client.access.user,
+      namespace: namespaces[slot.database] ?? '',
+      key: command.name === 'exec' ? slot.queuedKey : firstKeyOf(command, args),
+      sizeBytes: args.reduce(
+        (sum, arg) => sum + arg.length,
+        replyBytes(reply) - DATA_LIMITS.replyItemBytes,
+      ),
+      level: '',
+      outcome: isErrorReply(reply) ? codeOf(reply) : 'ok',
+    });
   }
 
   #encode(reply: Reply): void {

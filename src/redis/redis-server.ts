@@ -28,7 +28,7 @@ import { ListenerMetrics } from './server/listener-metrics.js';
 import type { Listener, RedisSettings } from './server/listener.js';
 
 export interface RedisServerParts
-  extends Pick<DataOptions, 'prepareScript'>, Pick<Listener, 'peers' | 'rssBytes'> {
+  extends Pick<DataOptions, 'prepareScript'>, Pick<Listener, 'peers' | 'rssBytes' | 'slow'> {
   readonly settings: RedisSettings;
   readonly clock: Clock;
   readonly random: Random;
@@ -66,6 +66,7 @@ export class RedisServer {
       release,
       peers: parts.peers,
       rssBytes: parts.rssBytes,
+      slow: parts.slow,
       keyCounts: new KeyCounts(clock, log),
       runId: toHex(random.bytes(20)),
       startedMs: clock.monotonicMs(),

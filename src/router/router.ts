@@ -11,13 +11,17 @@ import { NAMESPACE_MODES, type NamespaceMode } from '../core/metadata/cluster-me
 import { NAME_RULE } from '../core/metadata/names.js';
 import { payloadBytes, type ClientRequest, type ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
+import { settingOf } from '../core/settings.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { RouterReport, RouterReported } from '../core/views/router-views.js';
+import { SLOW_LIMITS, slowest, type SlowRequest } from '../core/views/slow-views.js';
 import type { Logger } from '../env/log.js';
 import type { Metrics } from '../env/metrics.js';
 import type { SendWindow } from '../env/operation-window.js';
 import { pause } from '../env/pause.js';
+import { SlowLog, type SlowChange } from '../env/slow-log.js';
 import { TaskGroup } from '../env/task-group.js';
+import { silentReplicas, WaitLog } from '../env/wait-log.js';
 import { formatAddress } from '../stdx/address.js';
 import { shortened } from '../stdx/nearest.js';
 import { Heartbeat } from './heartbeat.js';
@@ -40,6 +44,8 @@ export interface RouterOptions extends Pick<
   readonly refusedByNodes?: ((failure?: KvError) => KvError | undefined) | undefined;
   /** Returns what nodes should show in the cluster's status, if anything. */
   readonly report?: (() => RouterReport | undefined) | undefined;
+  /** Passes a change of the record of slow requests to the router's other workers. */
+  readonly shareSlow?: ((change: SlowChange) => void) | undefined;
   /** Called with the epoch that a node reported. */
   readonly observeEpoch?: ((epoch: number) => void) | undefined;
 }
@@ -75,6 +81,8 @@ const PARTS_MAX = LIMITS.frameFields - 2;
  */
 export class Router {
   readonly dispatcher: Dispatcher;
+  readonly slow: SlowLog;
+  readonly #waits = new WaitLog();
   readonly #options: RouterOptions;
   readonly #heartbeat: Heartbeat;
   readonly #metrics: RouterMetrics;
@@ -94,6 +102,9 @@ export class Router {
   #operations = 0;
   #workingBytes = 0;
   #views = 0;
+  #targetMs = settingOf(undefined, 'latency-target');
+  /** The slow requests for the next report. */
+  #unreported: SlowRequest[] = [];
 
   constructor(options: RouterOptions) {
     const { endpoints, transport, clock, random, dc, clusterId } = options;
@@ -101,6 +112,19 @@ export class Router {
     const client = { endpoints, transport, clock, random, dc, clusterChoice: 'first' } as const;
     this.dispatcher = new Dispatcher(client, this.#openWindow());
     this.#metrics = new RouterMetrics(options.metrics, this.dispatcher);
+    this.slow = new SlowLog({
+      clock,
+      targetMs: () => this.#targetMs,
+      pathOf: (key, request) => this.#waits.pathOf(key, request),
+      changed: (change) => {
+        options.shareSlow?.(change);
+        if (change.kind === 'request')
+          this.#unreported = slowest(
+            [...this.#unreported, change.request],
+            SLOW_LIMITS.perRecentPeriod,
+          );
+      },
+    });
     this.#lookups = new SharedViews(clock);
     this.#tasks = new TaskGroup(clock);
     this.#heartbeat = new Heartbeat({
@@ -201,7 +225,26 @@ export class Router {
       this.#workingBytes -= bytes;
       const outcome = result instanceof KvError ? result.code : 'ok';
       this.#metrics.ended(request, outcome, beganMs);
+      this.#noteWaits(request.key, result, beganMs);
       done(result);
+    });
+  }
+
+  /** Splits an operation's time into that of the node that answered, and the rest. */
+  #noteWaits(key: Uint8Array, result: ClientResult | KvError, startMs: number): void {
+    const endMs = this.#options.clock.monotonicMs();
+    if (result instanceof KvError) {
+      const node = silentReplicas(result);
+      this.#waits.note(key, { kind: node === '' ? 'routing' : 'no-reply', node, startMs, endMs });
+      return;
+    }
+    const sentMs = Math.max(startMs, endMs - result.tookMs);
+    this.#waits.note(key, { kind: 'routing', node: '', startMs, endMs: sentMs });
+    this.#waits.note(key, {
+      kind: 'coordinator',
+      node: result.coordinator,
+      startMs: sentMs,
+      endMs,
     });
   }
 
@@ -361,6 +404,7 @@ export class Router {
       const problem = refusedByNodes?.() ?? this.#dcProblem();
       this.#heardMs = this.#heartbeatMs = nowMs;
       this.#failures = 0;
+      this.#targetMs = result.latencyTargetMs ?? this.#targetMs;
       if (problem === undefined) this.#clusterId = result.clusterId;
       if (result.epoch > this.#epoch) this.dispatcher.cache.clear();
       this.#epoch = Math.max(this.#epoch, result.epoch);
@@ -373,7 +417,9 @@ export class Router {
 
   #report(): RouterReport | undefined {
     const report = this.#clusterId === '' ? undefined : this.#options.report?.();
-    return report && { ...report, state: this.isDraining ? 'draining' : 'up' };
+    const requests = this.#unreported.splice(0);
+    const slow = requests.length === 0 ? undefined : { requests, targetMs: this.#targetMs };
+    return report && { ...report, slow, state: this.isDraining ? 'draining' : 'up' };
   }
 
   #dcProblem(): KvError | undefined {

@@ -5,6 +5,7 @@ import { hideKeys } from '../core/hot/hot-views.js';
 import { LIMITS } from '../core/limits.js';
 import { authorize } from '../core/security/authorize.js';
 import type { AdmittedCaller } from '../core/security/requester.js';
+import { permits } from '../core/security/rights.js';
 import { AdminService } from '../generated/kv/v1/admin.js';
 import { eachStep } from '../stdx/steps.js';
 import { operating, reading, VIEW, type Rule } from './access-rule.js';
@@ -203,6 +204,28 @@ const ROWS: Rows = {
     request: (ms) => [{}, ms],
     serve: (_, { admin, ms, by }) => admin.diagnostics(ms, by.caller.user !== undefined),
     result: (view) => view,
+  },
+  slow: {
+    access: 'view-cluster',
+    repeatable: true,
+    request: (query, ms) => [query, ms],
+    serve: async (query, { admin, ms, by }) => {
+      const { requests, targetMs } = await admin.slow(query, ms);
+      const shown = requests.map((one) =>
+        permits(by.caller.rights(), 'read', one.namespace) ? one : { ...one, key: undefined },
+      );
+      return { requests: shown, targetMs };
+    },
+    result: (view) => view,
+  },
+  profile: {
+    access: 'administer',
+    repeatable: false,
+    request: (durationMs, ms) => [{ durationMs }, ms],
+    serve: async ({ durationMs }, { admin, ms }) => ({
+      gzipped: await admin.profile(durationMs, ms),
+    }),
+    result: ({ gzipped }) => gzipped,
   },
   storageJob: {
     access: ({ action }) => (action === 'status' ? VIEW : operating()),

@@ -1,5 +1,6 @@
 import { formatElapsed } from '../../stdx/figures.js';
 import type { OperationView, RedisReport } from './node-views.js';
+import type { SlowView } from './slow-views.js';
 
 export const ROUTER_REPORT_LIMITS = {
   /** How often a router reports. */
@@ -38,12 +39,15 @@ export interface RouterReport {
   readonly cacheMissesPerSecond: number;
   /** Absent unless it listens for Redis clients. */
   readonly redis?: RedisReport | undefined;
+  /** Its slow requests since the last report. They hold keys, so a status never has them. */
+  readonly slow?: SlowView | undefined;
 }
 
 /** A node's reply to a router's report. */
 export interface RouterReported {
   readonly clusterId: string;
   readonly epoch: number;
+  readonly latencyTargetMs?: number | undefined;
 }
 
 /** A router's latest report, as one node remembers it. */

@@ -19,6 +19,7 @@ import type { HlcService } from '../../core/version/hlc.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { OperationView } from '../../core/views/node-views.js';
 import { OperationStats } from '../../env/operation-stats.js';
+import { silentReplicas } from '../../env/wait-log.js';
 import { assert } from '../../stdx/assert.js';
 import type { ExpiryClock } from '../../store/api/access.js';
 import type { ByteBudget } from '../admission/byte-budget.js';
@@ -208,11 +209,19 @@ export class Coordinator {
     const holder = holderOf(running.heat);
     const release = (result: ClientResult | KvError): void => {
       this.#admission.release(holder, sizeBytes);
+      if (result instanceof KvError) this.#noteSilence(running, result);
       if (result instanceof KvError && result.code === 'KV_SUPERSEDED' && !running.isForwarded)
         this.#context.limiter.refund(namespace, request.key, this.#parts.clock.monotonicMs());
       this.#end(running, result);
     };
     this.#dispatch(running, namespace, release);
+  }
+
+  /** A replica that never replies leaves no wait of its own. */
+  #noteSilence({ request, startMs }: RunningOperation, error: KvError): void {
+    const [node, endMs] = [silentReplicas(error), this.#parts.clock.monotonicMs()];
+    const { waits } = this.#context.router.monitor;
+    if (node !== '') waits.note(request.key, { kind: 'no-reply', node, startMs, endMs });
   }
 
   /** Checks values from a backup like puts, and charges their bytes while `write` runs. @throws KvError */

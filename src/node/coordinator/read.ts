@@ -110,6 +110,7 @@ export interface ReadTask {
  */
 export class ReadOperation implements TimedOperation, Waiter {
   readonly requestKind = 'read';
+  readonly key: Uint8Array;
   readonly hedgesAtOnce: boolean;
   readonly #context: OperationContext;
   readonly #task: ReadTask;
@@ -127,6 +128,7 @@ export class ReadOperation implements TimedOperation, Waiter {
   constructor(context: OperationContext, task: ReadTask) {
     this.#context = context;
     this.#task = task;
+    this.key = task.parameters.key;
     this.#token = task.token ?? tokenOf(task.parameters.key);
     this.hedgesAtOnce = context.buggify('coordinator.early-silence');
   }

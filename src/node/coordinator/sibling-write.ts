@@ -91,6 +91,10 @@ export class SiblingWriteOperation implements TimedOperation, Waiter {
     this.#id = task.request.version;
   }
 
+  get key(): Uint8Array {
+    return this.#task.request.key;
+  }
+
   start(): void {
     const { namespace, level, key } = this.#task.request;
     const query = { operation: 'write', namespace, token: tokenOf(key), level } as const;

@@ -1,16 +1,19 @@
 import { KvError } from '../../core/errors.js';
 import type { Clock } from '../../env/clock.js';
+import { cpuProfile } from '../../server/process/cpu-profile.js';
 import { PART_METHOD } from '../backup/part-messages.js';
 import { nodeAdminCalls } from '../node-admin-calls.js';
 import type { KvNode } from '../node.js';
 import type { AuditCalls } from '../security/io/audit-calls.js';
 import type { ClientFacade } from './grpc/client-facade.js';
+import type { SlowRequests } from './slow-requests.js';
 
 export interface AdminFacadeParts {
   readonly node: () => KvNode | undefined;
   readonly starting: () => KvError;
   readonly clock: Clock;
   readonly audit: AuditCalls;
+  readonly slow: SlowRequests;
   readonly diagnostics: ClientFacade['admin']['diagnostics'];
 }
 
@@ -18,7 +21,7 @@ export interface AdminFacadeParts {
  * Builds the client port's admin API and scans. They fail with `starting` until the node exists.
  */
 export function adminFacade(parts: AdminFacadeParts): Omit<ClientFacade, 'execute' | 'clusterId'> {
-  const { node, starting, clock, audit, diagnostics } = parts;
+  const { node, starting, clock, audit, slow, diagnostics } = parts;
   const running = (): KvNode => {
     const found = node();
     if (found === undefined) throw starting();
@@ -29,6 +32,13 @@ export function adminFacade(parts: AdminFacadeParts): Omit<ClientFacade, 'execut
       ...nodeAdminCalls(async (_, call) => await call(running()), clock),
       ...audit,
       diagnostics,
+      slow: async (query) => slow.view(query),
+      profile: cpuProfile,
+      reportRouter: async (report) => {
+        const reported = running().admin.reportRouter({ ...report, slow: undefined });
+        slow.takeFrom(report);
+        return { latencyTargetMs: slow.own.targetMs, ...reported };
+      },
     },
     users: () => running().admin.users,
     scan: async (request, ms) => await running().scan(request, ms),

@@ -28,6 +28,7 @@ import { GrpcTransport } from './grpc/grpc-transport.js';
 import { metricsGuard } from './http/metrics-access.js';
 import { nodeRedisPort } from './redis/node-redis-port.js';
 import type { SeedEnv } from './seeds.js';
+import { SlowRequests } from './slow-requests.js';
 
 export interface Listeners {
   readonly client: GrpcClientServer;
@@ -62,6 +63,7 @@ export async function openListeners(
   const { dataDir, diskReserveBytes: reserveBytes } = config;
   const audit = new AuditLog({ ...env, dataDir, reserveBytes, metadata });
   const tls = await loadTls(config, { ...env, audit });
+  const slow = new SlowRequests(env.clock, node);
   const gate = new StarvationGate({
     clock: env.clock,
     isStarved: () => client.isStarved,
@@ -82,7 +84,9 @@ export async function openListeners(
     facade: {
       execute: (request, { remainingMs }, done) => gate.execute(request, remainingMs, done),
       clusterId: () => node()?.clusterId() ?? '',
+      slow: slow.own,
       ...adminFacade({
+        slow,
         node,
         starting,
         clock: env.clock,
@@ -109,6 +113,7 @@ export async function openListeners(
       starting,
       config: config.redis,
       gate: client.gate,
+      slow: slow.own,
     });
   return await bind(
     config,

@@ -17,6 +17,8 @@ interface SendTimes {
 /** The step of an operation that waits for replies. Replicas are identified by plan position. */
 export interface Waiter {
   readonly requestKind: RequestKind;
+  /** Set by a step that turns to another replica, whose reply would not explain the wait. */
+  readonly key?: Uint8Array | undefined;
   /** Set by buggify: every replica is late at once. */
   readonly hedgesAtOnce?: boolean;
   /** Whether the replica's reply is pending, and the step still relies on it. */
@@ -85,6 +87,13 @@ export class Hedging {
       }
       late.push(replica);
       monitor.markLate(nodeId, waiter.requestKind);
+      if (waiter.key !== undefined)
+        monitor.waits.note(waiter.key, {
+          kind: 'no-reply',
+          node: nodeId,
+          startMs: sentMs,
+          endMs: nowMs,
+        });
       const doubledMs = sentMs + Math.max(LIMITS.silentReplicaMs, 2 * (nowMs - sentMs));
       const isQuick = lateAtMs <= sentMs + LIMITS.silentReplicaMs;
       againMs = Math.min(againMs, doubledMs, isQuick ? monitor.silentAtMs(nodeId) : Infinity);

@@ -2,6 +2,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
+import { WaitLog } from '../../env/wait-log.js';
 import type { MetadataService } from '../services.js';
 import { HedgeDelay, REPLY_WEIGHT, ReplicaReplyTimes } from './reply-times.js';
 
@@ -16,6 +17,7 @@ interface SentRequest {
   readonly kind: RequestKind;
   /** Monotonic time. */
   readonly sentMs: number;
+  readonly key?: Uint8Array;
 }
 
 /** What this node has seen of one member. */
@@ -39,6 +41,7 @@ const FAILING: ReadonlySet<string> = new Set([
 
 /** Measures the reply times of all members, including this node, and knows which of them are late. */
 export class ReplicaMonitor {
+  readonly waits = new WaitLog();
   readonly #clock: Clock;
   readonly #metadata: Pick<MetadataService, 'current'>;
   #members: readonly Member[] | undefined;
@@ -75,7 +78,7 @@ export class ReplicaMonitor {
   }
 
   /** Starts timing a request. Returns the callback to use in place of `done`. */
-  timed({ nodeId, kind, sentMs }: SentRequest, done: Done): Done {
+  timed({ nodeId, kind, sentMs, key }: SentRequest, done: Done): Done {
     const observed = this.#of(nodeId);
     if (observed === undefined) return done;
     const times = observed[kind];
@@ -84,6 +87,8 @@ export class ReplicaMonitor {
     return (reply) => {
       const nowMs = this.#clock.monotonicMs();
       times.pending -= 1;
+      if (key !== undefined && kind !== 'page' && reply.kind !== 'failed')
+        this.waits.note(key, { kind, node: nodeId, startMs: sentMs, endMs: nowMs });
       if (observed.read.pending + observed.write.pending === 0) observed.silentSinceMs = Infinity;
       // A failure may come from the link, so it does not end a silence.
       else if (reply.kind !== 'failed') observed.silentSinceMs = nowMs;

@@ -161,7 +161,9 @@ export class ReplicaRouter {
   timed(nodeId: NodeId, { request, nowMs }: Envelope, done: Done): Done {
     const kind = kindOf(request);
     const sentMs = nowMs ?? this.#parts.clock.monotonicMs();
-    return kind === undefined ? done : this.monitor.timed({ nodeId, kind, sentMs }, done);
+    return kind === undefined
+      ? done
+      : this.monitor.timed({ nodeId, kind, sentMs, key: request.key }, done);
   }
 
   /**

@@ -16,6 +16,7 @@ import type { Voters } from './voters.js';
 export interface BallotVoters {
   readonly context: OperationContext;
   readonly voters: Voters;
+  readonly key: Uint8Array;
   readonly alive: readonly boolean[];
   /** The live voters, nearest first. */
   readonly order: readonly number[];
@@ -60,6 +61,10 @@ export class Poll implements TimedOperation, AttemptProgress, Waiter {
     this.alive = voters.alive;
     this.sentAtMs = this.alive.map(() => undefined);
     this.replies = this.alive.map(() => undefined);
+  }
+
+  get key(): Uint8Array {
+    return this.#ballotVoters.key;
   }
 
   /** Resolves by the deadline, with whether a quorum voted. */

@@ -163,7 +163,7 @@ export class Proposer {
   }
 
   async #attempt(batch: readonly QueuedCommand[]): Promise<void> {
-    const { metadata, clock } = this.#parts.context;
+    const { metadata, clock, router } = this.#parts.context;
     const traces: TraceRecorder[] = [];
     const ids: Uint8Array[] = [];
     let deadlineMs = 0;
@@ -186,6 +186,14 @@ export class Proposer {
       (one) => one.watches > 0 || (operationOf(one) === 'read' && one.inspections < INSPECTIONS),
     );
     const startMs = clock.monotonicMs();
+    // Since its arrival, the batch has waited for earlier ballots, or has lost its own.
+    const waited = {
+      kind: 'contention',
+      node: '',
+      startMs: batch[0]?.sinceMs ?? startMs,
+      endMs: startMs,
+    } as const;
+    router.monitor.waits.note(this.#address.partition, waited);
     const hasQuorum = await (isRead
       ? this.#inspect(round, batch)
       : this.#propose(round, batch, ids));

@@ -102,6 +102,10 @@ export class Round implements BallotVoters {
     this.order = ranked.filter((replica) => isVoter[replica]);
   }
 
+  get key(): Uint8Array {
+    return this.#task.address.partition;
+  }
+
   get traces(): readonly TraceRecorder[] {
     return this.#task.traces;
   }

@@ -72,9 +72,8 @@ export class ListenerMetrics {
     this.#durations.observe(tookMs / 1000);
   }
 
-  failed({ text }: ErrorReply): void {
-    const [first = '', second = ''] = text.split(' ', 2);
-    const code = isErrorCode(second) ? second : (PREFIXES.find((one) => one === first) ?? 'ERR');
+  failed(reply: ErrorReply): void {
+    const code = codeOf(reply);
     const counter =
       this.#errors.get(code) ??
       this.#metrics.counter({
@@ -97,4 +96,10 @@ export class ListenerMetrics {
       })
       .inc();
   }
+}
+
+/** Returns kv's code in an error reply, or else Redis's prefix. */
+export function codeOf({ text }: ErrorReply): string {
+  const [first = '', second = ''] = text.split(' ', 2);
+  return isErrorCode(second) ? second : (PREFIXES.find((one) => one === first) ?? 'ERR');
 }

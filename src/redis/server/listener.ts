@@ -1,5 +1,6 @@
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
+import type { SlowLog } from '../../env/slow-log.js';
 import type { LruCache } from '../../stdx/lru-cache.js';
 import type { Client } from '../client.js';
 import type { KeyCounts } from './key-counts.js';
@@ -46,6 +47,8 @@ export interface Listener {
   readonly peers?: (() => ListenerPeers | undefined) | undefined;
   /** The memory of the process. The simulator has none. */
   readonly rssBytes?: (() => number) | undefined;
+  /** The record that all ports of the process share. The simulator has none. */
+  readonly slow?: SlowLog | undefined;
   readonly keyCounts: KeyCounts;
   readonly runId: string;
   /** Monotonic. */

@@ -7,6 +7,7 @@ import { errorReply, isErrorReply, type Reply } from '../reply.js';
 import { KeyPages, type Page } from './key-pages.js';
 import { container, shown, type Call, type ListenerCommand } from './listener-command.js';
 import { REDIS_VERSION } from './listener.js';
+import { SLOWLOG_COMMAND } from './slowlog-command.js';
 
 const group = 'server';
 const EVERY_SECTION = ['default', 'all', 'everything'];
@@ -27,6 +28,7 @@ export const SERVER_COMMANDS: readonly ListenerCommand[] = [
   { name: 'time', arity: 1, group, flags: ['fast'], run: time },
   { name: 'role', arity: 1, group, flags: ['fast'], run: () => [utf8Encode('master'), 0, []] },
   container({ name: 'config', group }, [{ name: 'get', arity: -3, run: getConfig }]),
+  SLOWLOG_COMMAND,
 ];
 
 function time({ listener }: Call): Reply {
@@ -34,13 +36,16 @@ function time({ listener }: Call): Reply {
   return [Math.floor(nowMs / 1000), (nowMs % 1000) * 1000].map((part) => utf8Encode(String(part)));
 }
 
-function getConfig({ args }: Call): Reply {
+function getConfig({ args, listener }: Call): Reply {
   if (args.length > 2 + PATTERNS_MAX)
     return errorReply(`ERR CONFIG GET takes at most ${PATTERNS_MAX} patterns`);
   const globs = args
     .slice(2)
     .map((pattern) => compileGlob(utf8Encode(shown(pattern).toLowerCase())));
-  const items = Object.entries(CONFIG)
+  const slowlog = listener.slow && {
+    'slowlog-log-slower-than': String(1000 * listener.slow.targetMs),
+  };
+  const items = Object.entries({ ...CONFIG, ...slowlog })
     .map(([name, value]) => [utf8Encode(name), utf8Encode(value)] as const)
     .filter(([name]) => globs.some((glob) => !isErrorReply(glob) && glob.matches(name)));
   return { kind: 'map', items: items.flat() };

@@ -5,6 +5,7 @@ import type { RouterReport } from '../../core/views/router-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
+import type { SlowChange } from '../../env/slow-log.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
@@ -19,7 +20,7 @@ import { routerLogIn } from './router-login.js';
 import { RouterSecurity } from './router-security.js';
 import type { RouterConfig } from './router-settings.js';
 
-export interface WorkerContext {
+export interface WorkerContext extends Pick<RouterOptions, 'shareSlow'> {
   readonly log: Logger;
   /** Gets the lines about finding and losing the cluster, which are the same for all workers. */
   readonly clusterLog: RouterOptions['log'];
@@ -79,6 +80,7 @@ export class RouterWorker {
       log: context.clusterLog,
       metrics,
       report: context.report,
+      shareSlow: context.shareSlow,
       changed: () => this.#review(),
       refusedByNodes: (failure) => security.problem(failure),
       observeEpoch: (epoch) => security.observeEpoch(epoch),
@@ -97,6 +99,7 @@ export class RouterWorker {
         release,
         logIn: (inbound) => routerLogIn(security, router, inbound),
         refusal: () => router.refusal(),
+        slow: router.slow,
       });
     collectDefaultMetrics({ register: metrics.registry });
     reportDroppedLines(metrics);
@@ -128,6 +131,11 @@ export class RouterWorker {
   /** Sends the next report to a node now. */
   reportNow(): void {
     this.#router.reportNow();
+  }
+
+  /** Takes another worker's change, so that SLOWLOG answers for the whole router. */
+  applySlow(change: SlowChange): void {
+    this.#router.slow.apply(change);
   }
 
   /** Reads the certificate files now. */

@@ -165,6 +165,9 @@ export class WorkerPool implements Workers {
       case 'status':
         this.#onStatus(member, message.status);
         return;
+      case 'slow':
+        for (const other of this.#members) if (other !== member) send(other, message);
+        return;
       case 'log': {
         const line = `${message.level} ${JSON.stringify(message.fields?.['code'])}`;
         if (line !== this.#lastLine)

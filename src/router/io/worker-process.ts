@@ -1,7 +1,9 @@
+import { deserialize, serialize } from 'node:v8';
 import type { Registry } from 'prom-client';
 import { asKvError, type ErrorCode } from '../../core/errors.js';
 import type { RouterReport } from '../../core/views/router-views.js';
 import type { LogFields } from '../../env/log.js';
+import type { SlowChange } from '../../env/slow-log.js';
 import { processLog } from '../../server/process/process-log.js';
 import type { LogLevel } from '../../server/settings/setting-values.js';
 import { unreachable } from '../../stdx/unreachable.js';
@@ -16,9 +18,16 @@ interface Start {
   readonly release: string;
 }
 
+/** A `SlowChange` for the other workers. It is encoded, because JSON has no bytes. */
+interface Slow {
+  readonly kind: 'slow';
+  readonly base64: string;
+}
+
 /** A message from the primary process to a worker. */
 export type ToWorker =
   | Start
+  | Slow
   | { readonly kind: 'report'; readonly report: RouterReport }
   | { readonly kind: 'metrics' }
   | { readonly kind: 'reload'; readonly level: LogLevel }
@@ -27,6 +36,7 @@ export type ToWorker =
 /** A message from a worker to the primary process. */
 export type FromWorker =
   | { readonly kind: 'hello' }
+  | Slow
   | {
       readonly kind: 'failed';
       readonly code: ErrorCode;
@@ -74,6 +84,8 @@ async function serve({ config, release }: Start): Promise<void> {
     clusterLog: { info: logged('info'), error: logged('error') },
     release,
     report: () => report,
+    shareSlow: (change) =>
+      void send({ kind: 'slow', base64: serialize(change).toString('base64') }),
     changed: (status) => void send({ kind: 'status', status }),
   });
   const drainRequested = new Promise<void>((resolve) => {
@@ -89,6 +101,9 @@ async function serve({ config, release }: Start): Promise<void> {
           void worker.metrics.registry
             .getMetricsAsJSON()
             .then((values) => send({ kind: 'metrics', values }));
+          return;
+        case 'slow':
+          worker.applySlow(deserialize(Buffer.from(message.base64, 'base64')) as SlowChange);
           return;
         case 'reload':
           log.setLevel(message.level);

@@ -119,6 +119,9 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
   describer(AdminService.drain, 'node', ({ drained }) =>
     auditedAction(drained ? 'drain' : 'resume'),
   ),
+  describer(AdminService.profile, 'node', ({ durationMs }) =>
+    auditedAction('profile', option('duration-ms', durationMs)),
+  ),
   describer(AdminService.hints, 'hints', ({ action, target }) => auditedAction(action, target)),
   describer(AdminService.repair, 'repair', ({ action, job, node, namespace }) =>
     auditedAction(action, job, node, option('namespace', namespace)),

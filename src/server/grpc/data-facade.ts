@@ -3,6 +3,7 @@ import type { ChangesRequest, ChangesResult, FeedReader } from '../../core/feed/
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { Caller } from '../../core/security/caller.js';
+import type { SlowLog } from '../../env/slow-log.js';
 
 /** The caller and its remaining timeout. */
 export interface CallContext {
@@ -14,6 +15,7 @@ export interface CallContext {
 
 /** What serves kv.v1.Kv: a node's coordinator, or a router. */
 export interface DataFacade {
+  readonly slow?: SlowLog;
   /** `done` is called exactly once, possibly before this returns. */
   execute(
     request: ClientRequest,

@@ -1,5 +1,11 @@
-import type { KvError } from '../../core/errors.js';
-import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import { KvError } from '../../core/errors.js';
+import {
+  isWrite,
+  payloadBytes,
+  resultValueBytes,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
 import { authorize } from '../../core/security/authorize.js';
 import type { CallContext } from './data-facade.js';
 import type { DataServiceEnv } from './data-service-env.js';
@@ -13,12 +19,23 @@ const METHODS: Readonly<Record<ClientRequest['kind'], string>> = {
   snapshot: 'Snapshot',
 };
 
+/** An operation as its port has read it. */
+export interface Arrival {
+  readonly request: ClientRequest;
+  readonly context: CallContext;
+  readonly protocol: 'stream' | 'unary';
+  /** The longest that it may have waited already: in its stream's queue, or through a pause. */
+  readonly unreadMs: number;
+}
+
 /** Executes an operation if the caller is authorised. An empty namespace means `default`. */
 export function executeAuthorized(
-  { facade, gate, observer }: DataServiceEnv,
-  { request: sent, context }: { readonly request: ClientRequest; readonly context: CallContext },
+  env: DataServiceEnv,
+  arrival: Arrival,
   done: (result: ClientResult | KvError) => void,
 ): void {
+  const { facade, gate, observer, clock } = env;
+  const { request: sent, context } = arrival;
   const request = sent.namespace === '' ? { ...sent, namespace: 'default' } : sent;
   const { kind, namespace } = request;
   const { caller } = context;
@@ -27,12 +44,37 @@ export function executeAuthorized(
   if (refusal !== undefined) {
     gate.refused(caller, { method: METHODS[kind], need: { action, namespace } }, refusal);
     done(refusal);
-  } else if (observer?.watchesData() === true) {
-    facade.execute(request, context, (result) => {
-      observer.operation(caller, request, result);
-      done(result);
-    });
-  } else {
-    facade.execute(request, context, done);
+    return;
   }
+  const isAudited = observer?.watchesData() === true;
+  const startMs = clock.monotonicMs();
+  facade.execute(request, context, (result) => {
+    if (isAudited) observer.operation(caller, request, result);
+    recordIfSlow(env, arrival, { startMs, result });
+    done(result);
+  });
+}
+
+export function recordIfSlow(
+  { facade: { slow }, clock }: DataServiceEnv,
+  { request, context, protocol, unreadMs }: Arrival,
+  { startMs, result }: { readonly startMs: number; readonly result: ClientResult | KvError },
+): void {
+  const endMs = clock.monotonicMs();
+  if (slow?.wants(unreadMs + endMs - startMs, endMs) !== true) return;
+  const isError = result instanceof KvError;
+  slow.record({
+    startMs,
+    endMs,
+    unreadMs,
+    protocol,
+    operation: request.kind,
+    client: context.caller.address,
+    user: context.caller.user,
+    namespace: request.namespace || 'default',
+    key: request.key,
+    sizeBytes: payloadBytes(request) + (isError ? 0 : (resultValueBytes(result) ?? 0)),
+    level: request.level,
+    outcome: isError ? result.code : 'ok',
+  });
 }

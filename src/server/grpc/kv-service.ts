@@ -70,7 +70,8 @@ function unary<Q extends { readonly level: string }, R>(
       const cancellation =
         env.facade.router !== undefined && isWrite(request) ? cancellationOf(call) : undefined;
       const context = { caller, remainingMs, signal: cancellation?.signal };
-      executeAuthorized(env, { request, context }, (result) => {
+      const { unreadMs } = env.listener.pauses;
+      executeAuthorized(env, { request, context, protocol: 'unary', unreadMs }, (result) => {
         cancellation?.stopListening();
         if (result instanceof KvError) callback(failure(errorForCaller(request, result)));
         else callback(null, responseOf(result));

@@ -59,6 +59,8 @@ const GUESS_DECAY = 1 / 64;
  * expired while the process was paused, is never started.
  */
 export class ServingStream<Request extends Served, Reply> {
+  /** During `serve` and `expired`: the longest that the request may have waited before. */
+  unreadMs = 0;
   readonly #call: FrameServerCall;
   readonly #channel: FrameChannel;
   readonly #service: StreamService<Request, Reply>;
@@ -141,6 +143,7 @@ export class ServingStream<Request extends Served, Reply> {
     if (this.#ended || this.#ending) return;
     const delayMs = this.#delay.of(bytes, this.#env.clock.monotonicMs());
     const pausedMs = Math.max(this.#backlog.pausedMs, delayMs);
+    this.unreadMs = pausedMs;
     for (const request of this.#requestsIn(bytes)) {
       const waitedMs =
         pausedMs > 0 && this.#service.isUnsafeLate?.(request) === true ? pausedMs : 0;
@@ -224,7 +227,8 @@ export class ServingStream<Request extends Served, Reply> {
     while (this.#hasRoom()) {
       const next = this.#waiting.shift();
       if (next === undefined) return;
-      this.#start(next.request, nowMs - next.sinceMs);
+      this.unreadMs = nowMs - next.sinceMs;
+      this.#start(next.request, this.unreadMs);
     }
   }
 

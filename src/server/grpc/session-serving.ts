@@ -29,7 +29,7 @@ import {
 import type { RoutedCallers } from '../login/routed-callers.js';
 import { remainingFrom } from './call-deadline.js';
 import type { DataServiceEnv } from './data-service-env.js';
-import { executeAuthorized } from './execute-authorized.js';
+import { executeAuthorized, recordIfSlow, type Arrival } from './execute-authorized.js';
 import { ServingStream, type FrameServerCall, type StreamService } from './serving-stream.js';
 import { SessionWindow } from './session-window.js';
 
@@ -134,22 +134,25 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     return isWrite(request);
   }
 
-  expired({ id }: ClientOp): OpResult {
-    return {
-      id,
-      result: new KvError('KV_OVERLOADED', 'the node could not start the operation in time'),
-    };
+  expired(op: ClientOp): OpResult {
+    const result = new KvError('KV_OVERLOADED', 'the node could not start the operation in time');
+    recordIfSlow(this.#env, this.#arrivalOf(op, 0), {
+      startMs: this.#env.clock.monotonicMs(),
+      result,
+    });
+    return { id: op.id, result };
   }
 
-  serve(
-    { id, request, claim }: ClientOp,
-    remainingMs: number,
-    done: (respond: OpResult) => void,
-  ): void {
-    const caller = claim === undefined ? this.#caller : this.#routed.callerOf(claim);
-    const context = { caller, remainingMs };
-    executeAuthorized(this.#env, { request, context }, (result) => {
+  serve(op: ClientOp, remainingMs: number, done: (respond: OpResult) => void): void {
+    const { id } = op;
+    executeAuthorized(this.#env, this.#arrivalOf(op, remainingMs), (result) => {
       done({ id, result });
     });
+  }
+
+  #arrivalOf({ request, claim }: ClientOp, remainingMs: number): Arrival {
+    const caller = claim === undefined ? this.#caller : this.#routed.callerOf(claim);
+    const { unreadMs } = this.#stream;
+    return { request, context: { caller, remainingMs }, protocol: 'stream', unreadMs };
   }
 }

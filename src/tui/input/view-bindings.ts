@@ -179,7 +179,7 @@ const onJobs: readonly Binding[] = [
   {
     keystrokes: ['C'],
     label: 'C',
-    text: 'cancel the plan or repair; asks first',
+    text: 'cancel the job; asks first',
     hint: [2.6, 'C cancel'],
     changes: true,
     run: (state, selected) => {

@@ -5,6 +5,7 @@ import { KvError } from '../../../src/core/errors.js';
 import type { Member } from '../../../src/core/metadata/cluster-metadata.js';
 import { adminFacade } from '../../../src/node/io/admin-facade.js';
 import { GrpcClientServer } from '../../../src/node/io/grpc/grpc-client-server.js';
+import { SlowRequests } from '../../../src/node/io/slow-requests.js';
 import type { KvNode } from '../../../src/node/node.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { assert } from '../../../src/stdx/assert.js';
@@ -36,6 +37,7 @@ export async function serve(cluster: StatusCluster): Promise<ServedCluster> {
     clock,
     audit,
     diagnostics,
+    slow: new SlowRequests(clock, () => undefined),
   });
   const forwarded = { calls: 0, maxAtOnce: 0 };
   let running = 0;

@@ -66,6 +66,8 @@ const ROWS: readonly Row[] = [
     (method): Row => [`Admin/${method}`, USERS],
   ),
   ['Admin/Diagnostics', USERS],
+  ['Admin/Slow', USERS],
+  ['Admin/Profile', ADMINS],
   ['Admin/Tombstones', USERS],
   ['Admin/Hot', USERS],
   ['Admin/ReportRouter', ['router']],

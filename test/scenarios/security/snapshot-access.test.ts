@@ -24,12 +24,16 @@ beforeAll(async () => {
 });
 
 const throughClientPort: Send = (caller, observer, done) => {
-  const { node } = cluster.at('n1');
+  const { node, process: clock } = cluster.at('n1');
   const facade: Partial<DataServiceEnv['facade']> = {
     execute: (request, { remainingMs }, end) => node.execute(request, remainingMs, end),
   };
-  const env = { facade, observer, gate: observer } as unknown as DataServiceEnv;
-  executeAuthorized(env, { request: SNAPSHOT, context: { caller, remainingMs: 2_500 } }, done);
+  const env = { facade, clock, observer, gate: observer } as unknown as DataServiceEnv;
+  executeAuthorized(
+    env,
+    { request: SNAPSHOT, context: { caller, remainingMs: 2_500 }, protocol: 'unary', unreadMs: 0 },
+    done,
+  );
 };
 
 const throughLogin: Send = (caller, observer, done) => {

@@ -24,6 +24,7 @@ import { AuditRequest, AuditResponse, ChangeAuditRequest, ChangeAuditResponse } 
 import { BackupRequest, BackupResponse, ScheduledBackups } from "./backup.js";
 import { HotKeyReport, HotRequest, HotResponse } from "./hot.js";
 import { Error } from "./kv.js";
+import { ProfileRequest, ProfileResponse, SlowQuery, SlowRequests } from "./slow.js";
 
 export const protobufPackage = "kv.v1";
 
@@ -359,11 +360,14 @@ export interface RouterReport {
     | undefined;
   /** The name of its machine or container. Routers on different hosts may have the same address. */
   readonly host: string;
+  /** Its slow requests since the last report. A status never has them. */
+  readonly slow?: SlowRequests | undefined;
 }
 
 export interface ReportRouterResponse {
   readonly clusterId: string;
   readonly epoch: number;
+  readonly latencyTargetMs?: number | undefined;
 }
 
 /** The listener for Redis clients of a node or router. */
@@ -4149,6 +4153,7 @@ function createBaseRouterReport(): RouterReport {
     cacheMissesPerSecond: 0,
     redis: undefined,
     host: "",
+    slow: undefined,
   };
 }
 
@@ -4195,6 +4200,9 @@ export const RouterReport: MessageFns<RouterReport> = {
     }
     if (message.host !== "") {
       writer.uint32(114).string(message.host);
+    }
+    if (message.slow !== undefined) {
+      SlowRequests.encode(message.slow, writer.uint32(122).fork()).join();
     }
     return writer;
   },
@@ -4324,6 +4332,14 @@ export const RouterReport: MessageFns<RouterReport> = {
             message.host = reader.string();
             continue;
           }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.slow = SlowRequests.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4338,7 +4354,7 @@ export const RouterReport: MessageFns<RouterReport> = {
 };
 
 function createBaseReportRouterResponse(): ReportRouterResponse {
-  return { clusterId: "", epoch: 0 };
+  return { clusterId: "", epoch: 0, latencyTargetMs: undefined };
 }
 
 export const ReportRouterResponse: MessageFns<ReportRouterResponse> = {
@@ -4348,6 +4364,9 @@ export const ReportRouterResponse: MessageFns<ReportRouterResponse> = {
     }
     if (message.epoch !== 0) {
       writer.uint32(16).uint64(message.epoch);
+    }
+    if (message.latencyTargetMs !== undefined) {
+      writer.uint32(25).double(message.latencyTargetMs);
     }
     return writer;
   },
@@ -4379,6 +4398,14 @@ export const ReportRouterResponse: MessageFns<ReportRouterResponse> = {
             }
 
             message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.latencyTargetMs = reader.double();
             continue;
           }
         }
@@ -16589,6 +16616,26 @@ export const AdminService = {
     responseSerialize: (value: DiagnosticsResponse): Buffer => Buffer.from(DiagnosticsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DiagnosticsResponse => DiagnosticsResponse.decode(value),
   },
+  /** Returns the slowest recent requests of the receiving node, and of the routers that report to it. */
+  slow: {
+    path: "/kv.v1.Admin/Slow" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SlowQuery): Buffer => Buffer.from(SlowQuery.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SlowQuery => SlowQuery.decode(value),
+    responseSerialize: (value: SlowRequests): Buffer => Buffer.from(SlowRequests.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SlowRequests => SlowRequests.decode(value),
+  },
+  /** Takes a CPU profile of the receiving node. */
+  profile: {
+    path: "/kv.v1.Admin/Profile" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ProfileRequest): Buffer => Buffer.from(ProfileRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ProfileRequest => ProfileRequest.decode(value),
+    responseSerialize: (value: ProfileResponse): Buffer => Buffer.from(ProfileResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ProfileResponse => ProfileResponse.decode(value),
+  },
   /** Starts, queries or stops a storage job on this node. */
   storageJob: {
     path: "/kv.v1.Admin/StorageJob" as const,
@@ -16763,6 +16810,10 @@ export interface AdminServer extends UntypedServiceImplementation {
   tombstones: handleUnaryCall<TombstonesRequest, TombstonesResponse>;
   /** Returns this node's settings and metrics. Since release 0.4.0. */
   diagnostics: handleUnaryCall<DiagnosticsRequest, DiagnosticsResponse>;
+  /** Returns the slowest recent requests of the receiving node, and of the routers that report to it. */
+  slow: handleUnaryCall<SlowQuery, SlowRequests>;
+  /** Takes a CPU profile of the receiving node. */
+  profile: handleUnaryCall<ProfileRequest, ProfileResponse>;
   /** Starts, queries or stops a storage job on this node. */
   storageJob: handleUnaryCall<StorageJobRequest, StorageJobResponse>;
   namespaces: handleUnaryCall<NamespacesRequest, NamespacesResponse>;
@@ -16982,6 +17033,35 @@ export interface AdminClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DiagnosticsResponse) => void,
+  ): ClientUnaryCall;
+  /** Returns the slowest recent requests of the receiving node, and of the routers that report to it. */
+  slow(request: SlowQuery, callback: (error: ServiceError | null, response: SlowRequests) => void): ClientUnaryCall;
+  slow(
+    request: SlowQuery,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SlowRequests) => void,
+  ): ClientUnaryCall;
+  slow(
+    request: SlowQuery,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SlowRequests) => void,
+  ): ClientUnaryCall;
+  /** Takes a CPU profile of the receiving node. */
+  profile(
+    request: ProfileRequest,
+    callback: (error: ServiceError | null, response: ProfileResponse) => void,
+  ): ClientUnaryCall;
+  profile(
+    request: ProfileRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ProfileResponse) => void,
+  ): ClientUnaryCall;
+  profile(
+    request: ProfileRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ProfileResponse) => void,
   ): ClientUnaryCall;
   /** Starts, queries or stops a storage job on this node. */
   storageJob(

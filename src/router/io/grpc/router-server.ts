@@ -163,6 +163,7 @@ function facadeOf(router: Router): DataFacade {
       return await router.changes({ ...request, caller: caller.routed }, remainingMs);
     },
     clusterId: () => router.clusterId,
+    slow: router.slow,
     router: { dc: () => router.dc },
   };
 }

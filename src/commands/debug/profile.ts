@@ -1,0 +1,95 @@
+import { gunzipSync } from 'node:zlib';
+import { Args } from '@oclif/core';
+import type { KvClient } from '../../client/client.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { writeAtomically } from '../../cli/data/atomic-file.js';
+import { queryNodes } from '../../cli/each-node.js';
+import { durationFlag } from '../../cli/flags.js';
+import { timeText } from '../../cli/output/lines.js';
+import { cleanText } from '../../cli/output/show-key.js';
+import { badUsage, KvError } from '../../core/errors.js';
+import { isMissingMethod } from '../../core/features.js';
+import { PROFILE_MS, profileRefusal } from '../../core/views/slow-views.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { formatSize } from '../../stdx/size.js';
+
+/** Each node on the way keeps a tenth of a call's time for itself. */
+const DEADLINE_FACTOR = 1.3;
+
+/** Saves a CPU profile of a running node. */
+export default class DebugProfile extends ClientCommand {
+  static override readonly summary = 'save a CPU profile of a running node';
+
+  static override readonly description = `Samples the node's main thread, and writes a file for the Performance panel of Chrome's developer tools. It needs the admin role, and opens no port on the node.
+
+The node keeps serving, but stands still for a moment when the profile starts and ends. It takes one profile at a time. The file holds the names and paths of functions, but no keys or values.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> n1',
+    '<%= config.bin %> <%= command.id %> n1 busy.cpuprofile --duration 30s',
+  ];
+
+  static override readonly args = {
+    node: Args.string({ description: 'name of the node', required: true, ignoreStdin: true }),
+    file: Args.string({
+      description: 'file to create or replace, or - for stdout [default: kv-NODE-TIME.cpuprofile]',
+      ignoreStdin: true,
+    }),
+  };
+
+  static override readonly flags = {
+    duration: durationFlag({ summary: 'how long to sample, from 100ms to 45s [default: 10s]' }),
+  };
+
+  async run(): Promise<void> {
+    const { flags, args } = await this.parse(DebugProfile);
+    const { duration: durationMs = PROFILE_MS.byDefault } = flags;
+    const stem = `kv-${args.node.replace(/[^\w.-]/g, '_')}-${timeText(Date.now()).replace(/[-:]/g, '')}`;
+    const { node, file = `${stem}.cpuprofile` } = args;
+    const isPiped = file === '-' || file === '/dev/stdout';
+    const refusal = profileRefusal(durationMs);
+    if (refusal !== undefined) throw refusal;
+    if (file === '' || (isPiped && this.wantsJson))
+      throw badUsage('name a file, or redirect the profile without --json');
+    const fill = async (write: (chunk: Uint8Array) => Promise<void>): Promise<number> => {
+      const profile = await this.withClient(flags, (client) =>
+        this.#take(client, node, durationMs),
+      );
+      await write(profile);
+      return profile.length;
+    };
+    const bytes = await (isPiped
+      ? fill((chunk) => this.output.data(chunk))
+      : writeAtomically(file, fill, 0o600));
+    const summary = `Wrote ${file}: ${formatDuration(durationMs)} of ${node}, ${formatSize(bytes)}.\n`;
+    await this.print({
+      result: { node, file, durationMs, bytes },
+      text: () => (isPiped ? '' : cleanText(summary)),
+    });
+    if (!this.wantsJson && !isPiped)
+      await this.note("Open it in the Performance panel of Chrome's developer tools.");
+  }
+
+  async #take(client: KvClient, node: string, durationMs: number): Promise<Uint8Array> {
+    const { responses } = await queryNodes(client, node, async ({ name, endpoint }) => {
+      if (process.stderr.isTTY)
+        await this.note(`Profiling ${name} for ${formatDuration(durationMs)}...`);
+      return await client
+        .askNode(
+          endpoint,
+          async (one, ms) => await one.profile?.(durationMs, ms + DEADLINE_FACTOR * durationMs),
+        )
+        .catch((error: unknown) => {
+          if (!isMissingMethod(error)) throw error;
+        });
+    });
+    if (responses[0] !== undefined) return gunzipSync(responses[0]);
+    throw new KvError(
+      'KV_PLAN_REFUSED',
+      `${node} runs an older version of kv that takes no profiles: upgrade it`,
+      {
+        hints: ['kv cluster upgrade'],
+      },
+    );
+  }
+}

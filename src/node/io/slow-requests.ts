@@ -1,0 +1,50 @@
+import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
+import { settingOf } from '../../core/settings.js';
+import { routerText, type RouterReport } from '../../core/views/router-views.js';
+import {
+  SLOW_LIMITS,
+  slowest,
+  type SlowQuery,
+  type SlowView,
+} from '../../core/views/slow-views.js';
+import type { Clock } from '../../env/clock.js';
+import { SlowLog, type SlowLogParts } from '../../env/slow-log.js';
+import type { KvNode } from '../node.js';
+
+/** The slow requests of a node's own ports, and those of the routers that report to it. */
+export class SlowRequests {
+  readonly own: SlowLog;
+  /** Separate, so that routers cannot displace the node's own. */
+  readonly #routed: SlowLog;
+
+  constructor(clock: Clock, node: () => KvNode | undefined) {
+    const metadata = (): ClusterMetadata | undefined => node()?.metadata.current()?.metadata;
+    const nameOf = (id: string): string => memberOf(metadata() ?? { members: [] }, id)?.name ?? id;
+    const parts: SlowLogParts = {
+      clock,
+      targetMs: () => settingOf(metadata()?.settings, 'latency-target'),
+      levelOf: (namespace) =>
+        metadata()?.namespaces.find(({ name }) => name === namespace)?.defaultLevel,
+      pathOf: (key, request) =>
+        node()
+          ?.waits.pathOf(key, request)
+          .map((wait) => ({ ...wait, node: nameOf(wait.node) })) ?? [],
+    };
+    this.own = new SlowLog(parts);
+    this.#routed = new SlowLog(parts);
+  }
+
+  takeFrom(report: RouterReport): void {
+    for (const request of report.slow?.requests.slice(0, SLOW_LIMITS.perRecentPeriod) ?? [])
+      this.#routed.apply({ kind: 'request', request: { ...request, router: routerText(report) } });
+  }
+
+  view({ sinceMs, limit = SLOW_LIMITS.defaultRows }: SlowQuery): SlowView {
+    const entries = [...this.own.since(sinceMs), ...this.#routed.since(sinceMs)];
+    const requests = slowest(entries, Math.min(limit, SLOW_LIMITS.maxRows)).map(
+      (one) => one.request,
+    );
+    return { requests, targetMs: this.own.targetMs };
+  }
+}

@@ -1,0 +1,56 @@
+import type { SlowRequest } from '../../core/views/slow-views.js';
+import { concatBytes, utf8Encode } from '../../stdx/bytes.js';
+import { arityError, type Args } from '../data/command.js';
+import { errorReply, OK, type Reply } from '../reply.js';
+import { container, numberOf, type Call, type Command } from './listener-command.js';
+
+const DEFAULT_COUNT = 10;
+
+export const SLOWLOG_COMMAND = container({ name: 'slowlog', group: 'server' }, [
+  { name: 'get', arity: -2, isBarrier: true, run: getEntries },
+  {
+    name: 'len',
+    arity: 2,
+    isBarrier: true,
+    run: ({ listener, client }) => listener.slow?.latest(client.user).length ?? 0,
+  },
+  { name: 'reset', arity: 2, isBarrier: true, run: reset },
+]);
+
+/** Returns the only argument that the record keeps. Any other may be a value or a password. */
+export function firstKeyOf(command: Command, args: Args): Uint8Array | undefined {
+  if ('run' in command) return undefined;
+  if (command.group === 'scripting')
+    return ((args[2] && numberOf(args[2])) ?? 0) > 0 ? args[3] : undefined;
+  return command.keys[0] > 0 ? args[command.keys[0]] : undefined;
+}
+
+function reset({ listener, client }: Call): Reply {
+  listener.slow?.reset(client.user);
+  return OK;
+}
+
+function getEntries({ args, listener, client }: Call): Reply {
+  if (args.length > 3) return arityError('slowlog|get');
+  const count = args[2] === undefined ? DEFAULT_COUNT : numberOf(args[2]);
+  if (count === undefined || count < -1)
+    return errorReply('ERR count should be greater than or equal to -1');
+  const entries = listener.slow?.latest(client.user) ?? [];
+  return entries
+    .slice(0, count === -1 ? undefined : count)
+    .map(({ id, request }) => [
+      id,
+      Math.floor(request.atMs / 1000),
+      Math.round(request.tookMs * 1000),
+      wordsOf(request, client.access.mayRead(request.namespace)),
+      utf8Encode(request.client),
+      utf8Encode(request.clientName ?? ''),
+    ]);
+}
+
+function wordsOf({ operation, key, keyBytes }: SlowRequest, mayRead: boolean): Uint8Array[] {
+  const words = [utf8Encode(operation.toUpperCase())];
+  if (key === undefined) return words;
+  const rest = keyBytes > key.length ? `... (${keyBytes - key.length} more bytes)` : '';
+  return [...words, mayRead ? concatBytes(key, utf8Encode(rest)) : utf8Encode('(hidden)')];
+}
