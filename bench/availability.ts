@@ -18,7 +18,7 @@ import { stealMeter } from './usage.js';
 
 /**
  * Counts the calls that fail during planned work and single faults, and checks their history.
- * docs/benchmarks.md describes the load, the events and the target.
+ * docs/internals/benchmarking.md describes the load and the events.
  *
  *     npm run bench -- availability [--calls 1000000] [--rate 500] [--events kill,restart]
  *       [--fault-seconds 15,1,7,3] [--build DIR] [--logs DIR] [--feed] [--json]

@@ -8,11 +8,7 @@ import { PASSWORD, Reader } from './reader.js';
  * the commands of these.
  */
 const NOT_RUN: Readonly<Record<string, string>> = {
-  'README.md#kv': 'CI itself runs it',
-  'README.md#start-a-cluster': 'readme-nodes.test.ts runs it',
-  'README.md#start-a-cluster (2)': 'readme-nodes.test.ts runs it',
-  'README.md#start-a-cluster (3)': 'readme-nodes.test.ts runs it',
-  'README.md#from-a-program': 'needs a package registry',
+  'README.md': 'readme.test.ts runs its commands and its program',
   'docs/backup.md#s3': 'needs an S3 server',
   'docs/backup.md#encryption': 'needs nodes with the key',
   'docs/backup.md#live-disks': 'needs a spare disk',
