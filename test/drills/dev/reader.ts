@@ -111,9 +111,8 @@ export class Reader {
     const checked = commandLinesOf(example)
       .filter((line) => !LINE_NOT_RUN.test(line))
       .map((line) => {
-        const expected = line.includes('# fails') ? '!= 0' : `= ${exitCodeOf(line)}`;
         const fitted = SCRIPT_CHANGES.reduce((text, [from, to]) => text.replace(from, to), line);
-        return `${fitted}\n[ $? ${expected} ] || { echo ${shellQuote(`failed: ${line}`)}; exit 1; }`;
+        return `${fitted}\n[ $? = ${exitCodeOf(line)} ] || { echo ${shellQuote(`failed: ${line}`)}; exit 1; }`;
       });
     await this.shell(['set -o pipefail', setUp, ...checked].join('\n'));
   }
