@@ -5,7 +5,7 @@ import { reportUnknown } from './errors/unknown-command.js';
 const GROUPS = {
   'READ AND WRITE':
     'get put delete exists scan add txn siblings import export changes mirror namespace shell',
-  'WATCH AND DIAGNOSE': 'status dashboard events gossip ring hot explain debug',
+  'WATCH AND DIAGNOSE': 'status dashboard latency events gossip ring hot explain debug',
   'RUN AND RESIZE': 'node cluster dc router job stream',
   'PROTECT AND MAINTAIN': 'backup restore repair hints storage compact',
   'CONNECT AND SECURE': 'context whoami user cert security',

@@ -1,6 +1,7 @@
 import type { BackupResult, BackupCall } from './backup/backup-views.js';
 import type { RestoreCalls } from './backup/restore-calls.js';
 import type { HotQuery, HotView } from './hot/hot-views.js';
+import type { LatencyQuery, LatencyView } from './latency/latency-views.js';
 import type { TopologyChangeRequest, TopologyView } from './rebalance/topology-views.js';
 import type { RepairResult, RepairCall } from './repair/repair-views.js';
 import type {
@@ -79,6 +80,8 @@ export interface AdminCalls {
   changeAudit?(change: AuditChange, timeoutMs: number): Promise<AuditSettingView>;
   /** Returns the busiest keys. Over gRPC, those that the caller may not read are hidden. */
   hot(query: HotQuery, timeoutMs: number): Promise<HotView>;
+  /** Says why the cluster is slow. */
+  latency(query: LatencyQuery, timeoutMs: number): Promise<LatencyView>;
   /** Adds a router to the status for a minute, and tells it the epoch. */
   reportRouter(report: RouterReport, timeoutMs: number): Promise<RouterReported>;
   /** Only on a direct gRPC connection. */

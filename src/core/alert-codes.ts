@@ -121,6 +121,16 @@ export const ALERTS = {
     means: 'One key or hash tag has had 2,000 operations a second for 10 seconds.',
     next: "Find the key and watch its replicas' latency; cache its reads, or spread or limit its writes.",
   },
+  KV_NODE_SLOW: {
+    means:
+      'A node has been much slower than its peers for 20 seconds, even if other replicas hide that from clients.',
+    next: 'Find the cause with kv latency, and fix it before a second replica becomes slow.',
+  },
+  KV_LATENCY_HIGH: {
+    means:
+      "The p99 of a node's reads or writes has been above the latency target for a minute, or far above it for 20 seconds.",
+    next: 'Find the cause with kv latency, or raise the target with kv cluster settings.',
+  },
   KV_REPAIR_LATE: {
     means:
       'A range is overdue for a repair across all its owners: by default, after a day and a half.',

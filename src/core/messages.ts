@@ -1,6 +1,7 @@
 import type { ErrorCode } from './errors.js';
 import type { HotCountsQuery, HotPeriod } from './hot/hot-counts.js';
 import type { KvError } from './errors.js';
+import type { LatencyWindow, MeasuredWindow } from './latency/latency-views.js';
 import type {
   ClusterMetadata,
   MetadataEntry,
@@ -330,7 +331,12 @@ export type MetaRequest =
       readonly authenticate?: (() => KvError | undefined) | undefined;
     }
   /** Requests the receiver's report, to build a cluster-wide view. */
-  | { readonly kind: 'report'; readonly brief?: BriefRequest | undefined }
+  | {
+      readonly kind: 'report';
+      readonly brief?: BriefRequest | undefined;
+      /** Asks for these measurements instead. A node before 0.6.0 still sends its report. */
+      readonly latency?: readonly LatencyWindow[] | undefined;
+    }
   /** Asks the receiver to dial these nodes over TLS. Requires the `security` feature. */
   | { readonly kind: 'tls-check'; readonly nodeIds: readonly NodeId[] }
   /** Asks for the counts of the receiver's busiest keys. Requires `HOT_COUNTS_SINCE`. */
@@ -399,6 +405,7 @@ export type MetaReply =
       readonly routers?: readonly RememberedRouter[] | undefined;
     }
   | { readonly kind: 'hot-counts'; readonly periods: readonly HotPeriod[] }
+  | { readonly kind: 'latency'; readonly windows: readonly MeasuredWindow[] }
   | ({ readonly kind: 'tls-checked' } & TlsCheck)
   | { readonly kind: 'admin'; readonly response: Uint8Array }
   | { readonly kind: 'ok' };

@@ -1,8 +1,12 @@
+import type { WorkKind } from './latency/latency-views.js';
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /** How fast one kind of background work runs. */
 export interface Pace {
+  /** What `kv latency` calls the work. The default is `upkeep`. */
+  readonly kind?: WorkKind;
   readonly bytesPerSecond?: number;
   /** The pause after each step, as a multiple of its duration. A busy disk thus lengthens it. */
   readonly idleRatio?: number;
@@ -34,7 +38,14 @@ export const PACE = {
    * A backup takes its rate from `--rate`. While clients are active, the pause after a step that
    * writes to the data disk is `dataDiskWeight` times as long.
    */
-  backup: { catchUpMs: 2000, smaller: 2, busyIdleRatio: 1, slower: { late: 8 }, dataDiskWeight: 6 },
+  backup: {
+    kind: 'backup',
+    catchUpMs: 2000,
+    smaller: 2,
+    busyIdleRatio: 1,
+    slower: { late: 8 },
+    dataDiskWeight: 6,
+  },
   /**
    * The log's garbage collector works for a share of the time that equals the garbage pressure, and
    * at least `duty.min`, or `duty.reclaim` during a reclaim. From the garbage pressure `urgent`, it
@@ -44,9 +55,14 @@ export const PACE = {
   /** The reads of a change feed's consumers that are behind. A longer pause would risk a gap. */
   feed: { smaller: 4, busyIdleRatio: 2 },
   /** A leaving node's handover of its notes. */
-  noteHandover: { smaller: 16, busyIdleRatio: 2 },
+  noteHandover: { kind: 'feeds', smaller: 16, busyIdleRatio: 2 },
   /** Replay to one target. Senders converge on sharing its capacity without coordinating. */
-  hints: { smaller: 4, busyIdleRatio: 2, batch: { perSecond: 8, min: 4 * KIB, max: 256 * KIB } },
+  hints: {
+    kind: 'hints',
+    smaller: 4,
+    busyIdleRatio: 2,
+    batch: { perSecond: 8, min: 4 * KIB, max: 256 * KIB },
+  },
   hintRate: { first: 256 * KIB, min: 16 * KIB, max: 32 * MIB, step: 128 * KIB },
   /**
    * The rate at which repairs send to one node. When clients load the node, the rate drops towards
@@ -88,9 +104,9 @@ export const PACE = {
    * space is not urgent.
    */
   expiry: { bytesPerSecond: 16 * MIB, idleRatio: 12, lateIdleRatio: 1 },
-  cleanup: { bytesPerSecond: 16 * MIB, idleRatio: 3, slower: { late: 8 } },
+  cleanup: { kind: 'cleanup', bytesPerSecond: 16 * MIB, idleRatio: 3, slower: { late: 8 } },
   indexing: { bytesPerSecond: 16 * MIB, idleRatio: 3 },
-  purge: { bytesPerSecond: 4 * MIB, idleRatio: 1 },
+  purge: { kind: 'repair', bytesPerSecond: 4 * MIB, idleRatio: 1 },
   receipts: { bytesPerSecond: 16 * MIB, idleRatio: 1 },
   serialHeads: { bytesPerSecond: 16 * MIB, idleRatio: 9 },
   migration: { bytesPerSecond: 64 * MIB, idleRatio: 2 },

@@ -7,6 +7,7 @@ import type { Metrics } from './metrics.js';
 import type { ProcessFacts } from './process-facts.js';
 import type { Random } from './random.js';
 import type { Disk, RecordDisk } from './storage.js';
+import type { ThreadProbe } from './thread-probe.js';
 import type { NodeTls } from './tls.js';
 import type { Transport } from './transport.js';
 
@@ -23,6 +24,8 @@ export interface NodeEnv {
   readonly log: Logger;
   readonly metrics: Metrics;
   readonly facts: ProcessFacts;
+  /** Without it, as in the simulator, the node keeps no history of its latency and raises no alert on it. */
+  readonly probe?: ThreadProbe | undefined;
   /** The load that background work yields to. The node supplies it, once it has services. */
   readonly clients?: (() => ClientLoad | undefined) | undefined;
   /** Absent in the simulator. */

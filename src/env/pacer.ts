@@ -1,5 +1,6 @@
 import { PACE, slowdown, type Pace } from '../core/pace-limits.js';
 import type { NodeEnv } from './env.js';
+import { meterOf } from './latency-meter.js';
 import { pause } from './pause.js';
 
 export type PacerEnv = Pick<NodeEnv, 'clock' | 'clients'>;
@@ -87,6 +88,7 @@ export class Pacer {
   async rest({ sizeBytes, startMs, weight = 1 }: Step, signal: AbortSignal): Promise<void> {
     const workMs = this.#env.clock.monotonicMs() - startMs;
     const pace = this.#pace();
+    meterOf(this.#env.clock).worked(pace.kind ?? 'upkeep', startMs);
     // The rate cannot slow down a step without bytes.
     const busy = this.busyShare(pace) * Math.max(weight, sizeBytes > 0 ? 1 : this.#slowdown(pace));
     const { idleRatio = 0, busyIdleRatio = 0 } = pace;

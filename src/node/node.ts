@@ -103,6 +103,11 @@ export class KvNode {
     return this.#services.admin;
   }
 
+  /** Says why the cluster is slow. */
+  get latency(): NodeServices['latency'] {
+    return this.#services.latency;
+  }
+
   /** Brings the health metrics up to date. Call it before each scrape. */
   refreshHealth(): Promise<void> {
     return this.#services.health.refresh();
@@ -349,6 +354,7 @@ export class KvNode {
     const { loadMonitor, data, repair, topology, storage, backups } = this.#services;
     const { store, options, tasks } = this.#opened;
     loadMonitor.start();
+    data.latency.start();
     storage.sweeper.start();
     storage.dropped.start();
     this.#services.feed.upkeep.start();

@@ -292,6 +292,13 @@ const ROWS: Rows = {
       ),
     result: (view) => view,
   },
+  latency: {
+    access: 'view-cluster',
+    repeatable: true,
+    request: (query, ms) => [query, ms],
+    serve: (query, { admin, ms }) => admin.latency(query, ms),
+    result: (view) => view,
+  },
   reportRouter: {
     access: 'report',
     repeatable: true,

@@ -69,6 +69,7 @@ export class Sweeper {
     this.#metrics = sweepMetrics(parts.env.metrics);
     const { sweepBehindMs, sweepUrgentMs } = STORE_LIMITS;
     this.#pace = new Pacer(parts.env, () => ({
+      kind: 'expiry',
       idleRatio: idleRatioWhenLate(
         PACE.expiry,
         (this.#behindMs - sweepBehindMs) / (sweepUrgentMs - sweepBehindMs),

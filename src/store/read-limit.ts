@@ -2,6 +2,7 @@ import { KvError } from '../core/errors.js';
 import { PACE } from '../core/pace-limits.js';
 import type { Clock } from '../env/clock.js';
 import { nextTurn } from '../env/incremental.js';
+import { meterOf } from '../env/latency-meter.js';
 import { Pacer, type PacerEnv } from '../env/pacer.js';
 import { Semaphore } from '../stdx/semaphore.js';
 
@@ -62,6 +63,7 @@ export class ReadLimit {
       startMs = this.#clock.monotonicMs();
       return await work(cost);
     } finally {
+      meterOf(this.#clock).worked('repair', startMs);
       this.total.entries += cost.entries;
       this.total.bytes += cost.bytes;
       const owed = Math.max(paid, cost.bytes, cost.entries * ENTRY_BYTES) - paid;

@@ -3,6 +3,7 @@ import { STORE_LIMITS } from '../core/store-limits.js';
 import { decodeRecord } from '../core/version/record-codec.js';
 import type { RecordHead } from '../core/version/record.js';
 import type { Clock } from '../env/clock.js';
+import { meterOf, type LatencyMeter } from '../env/latency-meter.js';
 import type { RecordStorage, ValueHead } from '../env/storage.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import type { ReadOutcome } from './mutation.js';
@@ -42,19 +43,21 @@ type PendingQuery = PendingRead | PendingHead;
  */
 export class StoreReader {
   readonly #parts: ReaderParts;
+  readonly #meter: LatencyMeter;
   readonly #queue = new FifoQueue<PendingQuery>();
   /** How many more reads may wait for the disk before the next ones queue. */
   #freeReads: number;
 
   constructor(parts: ReaderParts, diskReads: number = STORE_LIMITS.diskReads) {
     this.#parts = parts;
+    this.#meter = meterOf(parts.clock);
     this.#freeReads = diskReads;
   }
 
   /** Calls `done` exactly once, possibly before it returns. */
   read(pending: PendingQuery, skipsCache = false): void {
-    if (!skipsCache && this.#serveFromCache(pending)) return;
-    if (this.#freeReads > 0) this.#start(pending);
+    if (!skipsCache && this.#serveFromCache(pending)) this.#meter.add('hits');
+    else if (this.#freeReads > 0) this.#start(pending);
     else if (this.#queue.size < STORE_LIMITS.readQueueKeys) this.#queue.push(pending);
     else pending.done({ kind: 'overloaded' });
   }
@@ -73,17 +76,24 @@ export class StoreReader {
   }
 
   #start(pending: PendingQuery): void {
-    const { storage, rules } = this.#parts;
+    const { storage, rules, clock } = this.#parts;
+    const startMs = clock.monotonicMs();
     const batches = rules.cache?.batches ?? 0;
     if (pending.headOnly === true) {
-      const head = storage.getHead(pending.dataKey);
+      const head = this.#timed(storage.getHead(pending.dataKey), startMs);
       if (!(head instanceof Promise)) this.#serveHead(pending, head, batches);
       else this.#wait(pending, head, (later) => this.#serveHead(pending, later, batches));
     } else {
-      const value = storage.get(pending.dataKey);
+      const value = this.#timed(storage.get(pending.dataKey), startMs);
       if (!(value instanceof Promise)) this.#serveRecord(pending, value, batches);
       else this.#wait(pending, value, (later) => this.#serveRecord(pending, later, batches));
     }
+  }
+
+  /** Counts a read that held the thread. `#wait` counts those that go on in the pool. */
+  #timed<T>(read: T, startMs: number): T {
+    if (!(read instanceof Promise)) this.#meter.missed(startMs, true);
+    return read;
   }
 
   #wait<T>(
@@ -92,8 +102,10 @@ export class StoreReader {
     respond: (copy: T | 'unreadable') => void,
   ): void {
     this.#freeReads -= 1;
+    const startMs = this.#parts.clock.monotonicMs();
     void reading.catch(unreadable).then(
       (copy) => {
+        this.#meter.missed(startMs, false);
         this.#startQueued();
         respond(copy);
       },

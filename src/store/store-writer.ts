@@ -1,6 +1,7 @@
 import { expected, KvError } from '../core/errors.js';
 import type { Buggify } from '../env/buggify.js';
 import type { Clock } from '../env/clock.js';
+import { meterOf } from '../env/latency-meter.js';
 import type { BatchOperation, RecordStorage, ValueHead } from '../env/storage.js';
 import { StoreDamage } from '../env/store-damage.js';
 import { asError } from '../stdx/as-error.js';
@@ -307,7 +308,8 @@ export class StoreWriter {
   }
 
   #measure(sizeBytes: number, syncMs: number): void {
-    const { metrics } = this.#parts;
+    const { metrics, clock } = this.#parts;
+    meterOf(clock).synced(syncMs, sizeBytes);
     metrics.batches.inc();
     metrics.batchBytes.observe(sizeBytes);
     metrics.mutations.observe(this.#syncing?.mutations ?? 0);

@@ -2,11 +2,13 @@ import type { KvClient } from '../../client/client.js';
 import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { badUsage, ERRORS, expected, KvError } from '../../core/errors.js';
+import { LATENCY_LIMITS } from '../../core/latency/latency-views.js';
 import { LIMITS } from '../../core/limits.js';
 import { observerGroups, type GossipView } from '../../core/views/gossip-views.js';
 import { livenessAt } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
+import { fetchLatency } from '../latency/fetch-latency.js';
 import { endpointOf } from '../member-caller.js';
 import type { MissingPart } from '../output/envelope.js';
 import { redactedJson } from './redacted-json.js';
@@ -24,6 +26,9 @@ const CLUSTER_FILES: Readonly<Record<string, Query>> = {
   'plans.json': (node, ms) => node.topology(ms),
   'namespaces.json': (node, ms) => node.namespaces(ms),
   'hot.json': (node, ms) => node.hot({}, ms),
+  'latency.json': (node, ms) => fetchLatency(() => node.latency({}, ms)),
+  'latency-hour.json': (node, ms) =>
+    fetchLatency(() => node.latency({ sinceMs: LATENCY_LIMITS.historyMs }, ms)),
 };
 
 interface CollectorParts {

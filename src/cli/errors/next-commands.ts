@@ -29,6 +29,8 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_FEWER_COPIES: ['kv help node start'],
   KV_RECOVERING: ['kv status --until healthy'],
   KV_HOT_KEY: ['kv hot'],
+  KV_NODE_SLOW: ['kv latency'],
+  KV_LATENCY_HIGH: ['kv latency', 'kv cluster settings'],
   KV_REPAIR_LATE: ['kv job list', 'kv repair'],
   KV_REPAIR_MARKED: ['kv repair'],
   KV_REPAIR_FAILED: ['kv status', 'kv repair'],

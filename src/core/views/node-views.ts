@@ -1,4 +1,5 @@
 import type { HotKeyReport } from '../hot/hot-views.js';
+import type { SlownessReport } from '../latency/latency-views.js';
 import type { MembershipState, NodeDescriptor } from '../metadata/cluster-metadata.js';
 import type { HealingView } from '../rebalance/healing-view.js';
 import type { PlanReport } from '../rebalance/plan-views.js';
@@ -177,6 +178,8 @@ export interface NodeReport extends RepairReport {
   readonly redis?: RedisReport | undefined;
   /** Present while a key that is busy on this node raises `KV_HOT_KEY`. */
   readonly hotKey?: HotKeyReport | undefined;
+  /** Present while the node sees a slow replica, or misses the latency target. */
+  readonly slowness?: SlownessReport | undefined;
 }
 
 /** The hints that a brief report does not list. */

@@ -122,6 +122,8 @@ function isInformational({ code, severity }: AlertView): boolean {
   if (code === 'KV_BACKUP_FAILED') return true;
   // The traffic is the application's choice, and every replica is available.
   if (code === 'KV_HOT_KEY') return true;
+  // Scripts wait for HEALTHY, and a slow replica is still available.
+  if (code === 'KV_NODE_SLOW' || code === 'KV_LATENCY_HIGH') return true;
   // Writes still work, and the disk may stay this way for good.
   if (code === 'KV_DISK_PINNED' || code === 'KV_DISK_LOW') return true;
   return (

@@ -27,6 +27,7 @@ import { countOf, namesText } from '../../stdx/wording.js';
 import { backupAlerts } from '../backup/schedule-status.js';
 import { hotKeyAlerts } from '../hot/hot-key-alerts.js';
 import type { OtherNode } from '../identity/other-clusters.js';
+import { latencyAlerts } from '../latency/slowness.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { agreement, nameOf, type ViewContext } from '../reports/view-context.js';
 import { invalidCertificateAlerts, securityAlerts } from '../security/security-alerts.js';
@@ -56,6 +57,7 @@ export function* alertsOf(
     ...clusterAlerts(context, nodes),
     ...rackAlerts(context.view.metadata, nodes),
     ...hotKeyAlerts(reports),
+    ...latencyAlerts(reports, nodes, context.view.metadata.settings),
     ...backupAlerts(context.view.metadata, context.atMs),
     ...restoreAlerts(context.view.metadata),
     ...recoveredUserAlerts(context),

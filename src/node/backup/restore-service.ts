@@ -38,6 +38,7 @@ import {
   type Stamp,
   type Version,
 } from '../../core/version/version.js';
+import { meterOf } from '../../env/latency-meter.js';
 import type { Counter } from '../../env/metrics.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -144,6 +145,7 @@ export class RestoreService implements RestoreCalls {
     await this.#refuseCancelled(batch, remainingMs);
     const namespace = restoredNamespace(this.#metadata(), namespaceId);
     if (unfinishedRestore(namespace)?.version !== formatVersion(version)) this.#checkAge(version);
+    const startMs = clock.monotonicMs();
     await coordinator.admitRestored({ namespace, values: records }, remainingMs, () =>
       writeRestored(
         this.#parts,
@@ -151,6 +153,7 @@ export class RestoreService implements RestoreCalls {
         clock.monotonicMs() + remainingMs,
       ),
     );
+    meterOf(clock).worked('restore', startMs);
     this.#loaded.inc(records.length);
   }
 

@@ -5,6 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import {
   isWrite,
+  payloadBytes,
   withEtag,
   resultValueBytes,
   type ClientRequest,
@@ -18,6 +19,7 @@ import { etagOf } from '../../core/version/etag.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { OperationView } from '../../core/views/node-views.js';
+import { meterOf, type LatencyMeter } from '../../env/latency-meter.js';
 import { OperationStats } from '../../env/operation-stats.js';
 import { silentReplicas } from '../../env/wait-log.js';
 import { assert } from '../../stdx/assert.js';
@@ -110,6 +112,7 @@ export class Coordinator {
   readonly #readFlights: ReadFlights;
   readonly #writeFlights: WriteFlights;
   readonly #sketch: HotSketch;
+  readonly #meter: LatencyMeter;
   #plans: ReplicaPlanCache | undefined;
   #clientReads = 0;
 
@@ -121,6 +124,7 @@ export class Coordinator {
     this.#validator = new RequestValidator(parts);
     const limiter = new RateLimiter(parts.metrics, metadata);
     this.#admission = new OperationAdmission(parts.budget, limiter);
+    this.#meter = meterOf(clock);
     this.#reads = new OperationStats(clock);
     this.#writes = new OperationStats(clock);
     const timers = new OperationTimers(clock, LIMITS.timerStepMs);
@@ -464,14 +468,16 @@ export class Coordinator {
     const error = result instanceof KvError ? result : undefined;
     const outcome = error?.code ?? 'ok';
     this.#metrics.ended(request, outcome, tookMs);
+    const resultBytes = result instanceof KvError ? 0 : (resultValueBytes(result) ?? 0);
     if (!running.isForwarded) {
+      this.#meter.operated(isWrite(request), tookMs, resultBytes + payloadBytes(request));
+      if ((running.heat?.tag ?? running.heat)?.isHot === true) this.#meter.add('hot');
       if (!isWrite(request)) this.#clientReads += 1;
       this.#metrics.byNamespace.count(request.kind, request, outcome);
       this.#metrics.errorBudget.count(error, running.startMs, running.startMs + tookMs);
     }
     if (outcome === 'ok') this.#context.hedging.refill();
-    if (!(result instanceof KvError))
-      this.#sketch.countResult(running, resultValueBytes(result) ?? 0);
+    if (error === undefined) this.#sketch.countResult(running, resultBytes);
     const stats = isWrite(request) ? this.#writes : this.#reads;
     stats.record(running.startMs + tookMs, tookMs);
     done(result);

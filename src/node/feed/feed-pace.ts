@@ -1,6 +1,7 @@
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import { PACE } from '../../core/pace-limits.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
+import { meterOf } from '../../env/latency-meter.js';
 import { Pacer } from '../../env/pacer.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import { ClientPressure, type ClientPressureParts } from '../admission/client-pressure.js';
@@ -56,6 +57,7 @@ export class FeedPace {
       if (waitMs > 0) await tasks.pause(waitMs);
       const startMs = clock.monotonicMs();
       const result = await read();
+      meterOf(clock).worked('feeds', startMs);
       const endMs = clock.monotonicMs();
       const restMs = (endMs - startMs) * PACE.feed.busyIdleRatio * this.#pacer.busyShare();
       this.#restUntilMs = Math.min(

@@ -43,6 +43,7 @@ import { findPeers } from './peer-finder.js';
 import { readyFacts, type ReadyFacts } from './ready-facts.js';
 import { advertisedListener, ListenerGossip } from './redis/listener-gossip.js';
 import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
+import { SystemProbe } from './system-probe.js';
 import { reportWaiting, type WaitingOptions } from './waiting-node.js';
 
 /** A node running in this process. */
@@ -103,6 +104,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       transport: listeners.peers,
       tls: listeners.tls,
       audit: listeners.audit,
+      probe: new SystemProbe(),
       buggify: () => false,
       fatal: (error) => fatal.resolve(asKvError(error)),
     };

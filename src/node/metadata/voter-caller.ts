@@ -91,6 +91,7 @@ function toVoterReply(reply: MetaReply): VoterReply {
     case 'admin':
     case 'tls-checked':
     case 'hot-counts':
+    case 'latency':
     case 'ok':
       return { kind: 'silent', reason: `sent an unexpected reply: ${reply.kind}` };
   }

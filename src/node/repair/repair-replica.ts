@@ -24,6 +24,7 @@ import {
 import type { HlcService } from '../../core/version/hlc.js';
 import { isSetRecord } from '../../core/version/record-codec.js';
 import { compareVersions, type Version } from '../../core/version/version.js';
+import { meterOf } from '../../env/latency-meter.js';
 import { assert } from '../../stdx/assert.js';
 import {
   checkCopy,
@@ -107,6 +108,8 @@ export class RepairReplica {
     const isMoving = await this.#fence(request, remainingMs);
     const { namespace, body } = request;
     const scope = { namespace, deadlineMs };
+    const work = <T>(step: () => Promise<T>): Promise<T> =>
+      meterOf(this.#parts.clock).work(isMoving ? 'streaming' : 'repair', step);
     switch (body.kind) {
       case 'begin':
         return this.#begin(namespace, body.runs);
@@ -130,11 +133,11 @@ export class RepairReplica {
       case 'scan':
         return {
           kind: 'scanned',
-          ...(await this.#source.serve(() => this.#reader.scan(namespace, body))),
+          ...(await this.#source.serve(() => work(() => this.#reader.scan(namespace, body)))),
           clients: this.#parts.clients(),
         };
       case 'apply':
-        await this.#apply(body, remainingMs, isMoving);
+        await work(() => this.#apply(body, remainingMs, isMoving));
         // A restore counts the reply as a write's, so a transfer that began meanwhile must not miss it.
         if (request.epoch < (this.#parts.metadata.current()?.metadata.placementEpoch ?? 0))
           throw new KvError('KV_EPOCH_CHANGED', 'the owners have changed; plan the repair again');

@@ -2,6 +2,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
+import { meterOf, type LatencyMeter } from '../../env/latency-meter.js';
 import { WaitLog } from '../../env/wait-log.js';
 import type { MetadataService } from '../services.js';
 import { HedgeDelay, REPLY_WEIGHT, ReplicaReplyTimes } from './reply-times.js';
@@ -43,6 +44,7 @@ const FAILING: ReadonlySet<string> = new Set([
 export class ReplicaMonitor {
   readonly waits = new WaitLog();
   readonly #clock: Clock;
+  readonly #meter: LatencyMeter;
   readonly #metadata: Pick<MetadataService, 'current'>;
   #members: readonly Member[] | undefined;
   #observed = new Map<NodeId, ObservedMember>();
@@ -52,6 +54,7 @@ export class ReplicaMonitor {
 
   constructor(clock: Clock, metadata: Pick<MetadataService, 'current'>) {
     this.#clock = clock;
+    this.#meter = meterOf(clock);
     this.#metadata = metadata;
   }
 
@@ -87,6 +90,7 @@ export class ReplicaMonitor {
     return (reply) => {
       const nowMs = this.#clock.monotonicMs();
       times.pending -= 1;
+      if (reply.kind !== 'failed') this.#meter.replied(nodeId, nowMs - sentMs);
       if (key !== undefined && kind !== 'page' && reply.kind !== 'failed')
         this.waits.note(key, { kind, node: nodeId, startMs: sentMs, endMs: nowMs });
       if (observed.read.pending + observed.write.pending === 0) observed.silentSinceMs = Infinity;

@@ -6,6 +6,7 @@ import { matchesKey } from '../../core/scan/scan-filter.js';
 import { pageBudget, SCAN_LIMITS, type PageBudget } from '../../core/scan/scan-limits.js';
 import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
+import { meterOf } from '../../env/latency-meter.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound, dataOfSlots, type ExpiryClock, type Store } from '../../store/api/access.js';
 import { unrecoveredText } from '../../wording/recovery-text.js';
@@ -50,6 +51,7 @@ export class ScanReplica {
       startMs + remainingMs,
     ).finally(() => {
       this.#running -= 1;
+      meterOf(clock).worked('scans', startMs);
     });
     // A range that moved away meanwhile may already be partly deleted.
     if ((metadata.current()?.metadata.placementEpoch ?? 0) > request.epoch)

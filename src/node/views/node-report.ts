@@ -48,6 +48,7 @@ export interface ReportParts extends ContextParts<'ownId' | 'clock' | 'facts' | 
   readonly clientReport: () => ClientReport;
   readonly redis?: (() => NodeReport['redis']) | undefined;
   readonly hot: { report(): NodeReport['hotKey'] };
+  readonly slowness: { report(): NodeReport['slowness'] };
   readonly jobs: () => NodeReport['jobs'];
   readonly pinned: () => NodeReport['pinned'];
   /** The last measured free space, and the error if the disk is too full for writes. */
@@ -117,6 +118,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       redis: parts.redis?.(),
       jobs: parts.jobs(),
       hotKey: parts.hot.report(),
+      slowness: parts.slowness.report(),
       ...parts.repairReport(),
       ...(hasSiblings ? { keysWithSiblings: store.keysWithSiblings() } : {}),
     };

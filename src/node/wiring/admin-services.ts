@@ -37,6 +37,7 @@ export function wireReport(
     boot: directory.boot.boot,
     startedRack: options.location.rack,
     hot: data.hot,
+    slowness: data.latency.slowness,
     hints: data.hints,
     redis: options.redis,
     clientReport: () => options.clientReport?.() ?? { clientStreams: 0 },

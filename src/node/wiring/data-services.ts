@@ -6,6 +6,7 @@ import { Coordinator } from '../coordinator/coordinator.js';
 import { HintService } from '../hints/hint-service.js';
 import { HotKeys } from '../hot/hot-keys.js';
 import type { PeerMemory } from '../identity/peer-memory.js';
+import { LatencyMonitor } from '../latency/latency-monitor.js';
 import type { Recovery } from '../repair/recovery.js';
 import { Replica } from '../replica/replica-service.js';
 import { WriteForwarder } from '../replica/write-forwarder.js';
@@ -21,6 +22,7 @@ export interface DataServices {
   readonly writeForwarder: WriteForwarder;
   readonly coordinator: Coordinator;
   readonly hot: HotKeys;
+  readonly latency: LatencyMonitor;
   readonly hints: HintService;
   readonly serial: SerialServices;
   readonly restore: RestoreService;
@@ -84,7 +86,19 @@ export function wireData(node: NodeContext, opened: OpenedNode, parts: DataParts
     partnerOf: (nodeId, namespace) => late.services.repair.repairs.partnerOf(nodeId, namespace),
   });
   const writeForwarder = new WriteForwarder(node);
-  return { budget, replica, writeForwarder, coordinator, hot, restore, hints, serial, heal };
+  const latency = new LatencyMonitor({ ...node, readiness: opened.readiness });
+  return {
+    latency,
+    budget,
+    replica,
+    writeForwarder,
+    coordinator,
+    hot,
+    restore,
+    hints,
+    serial,
+    heal,
+  };
 }
 
 function healerOf(

@@ -9,6 +9,7 @@ import type {
   MetaRequest,
 } from '../../core/messages.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
+import { meterOf, type LatencyMeter } from '../../env/latency-meter.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { NoteReplica } from '../feed/note-replica.js';
@@ -33,9 +34,11 @@ export interface DispatchParts extends NodeContext {
 /** Routes each peer request to the service that handles it. */
 export class Dispatch implements PeerHandler {
   readonly #parts: DispatchParts;
+  readonly #meter: LatencyMeter;
 
   constructor(parts: DispatchParts) {
     this.#parts = parts;
+    this.#meter = meterOf(parts.clock);
   }
 
   admit(remote: Hello): KvError | undefined {
@@ -48,6 +51,7 @@ export class Dispatch implements PeerHandler {
 
   data(from: Hello, call: DataCall, done: (reply: DataReply) => void): void {
     const { cluster, data, readiness, replica } = this.#parts;
+    this.#meter.requested();
     const refusal = readiness.notReady() ?? cluster.admission.admitRequest(from, 'data');
     if (refusal !== undefined)
       done({ kind: 'failed', code: refusal.code, message: refusal.message });
@@ -69,6 +73,8 @@ export class Dispatch implements PeerHandler {
     const history = 'history' in request ? request.history : undefined;
     const refusal = this.#parts.cluster.admission.admitRequest(from, request.kind, history);
     if (refusal !== undefined) throw refusal;
+    if (request.kind === 'report' && request.latency !== undefined)
+      return { kind: 'latency', windows: this.#parts.data.latency.measure(request.latency) };
     if (request.kind === 'report') return this.#parts.report(request.brief);
     if (request.kind === 'hot-counts')
       return { kind: 'hot-counts', periods: this.#parts.data.hot.history.select(request.query) };

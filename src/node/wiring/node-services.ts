@@ -1,6 +1,7 @@
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import type { AdminService } from '../admin/admin-service.js';
 import { HealthMetrics } from '../admin/health-metrics.js';
+import { ClusterLatency } from '../latency/cluster-latency.js';
 import { Recovery } from '../repair/recovery.js';
 import { RepairTimes } from '../repair/repair-times.js';
 import { AdmittedReplica } from '../admission/admitted-replica.js';
@@ -35,6 +36,7 @@ export interface NodeServices {
   readonly topology: TopologyServices;
   readonly admin: AdminService;
   readonly health: HealthMetrics;
+  readonly latency: ClusterLatency;
   readonly forwarder: AdminForwarder;
   readonly backups: BackupService | undefined;
   readonly dispatch: Dispatch;
@@ -102,6 +104,7 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
     topology,
     admin,
     health,
+    latency: new ClusterLatency({ ...node, measure: data.latency.measure }),
     forwarder,
     backups,
     dispatch,

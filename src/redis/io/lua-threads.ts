@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Worker } from 'node:worker_threads';
 import type { Timer } from '../../env/clock.js';
+import { meterOf, type LatencyMeter } from '../../env/latency-meter.js';
 import { startThread } from '../../host/start-thread.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
 import { SCRIPT_LIMITS } from '../scripts/script-limits.js';
@@ -34,10 +35,12 @@ export function openScripts(parts: Omit<ScriptsParts, 'runner' | 'sha1'>): Scrip
 class LuaThreads implements ScriptRunner {
   readonly #fast: LuaThread;
   readonly #slow: LuaThread;
+  readonly #meter: LatencyMeter;
   readonly #clients = new WeakMap<object, number>();
   #clientCount = 0;
 
   constructor(parts: ThreadParts) {
+    this.#meter = meterOf(parts.clock);
     this.#fast = new LuaThread(parts, SCRIPT_LIMITS.fastMs);
     this.#slow = new LuaThread(parts, SCRIPT_LIMITS.runMs);
   }
@@ -45,9 +48,10 @@ class LuaThreads implements ScriptRunner {
   async run(job: ScriptJob): Promise<ScriptOutcome> {
     const client = this.#clients.get(job.client) ?? ++this.#clientCount;
     this.#clients.set(job.client, client);
-    const outcome = await this.#fast.run(job, client);
+    this.#meter.requested();
+    const outcome = await this.#meter.work('scripts', () => this.#fast.run(job, client));
     const isSlow = outcome.kind === 'stopped' && outcome.reason === 'time';
-    return isSlow ? await this.#slow.run(job, client) : outcome;
+    return isSlow ? await this.#meter.work('scripts', () => this.#slow.run(job, client)) : outcome;
   }
 
   async close(): Promise<void> {

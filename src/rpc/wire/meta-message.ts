@@ -40,7 +40,7 @@ export function metaRequestBody(request: MetaRequest): NonNullable<RequestMessag
       return { $case: 'join', value: { member: encodeDescriptor(member), vnodes } };
     }
     case 'report':
-      return { $case: 'report', value: request };
+      return { $case: 'report', value: { brief: request.brief, latency: request.latency ?? [] } };
     case 'admin':
       return { $case: 'admin', value: request.call };
     case 'tls-check':
@@ -97,7 +97,11 @@ export function metaRequestOf(body: RequestMessage['body']): MetaRequest {
       return { kind: 'join', member: decodeDescriptor(member), vnodes };
     }
     case 'report':
-      return { kind: 'report', ...(body.value.brief && { brief: body.value.brief }) };
+      return {
+        kind: 'report',
+        ...(body.value.brief && { brief: body.value.brief }),
+        ...(body.value.latency.length > 0 && { latency: body.value.latency }),
+      };
     case 'hotCounts':
       return { kind: 'hot-counts', query: body.value };
     case 'tlsCheck':
@@ -136,6 +140,8 @@ export function metaReplyBody(reply: MetaReply): NonNullable<ResponseMessage['bo
     }
     case 'hot-counts':
       return { $case: 'hotCounts', value: reply };
+    case 'latency':
+      return { $case: 'latency', value: reply };
     case 'admin':
       return { $case: 'admin', value: reply };
     case 'tls-checked':
@@ -190,6 +196,11 @@ export function metaReplyOf(body: MetaReplyBody): MetaReply {
     }
     case 'hotCounts':
       return { kind: 'hot-counts', periods: body.value.periods };
+    case 'latency':
+      return {
+        kind: 'latency',
+        windows: body.value.windows.map((one) => ({ ...one, figures: required(one.figures) })),
+      };
     case 'admin':
       return { kind: 'admin', response: body.value.response };
     case 'tlsChecked':

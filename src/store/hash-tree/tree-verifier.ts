@@ -3,6 +3,7 @@ import type { LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { PAGE_LEAVES } from '../../core/hash-tree/leaf.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
+import { meterOf } from '../../env/latency-meter.js';
 import { pause } from '../../env/pause.js';
 import type { KeyRange, RecordStorage } from '../../env/storage.js';
 import { dataOfSlots } from '../data-range.js';
@@ -105,6 +106,7 @@ export class TreeVerifier {
     const { clock, signal } = this.#parts;
     const startMs = clock.monotonicMs();
     await work();
+    meterOf(clock).worked('scrub', startMs);
     // Cap the pause, because the scan of a large page has already paused between its steps.
     const workMs = Math.min(STORE_LIMITS.treeWorkMs, clock.monotonicMs() - startMs);
     if (workMs > 0) await pause(clock, workMs, signal);

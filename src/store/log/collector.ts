@@ -414,7 +414,7 @@ export class Collector {
     const min = this.#reclaims.size > 0 ? duty.reclaim : duty.min;
     const pressure = this.#pressure();
     const idleRatio = 1 / Math.max(pressure, min) - 1;
-    return { smaller, idleRatio, ignoresClients: pressure >= urgent };
+    return { kind: 'compaction', smaller, idleRatio, ignoresClients: pressure >= urgent };
   }
 
   /** Returns the garbage pressure, from 0 (nothing to do) to 1 (full speed). */

@@ -272,6 +272,7 @@ export class Scrubber {
     const needed = sizeBytes() / (cycleMs / 1000);
     const lateness = -this.#aheadMs() / (cycleMs * SCHEDULE.urgent);
     return {
+      kind: 'scrub',
       smaller: lateness < 1 ? PACE.scrub.smaller : 1,
       idleRatio: idleRatioWhenLate(PACE.scrub, lateness),
       bytesPerSecond: Math.max(PACE.scrub.bytesPerSecond, CATCH_UP * needed),

@@ -4,6 +4,7 @@ import { DATA_KEYS } from '../../core/version/data-key.js';
 import type { LogFigures } from '../../core/views/log-views.js';
 import type { TokenSpan } from '../../core/views/storage-views.js';
 import type { Clock } from '../../env/clock.js';
+import { meterOf } from '../../env/latency-meter.js';
 import { pause } from '../../env/pause.js';
 import type { KeyRange, Storage, StorageFigures } from '../../env/storage.js';
 import { compareBytes } from '../../stdx/bytes.js';
@@ -43,6 +44,7 @@ export async function compact(
     if (job.signal.aborted) break;
     const startMs = clock.monotonicMs();
     await engine.compact(part);
+    meterOf(clock).worked('compaction', startMs);
     job.step(part.sizeBytes);
     const restMs = (clock.monotonicMs() - startMs) * STORE_LIMITS.compactIdleRatio;
     if (part !== parts.at(-1)) await pause(clock, restMs, job.signal);

@@ -23,6 +23,7 @@ const GROUPS: readonly (readonly Row[])[] = [
     ['exists k', 0, /^yes$/m],
     ['scan k --keys', 0, /^k$/m],
     ['hot', 0, /key/i],
+    ['latency', 0, /the target is/],
   ],
   [
     ['repair --key k --dry-run', 0, /range/],

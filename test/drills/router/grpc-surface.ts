@@ -37,7 +37,7 @@ const EMPTY_REQUESTS: readonly (readonly [method: string, node: string, router?:
   ['Kv/Session', 'OK'],
   ...[
     ...['Describe', 'Status', 'Ring', 'Gossip', 'Events', 'Storage', 'Tombstones'],
-    ...['Diagnostics', 'Namespaces', 'Topology', 'ChangeAudit', 'Hot', 'Watch', 'Tick'],
+    ...['Diagnostics', 'Namespaces', 'Topology', 'ChangeAudit', 'Hot', 'Latency', 'Watch', 'Tick'],
   ].map((name) => [`Admin/${name}`, 'OK'] as const),
   ['Admin/Owners', 'KV_KEY_INVALID'],
   ...['Node', 'Repair', 'Hints', 'StorageJob', 'ChangeNamespace', 'ChangeTopology', 'Backup'].map(

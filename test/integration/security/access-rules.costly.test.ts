@@ -70,6 +70,7 @@ const ROWS: readonly Row[] = [
   ['Admin/Profile', ADMINS],
   ['Admin/Tombstones', USERS],
   ['Admin/Hot', USERS],
+  ['Admin/Latency', USERS],
   ['Admin/ReportRouter', ['router']],
   ['Admin/Namespaces', USERS],
   ['Admin/Topology', USERS],

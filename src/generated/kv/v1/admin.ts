@@ -24,6 +24,7 @@ import { AuditRequest, AuditResponse, ChangeAuditRequest, ChangeAuditResponse } 
 import { BackupRequest, BackupResponse, ScheduledBackups } from "./backup.js";
 import { HotKeyReport, HotRequest, HotResponse } from "./hot.js";
 import { Error } from "./kv.js";
+import { LatencyRequest, LatencyResponse, SlownessReport } from "./latency.js";
 import { ProfileRequest, ProfileResponse, SlowQuery, SlowRequests } from "./slow.js";
 
 export const protobufPackage = "kv.v1";
@@ -637,6 +638,10 @@ export interface NodeReport {
   /** Present while a key that is busy on this node raises KV_HOT_KEY. */
   readonly hotKey?:
     | HotKeyReport
+    | undefined;
+  /** Present while the node sees a slow replica, or misses the latency target. */
+  readonly slowness?:
+    | SlownessReport
     | undefined;
   /** Present while the node is near its limit on clients. */
   readonly clientLimit?: ClientLimitReport | undefined;
@@ -5504,6 +5509,7 @@ function createBaseNodeReport(): NodeReport {
     scrubOverdueMs: undefined,
     redis: undefined,
     hotKey: undefined,
+    slowness: undefined,
     clientLimit: undefined,
   };
 }
@@ -5677,6 +5683,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.hotKey !== undefined) {
       HotKeyReport.encode(message.hotKey, writer.uint32(578).fork()).join();
+    }
+    if (message.slowness !== undefined) {
+      SlownessReport.encode(message.slowness, writer.uint32(1122).fork()).join();
     }
     if (message.clientLimit !== undefined) {
       ClientLimitReport.encode(message.clientLimit, writer.uint32(618).fork()).join();
@@ -6143,6 +6152,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.hotKey = HotKeyReport.decode(reader, reader.uint32());
+            continue;
+          }
+          case 140: {
+            if (tag !== 1122) {
+              break;
+            }
+
+            message.slowness = SlownessReport.decode(reader, reader.uint32());
             continue;
           }
           case 77: {
@@ -16741,6 +16758,16 @@ export const AdminService = {
     responseSerialize: (value: HotResponse): Buffer => Buffer.from(HotResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): HotResponse => HotResponse.decode(value),
   },
+  /** Says why the cluster is slow, from the measurements of all nodes. */
+  latency: {
+    path: "/kv.v1.Admin/Latency" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: LatencyRequest): Buffer => Buffer.from(LatencyRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): LatencyRequest => LatencyRequest.decode(value),
+    responseSerialize: (value: LatencyResponse): Buffer => Buffer.from(LatencyResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): LatencyResponse => LatencyResponse.decode(value),
+  },
   /** A router calls this on one node every second, to appear in the status and learn the epoch. */
   reportRouter: {
     path: "/kv.v1.Admin/ReportRouter" as const,
@@ -16836,6 +16863,8 @@ export interface AdminServer extends UntypedServiceImplementation {
   changeAudit: handleUnaryCall<ChangeAuditRequest, ChangeAuditResponse>;
   /** Returns the busiest keys of the cluster. A key is hidden unless the caller may read it. */
   hot: handleUnaryCall<HotRequest, HotResponse>;
+  /** Says why the cluster is slow, from the measurements of all nodes. */
+  latency: handleUnaryCall<LatencyRequest, LatencyResponse>;
   /** A router calls this on one node every second, to appear in the status and learn the epoch. */
   reportRouter: handleUnaryCall<RouterReport, ReportRouterResponse>;
   /**
@@ -17221,6 +17250,22 @@ export interface AdminClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: HotResponse) => void,
+  ): ClientUnaryCall;
+  /** Says why the cluster is slow, from the measurements of all nodes. */
+  latency(
+    request: LatencyRequest,
+    callback: (error: ServiceError | null, response: LatencyResponse) => void,
+  ): ClientUnaryCall;
+  latency(
+    request: LatencyRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: LatencyResponse) => void,
+  ): ClientUnaryCall;
+  latency(
+    request: LatencyRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: LatencyResponse) => void,
   ): ClientUnaryCall;
   /** A router calls this on one node every second, to appear in the status and learn the epoch. */
   reportRouter(

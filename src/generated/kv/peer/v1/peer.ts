@@ -22,6 +22,7 @@ import {
 } from "@grpc/grpc-js";
 import { NodeReport, RouterReport } from "../../v1/admin.js";
 import { Chunk, Error } from "../../v1/kv.js";
+import { LatencyFigures } from "../../v1/latency.js";
 
 export const protobufPackage = "kv.peer.v1";
 
@@ -418,6 +419,7 @@ export interface MetaResponse {
     | { readonly $case: "admin"; readonly value: AdminAnswer }
     | { readonly $case: "tlsChecked"; readonly value: TlsChecked }
     | { readonly $case: "hotCounts"; readonly value: HotCounts }
+    | { readonly $case: "latency"; readonly value: MeasuredWindows }
     | undefined;
 }
 
@@ -519,7 +521,33 @@ export interface Join {
 
 export interface ReportRequest {
   /** Asks for a brief report. Releases before 0.3.0 ignore it. */
-  readonly brief?: BriefRequest | undefined;
+  readonly brief?:
+    | BriefRequest
+    | undefined;
+  /** Asks for MeasuredWindows instead of a report. Releases before 0.6.0 ignore it. */
+  readonly latency: readonly LatencyWindow[];
+}
+
+/** A stretch of the past, counted back from the arrival of the request. */
+export interface LatencyWindow {
+  readonly fromAgeMs: number;
+  readonly toAgeMs: number;
+}
+
+export interface MeasuredWindows {
+  readonly windows: readonly MeasuredWindow[];
+}
+
+export interface MeasuredWindow {
+  readonly figures:
+    | LatencyFigures
+    | undefined;
+  /** Counts of durations, in the buckets of src/core/latency/buckets.ts. */
+  readonly readBuckets: readonly number[];
+  readonly writeBuckets: readonly number[];
+  /** When the 10 seconds that lost most time ended, and how much they lost. */
+  readonly worstAgeMs: number;
+  readonly worstLostMs: number;
 }
 
 export interface BriefRequest {
@@ -3391,6 +3419,9 @@ export const MetaResponse: MessageFns<MetaResponse> = {
       case "hotCounts":
         HotCounts.encode(message.body.value, writer.uint32(114).fork()).join();
         break;
+      case "latency":
+        MeasuredWindows.encode(message.body.value, writer.uint32(122).fork()).join();
+        break;
     }
     return writer;
   },
@@ -3518,6 +3549,14 @@ export const MetaResponse: MessageFns<MetaResponse> = {
             }
 
             message.body = { $case: "hotCounts", value: HotCounts.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.body = { $case: "latency", value: MeasuredWindows.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -4313,13 +4352,16 @@ export const Join: MessageFns<Join> = {
 };
 
 function createBaseReportRequest(): ReportRequest {
-  return { brief: undefined };
+  return { brief: undefined, latency: [] };
 }
 
 export const ReportRequest: MessageFns<ReportRequest> = {
   encode(message: ReportRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.brief !== undefined) {
       BriefRequest.encode(message.brief, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.latency) {
+      LatencyWindow.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -4343,6 +4385,235 @@ export const ReportRequest: MessageFns<ReportRequest> = {
             }
 
             message.brief = BriefRequest.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.latency.push(LatencyWindow.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLatencyWindow(): LatencyWindow {
+  return { fromAgeMs: 0, toAgeMs: 0 };
+}
+
+export const LatencyWindow: MessageFns<LatencyWindow> = {
+  encode(message: LatencyWindow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.fromAgeMs !== 0) {
+      writer.uint32(9).double(message.fromAgeMs);
+    }
+    if (message.toAgeMs !== 0) {
+      writer.uint32(17).double(message.toAgeMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LatencyWindow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLatencyWindow() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.fromAgeMs = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.toAgeMs = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMeasuredWindows(): MeasuredWindows {
+  return { windows: [] };
+}
+
+export const MeasuredWindows: MessageFns<MeasuredWindows> = {
+  encode(message: MeasuredWindows, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.windows) {
+      MeasuredWindow.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MeasuredWindows {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMeasuredWindows() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.windows.push(MeasuredWindow.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMeasuredWindow(): MeasuredWindow {
+  return { figures: undefined, readBuckets: [], writeBuckets: [], worstAgeMs: 0, worstLostMs: 0 };
+}
+
+export const MeasuredWindow: MessageFns<MeasuredWindow> = {
+  encode(message: MeasuredWindow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.figures !== undefined) {
+      LatencyFigures.encode(message.figures, writer.uint32(10).fork()).join();
+    }
+    if (message.readBuckets.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.readBuckets) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.writeBuckets.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.writeBuckets) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.worstAgeMs !== 0) {
+      writer.uint32(33).double(message.worstAgeMs);
+    }
+    if (message.worstLostMs !== 0) {
+      writer.uint32(41).double(message.worstLostMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MeasuredWindow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMeasuredWindow() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.figures = LatencyFigures.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.readBuckets.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.readBuckets.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag === 24) {
+              message.writeBuckets.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.writeBuckets.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.worstAgeMs = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.worstLostMs = reader.double();
             continue;
           }
         }

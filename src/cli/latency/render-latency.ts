@@ -1,0 +1,86 @@
+import type { LatencyFigures, LatencyView, NodeLatency } from '../../core/latency/latency-views.js';
+import { wrapText } from '../../host/text-width.js';
+import { UNKNOWN } from '../../stdx/figures.js';
+import { listAt } from '../../stdx/maps.js';
+import { namesText } from '../../stdx/wording.js';
+import { figuresOf, type Figure } from '../../wording/figure-columns.js';
+import {
+  backgroundText,
+  headlineOf,
+  LATENCY_FIGURES,
+  stallText,
+} from '../../wording/latency-text.js';
+import type { Facts } from '../output/envelope.js';
+import { figureColumn } from '../output/figure-column.js';
+import { adviceLines, document } from '../output/lines.js';
+import { renderLongTable } from '../output/many-rows.js';
+import type { RenderOptions } from '../output/render-options.js';
+import { cleanText } from '../output/show-key.js';
+import type { Column } from '../output/table.js';
+
+const ABSENCES: Readonly<Record<string, string>> = {
+  unreachable: 'no response',
+  'too-old': 'an older version of kv',
+};
+
+/** Builds the JSON of `kv latency`, and the warnings about nodes without measurements. */
+export function latencyFacts({ viewedFrom, atMs, ...result }: LatencyView): Facts {
+  const errorOf = (cause: string) => ({
+    code: cause === 'too-old' ? 'KV_MIXED_RELEASES' : 'KV_UNREACHABLE',
+    message: ABSENCES[cause] ?? cause,
+  });
+  const groups = new Map<string, string[]>();
+  for (const { node, cause } of result.uncounted) listAt(groups, cause).push(node);
+  return {
+    viewedFrom,
+    atMs,
+    result,
+    warnings: [...groups].map(([cause, nodes]) => {
+      const { code, message } = errorOf(cause);
+      return { code, message: `no measurements from ${namesText(nodes)}: ${message}` };
+    }),
+    partial: result.uncounted.map(({ node, cause }) => ({ node, error: errorOf(cause) })),
+  };
+}
+
+/** Renders the diagnosis, and where each node's time goes. */
+export function renderLatency(view: LatencyView, options: RenderOptions): string {
+  const blamed = new Set(view.findings[0]?.nodes);
+  const rank = ({ node, figures }: NodeLatency): number =>
+    (blamed.has(node) ? 1e9 : 0) + Math.max(figures?.readP99Ms ?? 0, figures?.writeP99Ms ?? 0);
+  const layout = { columns: columnsOf(blamed), rank, first: 'the slowest' };
+  const table = renderLongTable(layout, view.nodes, options);
+  if (!options.header) return document(table);
+  const findings = view.findings.map(({ message }, at) => (at > 0 ? `also: ${message}` : message));
+  const sentences = [headlineOf(view), ...findings.map(cleanText)].flatMap((text) =>
+    options.bounded ? wrapText(text, options.width) : text,
+  );
+  const advice = adviceLines(view.findings[0]?.hints ?? [], options);
+  return document([...sentences, '', ...table, ...(advice.length > 0 ? ['', ...advice] : [])]);
+}
+
+function columnsOf(blamed: ReadonlySet<string>): Column<NodeLatency>[] {
+  const { read, write, clients, wait, sync, cache, gc, paused } = LATENCY_FIGURES;
+  const numbers = (...list: Figure<LatencyFigures>[]): Column<NodeLatency>[] =>
+    figuresOf(list, (row: NodeLatency) => row.figures).map(figureColumn);
+  return [
+    {
+      title: 'NODE',
+      cell: (row) => row.node,
+      role: (row) => (blamed.has(row.node) ? 'warn' : undefined),
+    },
+    ...numbers(read, write, clients),
+    {
+      title: 'BACKGROUND',
+      drop: 3,
+      cell: ({ figures }) => (figures ? backgroundText(figures) : UNKNOWN),
+    },
+    ...numbers(wait, sync, cache),
+    ...numbers(gc, paused).map((column) => ({ wide: true, ...column })),
+    {
+      title: 'LONGEST STALL',
+      drop: 2,
+      cell: ({ figures }) => (figures ? stallText(figures) : UNKNOWN),
+    },
+  ];
+}

@@ -1,0 +1,63 @@
+import { Flags } from '@oclif/core';
+import { ClientCommand, whileRead } from '../cli/client-command.js';
+import { WatchText } from '../cli/cluster/watch-text.js';
+import { FailoverClient } from '../cli/failover-client.js';
+import { durationFlag } from '../cli/flags.js';
+import { fetchLatency } from '../cli/latency/fetch-latency.js';
+import { latencyFacts, renderLatency } from '../cli/latency/render-latency.js';
+import { repeatPoll } from '../cli/poll.js';
+import type { KvClient } from '../client/client.js';
+import { latencyQueryRefusal } from '../core/latency/latency-views.js';
+
+const INTERVAL_MS = 2000;
+
+/** Says why the cluster is slow. */
+export default class Latency extends ClientCommand {
+  static override readonly summary = 'show why requests are slow, and on which node';
+
+  static override readonly description = `Names the likeliest cause with its evidence, or says that the nodes are fast, or that it does not know. The exit code is 0 in each case.
+
+The percentiles run from the moment at which a node reads a request to its response. CLIENTS, BACKGROUND and WAITS FOR CPU are shares of the node's time. CACHE is the share of reads that the record cache answered. In a stall, a node answers nothing.
+
+Nodes keep their measurements for an hour, or until they restart.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %>',
+    '<%= config.bin %> <%= command.id %> --since 15m --node n2',
+    '<%= config.bin %> <%= command.id %> --watch --since 10s',
+  ];
+
+  static override readonly flags = {
+    since: durationFlag({ summary: 'how far to look back, up to 1h [default: 1m]' }),
+    node: Flags.string({ helpValue: 'NAME', summary: 'show only this node' }),
+    watch: Flags.boolean({ char: 'w', summary: 'refresh continuously' }),
+    interval: durationFlag({ summary: 'refresh interval for --watch [default: 2s]' }),
+  };
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(Latency);
+    const query = { sinceMs: flags.since, node: flags.node };
+    const refusal = latencyQueryRefusal(query);
+    if (refusal !== undefined) throw refusal;
+    const screen = new WatchText(process.stdout);
+    const place = (text: string): string => (flags.watch ? screen.next(text) : text);
+    const show = async (client: KvClient): Promise<void> => {
+      const view = await fetchLatency(() => client.askAny((node, ms) => node.latency(query, ms)));
+      await this.print({
+        ...latencyFacts(view),
+        text: (options) => place(renderLatency(view, options)),
+      });
+    };
+    if (!flags.watch) {
+      await this.withClient(flags, show);
+      return;
+    }
+    const client = new FailoverClient(this.endpoints(), (all) => this.connect(flags, all));
+    await whileRead(async (signal) => {
+      await client.query(show);
+      const poll = (): Promise<void> => client.use(show);
+      const lost = ({ message }: Error): Promise<void> => this.note(`${message}; retrying`);
+      await repeatPoll({ intervalMs: flags.interval ?? INTERVAL_MS, poll, lost }, signal);
+    }).finally(() => client.close());
+  }
+}

@@ -1,0 +1,131 @@
+import { bucketOf, BUCKETS } from '../core/latency/buckets.js';
+import {
+  LATENCY_LIMITS,
+  WORK_KINDS,
+  type StallCause,
+  type WorkKind,
+} from '../core/latency/latency-views.js';
+import { memoize } from '../stdx/memoize.js';
+import { RingBuffer } from '../stdx/ring-buffer.js';
+import type { Clock } from './clock.js';
+
+const SUMS = [
+  ...['hot', 'contended', 'large', 'largeBytes', 'syncBytes', 'hits', 'remoteReplies', 'remoteMs'],
+  ...['cpuMs', 'helperMs', 'gcMs', 'waitMs', 'throttledMs', 'stolenMs', 'pausedMs'],
+  ...['longTurnMs', 'stalledMs', 'lagArea'],
+  ...WORK_KINDS,
+] as const;
+const HISTOGRAMS = ['reads', 'writes', 'syncs', 'misses'] as const;
+
+export type SumName = (typeof SUMS)[number];
+export type HistogramName = (typeof HISTOGRAMS)[number];
+
+/** Where each sum and histogram starts in an array of totals. Totals of two times simply add up. */
+export const AT = Object.fromEntries([
+  ...SUMS.map((name, at) => [name, at]),
+  ...HISTOGRAMS.map((name, at) => [name, SUMS.length + at * BUCKETS]),
+]) as Readonly<Record<SumName | HistogramName, number>>;
+export const TOTALS = SUMS.length + HISTOGRAMS.length * BUCKETS;
+
+/** A time in which the main thread answered nothing. It ended at a monotonic time. */
+export interface Stall {
+  readonly endMs: number;
+  readonly lengthMs: number;
+  readonly cause: StallCause;
+}
+
+export interface ReplyTotals {
+  replies: number;
+  totalMs: number;
+}
+
+const STALLS_KEPT = 32;
+
+/** Counts where a process's time goes. Requests pay a few additions; the node's history drains it. */
+export class LatencyMeter {
+  /** These three cover the time since the history last drained them. */
+  readonly totals = new Float64Array(TOTALS);
+  readonly peers = new Map<string, ReplyTotals>();
+  longestStall: Stall | undefined = undefined;
+  /** Totals since startup. `blockedMs` is the time of the reads that held the main thread. */
+  readonly lifetime = { operations: 0, operationMs: 0, syncs: 0, syncMs: 0, blockedMs: 0 };
+  readonly stalls = new RingBuffer<Stall>(STALLS_KEPT);
+  /** Called at the next request, and then forgotten. */
+  onRequest: (() => void) | undefined = undefined;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #workedUntilMs = new Map<WorkKind, number>();
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock;
+  }
+
+  /** Notes that the node has requests, as a coordinator or as a replica. */
+  requested(): void {
+    const { onRequest } = this;
+    if (onRequest === undefined) return;
+    this.onRequest = undefined;
+    onRequest();
+  }
+
+  add(name: SumName, amount = 1): void {
+    this.totals[AT[name]]! += amount;
+  }
+
+  /** Counts a client's operation, whatever its outcome. */
+  operated(isWrite: boolean, tookMs: number, sizeBytes: number): void {
+    this.requested();
+    this.totals[(isWrite ? AT.writes : AT.reads) + bucketOf(tookMs)]! += 1;
+    this.lifetime.operations += 1;
+    this.lifetime.operationMs += tookMs;
+    if (sizeBytes < LATENCY_LIMITS.largeValueBytes) return;
+    this.add('large');
+    this.add('largeBytes', sizeBytes);
+  }
+
+  replied(nodeId: string, tookMs: number): void {
+    const peer = this.peers.get(nodeId);
+    if (peer === undefined) this.peers.set(nodeId, { replies: 1, totalMs: tookMs });
+    else {
+      peer.replies += 1;
+      peer.totalMs += tookMs;
+    }
+  }
+
+  synced(tookMs: number, sizeBytes: number): void {
+    this.totals[AT.syncs + bucketOf(tookMs)]! += 1;
+    this.totals[AT.syncBytes]! += sizeBytes;
+    this.lifetime.syncs += 1;
+    this.lifetime.syncMs += tookMs;
+  }
+
+  /** Counts a read that the record cache could not answer, and that ends now. */
+  missed(startMs: number, hasBlocked: boolean): void {
+    const tookMs = this.#clock.monotonicMs() - startMs;
+    this.totals[AT.misses + bucketOf(tookMs)]! += 1;
+    if (hasBlocked) this.lifetime.blockedMs += tookMs;
+  }
+
+  /** Counts a step of background work that ends now. Steps of one kind that overlap count once. */
+  worked(kind: WorkKind, startMs: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.add(kind, nowMs - Math.max(startMs, this.#workedUntilMs.get(kind) ?? startMs));
+    this.#workedUntilMs.set(kind, nowMs);
+  }
+
+  /** Runs a step of background work, and counts it however it ends. */
+  work<T>(kind: WorkKind, step: () => Promise<T>): Promise<T> {
+    const startMs = this.#clock.monotonicMs();
+    const count = (): void => this.worked(kind, startMs);
+    const result = step();
+    result.then(count, count);
+    return result;
+  }
+
+  stalled(stall: Stall): void {
+    this.stalls.push(stall);
+    if (stall.lengthMs > (this.longestStall?.lengthMs ?? 0)) this.longestStall = stall;
+  }
+}
+
+/** Each process, real or simulated, has one clock, and so one meter. */
+export const meterOf = memoize((clock: Pick<Clock, 'monotonicMs'>) => new LatencyMeter(clock));

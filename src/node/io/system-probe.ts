@@ -1,0 +1,80 @@
+import { readFileSync } from 'node:fs';
+import { posix } from 'node:path';
+import { constants, performance, PerformanceObserver } from 'node:perf_hooks';
+import type { ThreadProbe } from '../../env/thread-probe.js';
+
+const MS_PER_TICK = 10;
+
+/** Reads Linux's accounts of the main thread. Elsewhere it knows only when the event loop is busy. */
+export class SystemProbe implements ThreadProbe {
+  readonly #root: string;
+  #thread: ReturnType<ThreadProbe['thread']> | undefined;
+  #throttledByGroup = new Map<string, number>();
+  #throttledMs = 0;
+  #stolenMs = 0;
+
+  /** @param root the directory that holds `proc` and `sys` */
+  constructor(root = '') {
+    this.#root = root;
+    this.#thread = this.#readThread();
+  }
+
+  thread(): ReturnType<ThreadProbe['thread']> {
+    if (this.#thread === undefined)
+      return { cpuMs: performance.eventLoopUtilization().active, waitMs: 0 };
+    return (this.#thread = this.#readThread() ?? this.#thread);
+  }
+
+  withheld(): ReturnType<ThreadProbe['withheld']> {
+    const before = this.#throttledByGroup;
+    this.#throttledByGroup = new Map();
+    let longestMs = 0;
+    for (const group of this.#groups()) {
+      const found = /^throttled_(time|usec) (\d+)/m.exec(this.#read(`${group}/cpu.stat`));
+      if (found === null) continue;
+      const totalMs = Number(found[2]) / (found[1] === 'time' ? 1e6 : 1e3);
+      this.#throttledByGroup.set(group, totalMs);
+      longestMs = Math.max(longestMs, totalMs - (before.get(group) ?? totalMs));
+    }
+    this.#throttledMs += longestMs;
+    const ticks = /^cpu +(?:\d+ ){7}(\d+)/.exec(this.#read('/proc/stat'))?.[1];
+    if (ticks !== undefined) this.#stolenMs = Number(ticks) * MS_PER_TICK;
+    return { throttledMs: this.#throttledMs, stolenMs: this.#stolenMs };
+  }
+
+  onCollection(seen: Parameters<ThreadProbe['onCollection']>[0]): () => void {
+    const observer = new PerformanceObserver((list) => {
+      for (const entry of list.getEntries()) {
+        const { detail } = entry as { readonly detail?: { readonly kind?: number } };
+        seen(entry.startTime, entry.duration, detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR);
+      }
+    });
+    observer.observe({ entryTypes: ['gc'] });
+    return () => observer.disconnect();
+  }
+
+  #readThread(): ReturnType<ThreadProbe['thread']> | undefined {
+    const [cpu, wait] = this.#read('/proc/self/schedstat').split(' ');
+    return Number(cpu) > 0 ? { cpuMs: Number(cpu) / 1e6, waitMs: Number(wait) / 1e6 } : undefined;
+  }
+
+  /** The process may move to another cgroup at any time, and any ancestor may have the quota. */
+  #groups(): readonly string[] {
+    const text = this.#read('/proc/self/cgroup');
+    const inVersion1 = /^\d+:(?:\w+,)*cpu(?:,\w+)*:(\/.*)$/m.exec(text)?.[1];
+    const mount = inVersion1 === undefined ? '/sys/fs/cgroup' : '/sys/fs/cgroup/cpu';
+    const groups = [mount];
+    let path = inVersion1 ?? /^0::(\/.*)$/m.exec(text)?.[1] ?? '/';
+    for (; path.length > 1; path = posix.dirname(path)) groups.push(mount + path);
+    return groups;
+  }
+
+  #read(path: string): string {
+    try {
+      return readFileSync(this.#root + path, 'utf8');
+    } catch {
+      // Only Linux has these files, a container hides some, and a node may lack a descriptor.
+      return '';
+    }
+  }
+}

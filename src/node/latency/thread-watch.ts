@@ -1,0 +1,161 @@
+import type { StallCause } from '../../core/latency/latency-views.js';
+import type { Clock, Timer } from '../../env/clock.js';
+import { AT, meterOf, type LatencyMeter, type Stall } from '../../env/latency-meter.js';
+import type { Observer } from '../../env/metrics.js';
+import type { ThreadProbe } from '../../env/thread-probe.js';
+
+/**
+ * Wake-ups are costly, so beats are rare, and out of step with a quota's 100 ms. After a stall they
+ * come quickly and slow down again, which measures stalls that repeat.
+ */
+const BEAT = { minMs: 4, maxMs: 113, growth: 1.4 };
+const STALL_MS = 5;
+const TIMER_RESOLUTION_MS = 1;
+/** The quota and steal are read only after the thread has lost this share of its time. */
+const LOST_SHARE = 0.05;
+
+/**
+ * Finds out what keeps the main thread from answering. A timer is late by as much as a request that
+ * arrived at its time. The system's accounts then tell whether the thread ran or waited for a core.
+ * If it did neither, the process was paused.
+ */
+export class ThreadWatch {
+  readonly #clock: Clock;
+  readonly #probe: ThreadProbe;
+  readonly #meter: LatencyMeter;
+  readonly #stallSeconds: Observer;
+  #timer: Timer | undefined;
+  #intervalMs = BEAT.maxMs;
+  #dueMs = 0;
+  #last = { atMs: 0, cpuMs: 0, waitMs: 0, blockedMs: 0 };
+  #withheld: ReturnType<ThreadProbe['withheld']> | undefined;
+  #processMs = 0;
+  #usualCpuShare = 0;
+  #collection: Stall | undefined;
+
+  constructor(clock: Clock, probe: ThreadProbe, stallSeconds: Observer) {
+    this.#clock = clock;
+    this.#probe = probe;
+    this.#meter = meterOf(clock);
+    this.#stallSeconds = stallSeconds;
+  }
+
+  get isRunning(): boolean {
+    return this.#timer !== undefined;
+  }
+
+  start(): void {
+    this.#read();
+    this.#processMs = this.#clock.cpuMs?.() ?? 0;
+    this.#withheld = undefined;
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  /** Counts a stall that has just ended. Input is handled before the timer that would notice it. */
+  catchUp(): void {
+    if (!this.isRunning || this.#clock.monotonicMs() < this.#dueMs) return;
+    this.stop();
+    this.#beat();
+  }
+
+  readonly collected = (startMs: number, lengthMs: number, isFull: boolean): void => {
+    if (!this.isRunning) return;
+    const meter = this.#meter;
+    meter.add('gcMs', lengthMs);
+    if (lengthMs < STALL_MS) return;
+    const cause = isFull ? 'full collection' : 'collection';
+    this.#collection = { endMs: startMs + lengthMs, lengthMs, cause };
+    meter.longestStall &&= this.#explained(meter.longestStall);
+    meter.stalled(this.#collection);
+  };
+
+  /** Completes the meter's totals before they are drained. */
+  settle(spanMs: number): void {
+    if (!this.isRunning) return;
+    this.catchUp();
+    const meter = this.#meter;
+    const { totals } = meter;
+    const [cpuMs, waitMs, pausedMs] = [totals[AT.cpuMs]!, totals[AT.waitMs]!, totals[AT.pausedMs]!];
+    const processMs = this.#clock.cpuMs?.() ?? 0;
+    meter.add('helperMs', Math.max(0, processMs - this.#processMs - cpuMs));
+    this.#processMs = processMs;
+    this.#usualCpuShare = Math.min(1, cpuMs / Math.max(1, spanMs));
+    const before = this.#withheld;
+    const isLosing = waitMs + pausedMs >= LOST_SHARE * spanMs;
+    if (before !== undefined && !isLosing) return;
+    const now = (this.#withheld = this.#probe.withheld());
+    if (before === undefined) return;
+    // Kernels differ in whether a throttled thread counts as waiting. Stolen time looks like a pause.
+    const throttledMs = Math.min(now.throttledMs - before.throttledMs, waitMs + pausedMs);
+    const unpausedMs = Math.min(throttledMs, pausedMs);
+    const stolenMs = Math.min(now.stolenMs - before.stolenMs, pausedMs - unpausedMs);
+    meter.add('throttledMs', throttledMs);
+    meter.add('waitMs', unpausedMs - throttledMs);
+    meter.add('stolenMs', stolenMs);
+    meter.add('pausedMs', -unpausedMs - stolenMs);
+  }
+
+  #read(): void {
+    const { cpuMs, waitMs } = this.#probe.thread();
+    const { blockedMs } = this.#meter.lifetime;
+    this.#last = { atMs: this.#clock.monotonicMs(), cpuMs, waitMs, blockedMs };
+  }
+
+  #schedule(): void {
+    this.#dueMs = this.#last.atMs + this.#intervalMs + TIMER_RESOLUTION_MS;
+    this.#timer = this.#clock.after(this.#intervalMs, this.#beat);
+  }
+
+  readonly #beat = (): void => {
+    const [meter, before, intervalMs] = [this.#meter, this.#last, this.#intervalMs];
+    const lateMs = Math.max(0, this.#clock.monotonicMs() - this.#dueMs);
+    this.#read();
+    const cpuMs = this.#last.cpuMs - before.cpuMs;
+    const waitMs = this.#last.waitMs - before.waitMs;
+    meter.add('cpuMs', cpuMs);
+    meter.add('waitMs', waitMs);
+    const blockedMs = this.#last.blockedMs - before.blockedMs;
+    const ranMs = Math.max(0, cpuMs - (this.#usualCpuShare * intervalMs) / 2);
+    const cause = causeOf(lateMs, { ranMs, waitMs, blockedMs });
+    const isStall = lateMs >= STALL_MS;
+    // The lag excuses slow reads, so it must not include them.
+    if (cause !== 'disk read') meter.add('lagArea', lateMs * (intervalMs + lateMs / 2));
+    // The stall began at some time before the beat was due.
+    if (isStall) this.#count(lateMs + Math.min(lateMs, intervalMs / 2), cause);
+    this.#intervalMs = isStall
+      ? BEAT.minMs
+      : Math.min(BEAT.maxMs, Math.ceil(intervalMs * BEAT.growth));
+    this.#schedule();
+  };
+
+  #count(lengthMs: number, cause: StallCause): void {
+    const meter = this.#meter;
+    if (cause !== 'disk read') meter.add('stalledMs', lengthMs);
+    if (cause === 'paused') meter.add('pausedMs', lengthMs);
+    if (cause === 'long turn') meter.add('longTurnMs', lengthMs);
+    meter.stalled(this.#explained({ endMs: this.#last.atMs, lengthMs, cause }));
+    this.#stallSeconds.observe(lengthMs / 1000);
+  }
+
+  /** Returns the latest collection in place of a long turn that was largely that collection. */
+  #explained(stall: Stall): Stall {
+    const collection = this.#collection;
+    if (collection === undefined || stall.cause !== 'long turn') return stall;
+    const isInside = Math.abs(stall.endMs - collection.endMs) < stall.lengthMs;
+    return isInside && collection.lengthMs > stall.lengthMs / 3 ? collection : stall;
+  }
+}
+
+function causeOf(
+  lateMs: number,
+  { ranMs, waitMs, blockedMs }: Readonly<Record<'ranMs' | 'waitMs' | 'blockedMs', number>>,
+): StallCause {
+  if (blockedMs - waitMs > lateMs / 2) return 'disk read';
+  if (ranMs + waitMs < lateMs / 2) return 'paused';
+  return waitMs > ranMs ? 'no CPU' : 'long turn';
+}

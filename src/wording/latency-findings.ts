@@ -1,0 +1,192 @@
+import type { Evidence, Suspect } from '../core/latency/diagnosis.js';
+import type {
+  LatencyCause,
+  LatencyFigures,
+  LatencyFinding,
+  SlowCause,
+  WorkKind,
+} from '../core/latency/latency-views.js';
+import { compareNames } from '../stdx/compare-names.js';
+import { formatDuration } from '../stdx/duration.js';
+import { formatRate } from '../stdx/figures.js';
+import { medianOf } from '../stdx/median.js';
+import { formatSize } from '../stdx/size.js';
+import { namesText } from '../stdx/wording.js';
+import { percentText } from './latency-text.js';
+
+/** The parts of a sentence about some nodes. */
+interface Phrase {
+  readonly names: string;
+  /** Chooses the words for one node, for several, or for the past. */
+  readonly say: (one: string, many: string, past?: string) => string;
+  readonly suspect: Suspect;
+  readonly evidence: Evidence;
+}
+
+const WORK_NAMES: Readonly<Record<string, string>> = {
+  backup: 'a backup',
+  restore: 'a restore',
+  streaming: "a plan's streaming",
+  hints: 'the replay of hints',
+  scans: 'scans or an export',
+  feeds: 'change feeds',
+  scripts: 'Lua scripts',
+  scrub: 'the scrub',
+} satisfies Partial<Record<WorkKind, string>>;
+
+const WORK_HINTS: Readonly<Record<string, string>> = {
+  hints: 'kv hints list',
+  scans: 'kv help export',
+  feeds: 'kv namespace list',
+  scripts: 'kv latency --slow',
+} satisfies Partial<Record<WorkKind, string>>;
+
+const ofTime = (share: number): string => `${percentText(share)} of the time`;
+const ofOperations = (count: number, { reads, writes }: LatencyFigures): string =>
+  `${percentText(Math.min(1, count / Math.max(1, reads + writes)))} of the operations`;
+const stalls = ({ longestStallMs }: LatencyFigures): string =>
+  longestStallMs === 0 ? '' : `, with stalls of up to ${formatDuration(longestStallMs)}`;
+
+const REASONS: Readonly<Record<SlowCause, (one: LatencyFigures, phrase: Phrase) => string>> = {
+  'cpu-quota': (one, { names, say }) =>
+    `a cgroup's CPU quota ${say('throttles', 'throttles', 'throttled')} ${names} for ${ofTime(one.throttledShare)}`,
+  'cpu-steal': (one, { names, say }) =>
+    `the hypervisor ${say('steals', 'steals', 'stole')} the CPU of ${names} for ${ofTime(one.stolenShare)}`,
+  'cpu-shortage': (one, { names, say }) =>
+    `${names} ${say('waits', 'wait', 'waited')} for a CPU core for ${ofTime(one.cpuWaitShare)}, behind other processes${one.helperShare > one.cpuWaitShare / 2 ? ` and ${say('its', 'their')} own helper threads` : ''}`,
+  'thread-full': (one, { names, say }) =>
+    `the main ${say('thread', 'threads')} of ${names} ${say('is', 'are', say('was', 'were'))} full: busy for ${ofTime(Math.min(1, one.cpuShare + one.cpuWaitShare))}${stalls(one)}`,
+  'garbage-collection': (one, { names, say }) =>
+    `${names} ${say('spends', 'spend', 'spent')} ${ofTime(one.gcShare)} on garbage collection${stalls(one)}`,
+  paused: (one, { names, say }) =>
+    `the ${say('process', 'processes')} of ${names} ${say('is', 'are', say('was', 'were'))} paused for ${ofTime(one.pausedShare)}${stalls(one)}`,
+  'slow-disk': diskReason,
+  'disk-reads': (one, { names, say }) =>
+    `${names} ${say('reads', 'read', 'read')} from disk, at ${formatDuration(one.slowMissMs)} for ${percentText(one.slowMisses / one.cacheMisses)} of the cache misses (cache hits: ${percentText(one.cacheHitShare ?? 0)})`,
+  background: ({ background: [{ kind, share } = { kind: '', share: 0 }] }, { names, say }) =>
+    `${names} ${say('spends', 'spend', 'spent')} ${ofTime(share)} on ${WORK_NAMES[kind] ?? kind}`,
+  'slow-link': (_, { names, say, suspect: { link } }) =>
+    `the network link ${link?.others.length === 1 ? `between ${names} and ${link.others.join()}` : `of ${names}`} ${say('is', 'is', 'was')} slow, at ${formatDuration(link?.replyMs ?? 0)} for a reply`,
+  'slow-peer': (_, phrase) => unmeasuredReason(phrase),
+  distance: (one, { names, say }) =>
+    `${names} ${say('waits', 'wait', 'waited')} ${formatDuration(one.remoteReplyMs)} for replies over the link to another data centre`,
+  'hot-key': (one, { names, say }) =>
+    `hot keys ${say('get', 'get', 'got')} ${ofOperations(one.hotOperations, one)} on ${names}`,
+  'large-values': (one, { names, say }) =>
+    `${names} ${say('serves', 'serve', 'served')} large values: ${formatRate((1000 * one.largeOperations) / one.spanMs)} a second, of ${formatSize(Math.round(one.largeBytes / one.largeOperations))} each`,
+  contention: (one, { names, say }) =>
+    `${ofOperations(one.contendedOperations, one)} on ${names} ${say('meet', 'meet', 'met')} contention for a key in serial mode`,
+};
+
+function diskReason(one: LatencyFigures, { names, say, suspect, evidence }: Phrase): string {
+  const disks = `the ${say('disk', 'disks')} of ${names}`;
+  if (one.diskStalled) return `${disks} ${say('has', 'have')} stalled`;
+  const named = new Set(suspect.nodes);
+  const others = evidence.nodes.filter(
+    ({ node, figures }) => !named.has(node) && figures.syncs > 0,
+  );
+  const othersMs = medianOf(others.map(({ figures }) => figures.syncMeanMs));
+  const { usualSyncMs = Infinity, slowSyncMs, slowSyncs, syncs } = one;
+  const part = slowSyncs < syncs / 2 ? ` ${slowSyncs} of ${syncs} batches` : '';
+  const text = `${disks} ${say('takes', 'take', 'took')} ${formatDuration(slowSyncMs)} to sync${part}`;
+  if (usualSyncMs < slowSyncMs / 3) return `${text} (usually ${formatDuration(usualSyncMs)})`;
+  return others.length === 0 ? text : `${text} (${formatDuration(othersMs)} on other nodes)`;
+}
+
+function unmeasuredReason({ names, say, suspect: { link } }: Phrase): string {
+  return link === undefined
+    ? `${names} ${say('does', 'do')} not answer: ${say('its process is', 'their processes are')} paused or cut off`
+    : `${names} ${say('takes', 'take', 'took')} ${formatDuration(link.replyMs)} to reply, and sent no measurements that say why`;
+}
+
+/** Words a cause with its evidence, as a clause. */
+export function reasonOf(suspect: Suspect, evidence: Evidence, isPast = false): string {
+  const { cause, nodes, figures } = suspect;
+  const names =
+    nodes.length > 3
+      ? namesText(nodes, { max: 3, separator: ', ' })
+      : nodes
+          .toSorted(compareNames)
+          .join(', ')
+          .replace(/, (?=[^,]*$)/, ' and ');
+  const say: Phrase['say'] = (one, many, past) =>
+    (isPast ? past : undefined) ?? (nodes.length === 1 ? one : many);
+  const phrase = { names, say, suspect, evidence };
+  return figures === undefined ? unmeasuredReason(phrase) : REASONS[cause](figures, phrase);
+}
+
+function hintsOf({ cause, nodes: [node = ''], figures }: Suspect): readonly string[] {
+  switch (cause) {
+    case 'slow-disk':
+    case 'disk-reads':
+      return [
+        `kv storage show --node ${node}`,
+        ...((figures?.backgroundShare ?? 0) > 0.1 ? ['kv job list'] : []),
+      ];
+    case 'background':
+      return [WORK_HINTS[figures?.background[0]?.kind ?? ''] ?? 'kv job list'];
+    case 'hot-key':
+    case 'contention':
+      return ['kv hot'];
+    case 'large-values':
+      return ['kv latency --slow'];
+    case 'distance':
+      return ['kv namespace list'];
+    case 'thread-full':
+      return [`kv debug profile ${node}`];
+    case 'cpu-quota':
+    case 'cpu-steal':
+    case 'cpu-shortage':
+    case 'garbage-collection':
+    case 'paused':
+    case 'slow-link':
+    case 'slow-peer':
+      return [`kv node show ${node}`];
+  }
+}
+
+/** Returns the kinds of operation that miss the target, or an empty text. */
+function slowKinds({ readP99Ms = 0, writeP99Ms = 0, targetMs }: Evidence): string {
+  return [readP99Ms > targetMs ? 'reads' : [], writeP99Ms > targetMs ? 'writes' : []]
+    .flat()
+    .join(' and ');
+}
+
+/** Words a suspect. `when` is absent while it lasts, and only the first says what clients see. */
+export function findingOf(
+  suspect: Suspect,
+  evidence: Evidence,
+  { when, isFirst }: { readonly when: string | undefined; readonly isFirst: boolean },
+): LatencyFinding {
+  const ongoing = when === undefined;
+  const [reason, kinds] = [reasonOf(suspect, evidence, !ongoing), slowKinds(evidence)];
+  const effect =
+    isFirst && kinds !== '' ? `${kinds} ${ongoing ? 'are' : 'were'} slow because ` : '';
+  const message = `${ongoing ? '' : `${when}, `}${effect}${reason}`;
+  return { cause: suspect.cause, nodes: suspect.nodes, message, hints: hintsOf(suspect), ongoing };
+}
+
+/** The answer if no node is to blame. `isPartial` says that running nodes sent no measurements. */
+export function blamelessFinding(evidence: Evidence, isPartial: boolean): LatencyFinding {
+  const finding = (cause: LatencyCause, message: string, ...hints: string[]): LatencyFinding => ({
+    cause,
+    nodes: [],
+    message,
+    hints,
+    ongoing: true,
+  });
+  const kinds = slowKinds(evidence);
+  if (evidence.nodes.length === 0)
+    return finding('unknown', 'kv does not know, because it has no measurements', 'kv status');
+  if (kinds !== '') {
+    const message = `${kinds} miss the target, and kv does not know why: no node or cause stands out`;
+    return finding('unknown', message, 'kv latency --slow');
+  }
+  const nodes = isPartial ? 'the measured nodes' : 'the nodes';
+  if ((evidence.readP99Ms ?? evidence.writeP99Ms) === undefined)
+    return finding('no-requests', `${nodes} had no requests from clients in this time`);
+  return finding(
+    'outside',
+    `${nodes} are fast; any further time is spent outside them, in the application, a router or the network`,
+  );
+}
