@@ -14,6 +14,7 @@ import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { LiveText } from '../cli/output/live-text.js';
 import { cleanText } from '../cli/output/show-key.js';
 import { ttlRefusal } from '../core/version/time-to-live.js';
+import { parseValue } from '../core/metadata/setting-changes.js';
 
 type ImportFlags = Interfaces.InferredFlags<typeof Import.flags & typeof Import.baseFlags>;
 
@@ -71,6 +72,9 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
       summary: 'check every row and show the first three, without contacting the cluster',
       default: false,
     }),
+    'value-limit': Flags.custom<number>({
+      parse: async (text) => Number(parseValue('value-limit', text)),
+    })({ helpValue: 'SIZE', summary: "the cluster's value limit, for --dry-run [default: 1MiB]" }),
     rejected: pathFlag({
       summary: 'where to write rejected rows; progress is saved beside it [default: FILE.rejected]',
     }),
@@ -105,9 +109,11 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
       const report = {
         files: args.file,
         namespace: flags.namespace ?? 'default',
-        ...(await (dryRun ? previewImport(parts, Date.now()) : this.#write(parts, flags)).finally(
-          warn,
-        )),
+        ...(await (
+          dryRun
+            ? previewImport(parts, Date.now(), flags['value-limit'])
+            : this.#write(parts, flags)
+        ).finally(warn)),
         tookMs: Math.round(performance.now() - beganMs),
       };
       const layout = {

@@ -22,6 +22,7 @@ import type { DiagnosticsView, DrainView, NodeDetailView } from './views/node-vi
 import type { OwnersQuery, OwnersView, RingView } from './views/ring-views.js';
 import type { RouterReport, RouterReported } from './views/router-views.js';
 import type { SlowQuery, SlowView } from './views/slow-views.js';
+import type { SettingsCall, SettingsView } from './views/setting-views.js';
 import type { StatusQuery, StatusView } from './views/status-views.js';
 import type {
   StorageJobRequest,
@@ -67,6 +68,8 @@ export interface AdminCalls {
   storageJob(request: StorageJobRequest, timeoutMs: number): Promise<StorageJobView>;
   namespaces(timeoutMs: number): Promise<NamespacesView>;
   changeNamespace(change: NamespaceChange, timeoutMs: number): Promise<NamespaceChanged>;
+  /** Shows or changes the cluster's settings. */
+  settings?(call: SettingsCall, timeoutMs: number): Promise<SettingsView>;
   topology(timeoutMs: number): Promise<TopologyView>;
   /** Resolves once the change is decided. A plan that it starts keeps running. */
   changeTopology(request: TopologyChangeRequest, timeoutMs: number): Promise<TopologyView>;
@@ -104,6 +107,7 @@ export interface ServedAdminCalls extends Required<Omit<AdminCalls, 'users' | 's
     timeoutMs: number,
     by?: Requester,
   ): Promise<TopologyView>;
+  settings(call: SettingsCall, timeoutMs: number, by?: Requester): Promise<SettingsView>;
   diagnostics(timeoutMs: number, isLoggedIn?: boolean): Promise<DiagnosticsView>;
   backup(call: BackupCall, timeoutMs: number, by?: Requester): Promise<BackupResult>;
   changeAudit(change: AuditChange, timeoutMs: number, by?: Requester): Promise<AuditSettingView>;

@@ -58,7 +58,7 @@ export const ERRORS = {
   KV_VALUE_TOO_LARGE: row(
     [2, 'INVALID_ARGUMENT', false],
     'A value is longer than the cluster setting allows (1 MiB by default).',
-    'Split the value over several keys.',
+    'Split the value over several keys, or raise the limit with kv cluster settings.',
   ),
   KV_LEVEL_UNKNOWN: row(
     [2, 'INVALID_ARGUMENT', false],
@@ -149,6 +149,11 @@ export const ERRORS = {
     [6, 'FAILED_PRECONDITION', false],
     'This topology change is not possible now.',
     'Read the reason in the message; check the staged changes and the running plan.',
+  ),
+  KV_SETTING_REFUSED: row(
+    [6, 'FAILED_PRECONDITION', false],
+    'The cluster settings would conflict, or the change could lose or revive data.',
+    'Correct what the message names, and try again.',
   ),
   KV_STAGE_REFUSED: row(
     [6, 'FAILED_PRECONDITION', false],

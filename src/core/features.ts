@@ -20,6 +20,7 @@ export const FEATURES = {
   compression: { format: 8, title: 'compression' },
   inPlace: { format: 8, title: 'replacement in place' },
   feed: { format: 9, title: 'change feeds' },
+  settings: { format: 10, title: 'cluster settings' },
 } as const;
 
 export type Feature = keyof typeof FEATURES;

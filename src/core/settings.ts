@@ -19,11 +19,13 @@ export interface ClusterSettings {
   readonly hintTotalBytes: number;
   /** Minimum age of a tombstone before it may be purged. */
   readonly graceMs: number;
-  /** What operators have set, by name. Absent until then, because kv 0.5.0 cannot read it. */
+  /** The changed rows of `SETTINGS` that have no field. Absent before metadata format 10. */
   readonly chosen?: Readonly<Record<string, SettingValue>> | undefined;
+  /** The last change of `graceMs`: its version time, and the age that was forgotten until then. */
+  readonly graceChange?: { readonly atMs: number; readonly formerAgeMs: number } | undefined;
 }
 
-/** Whole milliseconds, bytes, or the word of a choice. */
+/** Whole milliseconds, bytes or percent, or the word of a choice. */
 export type SettingValue = number | string;
 
 export const DEFAULT_SETTINGS: ClusterSettings = {
@@ -41,7 +43,7 @@ export const DEFAULT_SETTINGS: ClusterSettings = {
 export type Setting = { readonly summary: string } & (
   | { readonly kind: 'choice'; readonly choices: readonly string[]; readonly byDefault: string }
   | {
-      readonly kind: 'duration' | 'size';
+      readonly kind: 'duration' | 'size' | 'percent';
       readonly min: number;
       readonly max: number;
       /** Undefined if each node derives its own. */
@@ -51,6 +53,8 @@ export type Setting = { readonly summary: string } & (
     }
 );
 
+const HINT_SPACE = { kind: 'size', min: 2 ** 20, max: 2 ** 44, byDefault: undefined } as const;
+
 /**
  * The settings that an operator can change. A row is all that the command, the log and the audit
  * need. A node stores a name that it does not know and ignores it, so a new row needs a new metadata
@@ -58,15 +62,44 @@ export type Setting = { readonly summary: string } & (
  */
 export const SETTINGS = {
   'latency-target': {
-    summary: 'p99 that reads and writes should stay below',
+    summary: 'p99 that requests should stay below',
     kind: 'duration',
     min: 1,
     max: 5_000,
     byDefault: 10,
   },
+  'value-limit': {
+    summary: 'largest value that a client may write',
+    kind: 'size',
+    min: 1024,
+    // A transaction, a batch of a restore and a plain gRPC message hold 4 MiB, with keys.
+    max: 3 * 2 ** 20,
+    byDefault: DEFAULT_SETTINGS.valueBytesMax,
+    field: 'valueBytesMax',
+  },
+  'tombstone-grace': {
+    summary: 'age at which a tombstone may be purged',
+    kind: 'duration',
+    min: 60_000,
+    max: 365 * 86_400_000,
+    byDefault: DEFAULT_SETTINGS.graceMs,
+    field: 'graceMs',
+  },
+  'hint-window': {
+    summary: 'how long a node keeps a hint',
+    kind: 'duration',
+    min: 10_000,
+    max: 30 * 86_400_000,
+    byDefault: DEFAULT_SETTINGS.hintWindowMs,
+    field: 'hintWindowMs',
+  },
+  'hint-space': { summary: "each node's disk space for hints", ...HINT_SPACE },
+  'hint-peer-space': { summary: "each node's space for one peer's hints", ...HINT_SPACE },
 } as const satisfies Record<string, Setting>;
 
 export type SettingName = keyof typeof SETTINGS;
+
+export const SETTING_NAMES = Object.keys(SETTINGS) as readonly SettingName[];
 
 type ValueOf<S extends Setting> = S extends { readonly choices: readonly (infer Word)[] }
   ? Word

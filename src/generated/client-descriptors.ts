@@ -1279,6 +1279,63 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
       syntax: "proto3",
     },
     {
+      name: "kv/v1/settings.proto",
+      package: "kv.v1",
+      messageType: [
+        {
+          name: "SettingsRequest",
+          field: [
+            {"name":"values","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.SettingsRequest.ValuesEntry","jsonName":"values"},
+            {"name":"dry_run","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"dryRun"},
+          ],
+          nestedType: [
+            {
+              name: "ValuesEntry",
+              field: [
+                {"name":"key","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"key"},
+                {"name":"value","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"value"},
+              ],
+              options: {"mapEntry":true},
+            },
+          ],
+        },
+        {
+          name: "SettingsResponse",
+          field: [
+            {"name":"viewed_from","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"viewedFrom"},
+            {"name":"cluster","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"cluster"},
+            {"name":"epoch","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
+            {"name":"settings","number":4,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.ClusterSetting","jsonName":"settings"},
+            {"name":"behind","number":5,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"behind"},
+            {"name":"notes","number":6,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"notes"},
+            {"name":"no_way_back","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"noWayBack","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_no_way_back"},
+          ],
+        },
+        {
+          name: "ClusterSetting",
+          field: [
+            {"name":"name","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
+            {"name":"value","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"value"},
+            {"name":"amount","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"amount","proto3Optional":true},
+            {"name":"kind","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"kind"},
+            {"name":"default_value","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"defaultValue"},
+            {"name":"previous","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"previous","proto3Optional":true},
+            {"name":"allowed","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"allowed"},
+            {"name":"summary","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"summary"},
+          ],
+          oneofDecl: [
+            {"name":"_amount"},
+            {"name":"_previous"},
+          ],
+        },
+      ],
+      options: {"javaPackage":"kv.v1","goPackage":"kv/v1;kvv1"},
+      syntax: "proto3",
+    },
+    {
       name: "kv/v1/admin.proto",
       package: "kv.v1",
       dependency: [
@@ -1288,6 +1345,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
         "kv/v1/kv.proto",
         "kv/v1/latency.proto",
         "kv/v1/slow.proto",
+        "kv/v1/settings.proto",
       ],
       messageType: [
         {
@@ -3143,6 +3201,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"StorageJob","inputType":".kv.v1.StorageJobRequest","outputType":".kv.v1.StorageJobResponse"},
             {"name":"Namespaces","inputType":".kv.v1.NamespacesRequest","outputType":".kv.v1.NamespacesResponse"},
             {"name":"ChangeNamespace","inputType":".kv.v1.ChangeNamespaceRequest","outputType":".kv.v1.ChangeNamespaceResponse"},
+            {"name":"Settings","inputType":".kv.v1.SettingsRequest","outputType":".kv.v1.SettingsResponse"},
             {"name":"Topology","inputType":".kv.v1.TopologyRequest","outputType":".kv.v1.TopologyResponse"},
             {"name":"ChangeTopology","inputType":".kv.v1.ChangeTopologyRequest","outputType":".kv.v1.TopologyResponse"},
             {"name":"Drain","inputType":".kv.v1.DrainRequest","outputType":".kv.v1.DrainResponse"},

@@ -46,6 +46,7 @@ export function nodeAdminCalls(on: OnNode, clock: Clock): NodeAdminCalls {
     namespaces: (ms) => on(ms, async ({ admin }) => admin.namespaces.view()),
     changeNamespace: (change, ms, by) =>
       on(ms, ({ admin }) => admin.namespaces.change(change, ms, by)),
+    settings: (call, ms, by) => on(ms, ({ admin }) => admin.settings.call(call, ms, by)),
     topology: (ms) => on(ms, ({ admin }) => admin.topology.view()),
     changeTopology: (change, ms, by) =>
       on(ms, ({ admin }) => admin.topology.change(change, ms, by)),

@@ -55,7 +55,7 @@ export interface MetadataService {
    * @throws KvError KV_NO_VOTER_MAJORITY, KV_FORBIDDEN, or any error from `decide`
    */
   change(
-    decide: (view: ClusterView) => MetadataChange | undefined,
+    decide: (view: ClusterView) => MetadataChange | undefined | Promise<MetadataChange>,
     remainingMs: number,
     by?: Requester,
   ): Promise<ClusterView>;

@@ -8,7 +8,7 @@ import type {
 import { FieldReader, FieldWriter } from '../core/fields.js';
 import { LIMITS } from '../core/limits.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
-import { forgottenAgeMs } from '../core/repair/forgotten-age.js';
+import { forgottenAgeAt } from '../core/repair/forgotten-age.js';
 import { SlotMap } from '../core/repair/slot-map.js';
 import { partitionOf, slotOf } from '../core/ring/token.js';
 import { recordOfSet, setOf } from '../core/siblings/set-codec.js';
@@ -270,7 +270,7 @@ class LogMerge {
     }));
     const watermarkMs = owners.reduce((ms, owner) => Math.max(ms, owner.watermarkMs), 0);
     if (namespace.mode !== 'serial') {
-      const staleHintMs = Math.max(watermarkMs, atMs - forgottenAgeMs(settings));
+      const staleHintMs = Math.max(watermarkMs, atMs - forgottenAgeAt(settings, atMs));
       return new KeyMerge({ owners, needed, staleHintMs, cut: undefined });
     }
     if (!subject.isVote) {

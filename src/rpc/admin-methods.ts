@@ -251,6 +251,13 @@ const ROWS: Rows = {
       admin.changeNamespace(changeFromMessage(request), ms, by).then(namespaceChangedToMessage),
     result: namespaceChangedFromMessage,
   },
+  settings: {
+    access: ({ values }) => (Object.keys(values).length === 0 ? VIEW : operating()),
+    repeatable: ({ values, dryRun }) => dryRun || Object.keys(values).length === 0,
+    request: (call, ms) => [call, ms],
+    serve: (call, { admin, ms, by }) => admin.settings(call, ms, by),
+    result: (view) => view,
+  },
   topology: {
     access: 'view-cluster',
     repeatable: true,

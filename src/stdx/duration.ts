@@ -32,6 +32,18 @@ export function formatDuration(ms: number): string {
   return hours < 10 * 24 ? pair(hours, ['d', 'h'], 24) : `${Math.round(ms / UNIT_MS.d)}d`;
 }
 
+/** Formats whole milliseconds without rounding, so that the text parses to the same duration. */
+export function exactDuration(ms: number): string {
+  let restMs = ms;
+  let text = '';
+  for (const unit of DESCENDING) {
+    const count = Math.floor(restMs / UNIT_MS[unit]);
+    restMs -= count * UNIT_MS[unit];
+    if (count > 0) text += `${count}${unit}`;
+  }
+  return text === '' ? '0s' : text;
+}
+
 /** Formats 192 seconds as `3m12s`, omitting a part that is zero. */
 function pair(count: number, [large, small]: readonly [Unit, Unit], base = 60): string {
   const larger = Math.floor(count / base);

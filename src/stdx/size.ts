@@ -28,6 +28,12 @@ export function formatSize(bytes: number): string {
   return `${value.toFixed(digits)} ${UNITS[power]!}`;
 }
 
+/** Formats a size in the largest unit that needs no rounding: `2MiB`, `1536KiB`. */
+export function exactSize(bytes: number): string {
+  const power = UNITS.findLastIndex((_, at) => at === 0 || bytes % 1024 ** at === 0);
+  return `${bytes / 1024 ** power}${UNITS[power]!}`;
+}
+
 /** Adds sizes up to 8 PiB. No client can decode a message that holds a larger integer. */
 export function safeSum(a: number, b: number): number {
   return Math.min(a + b, Number.MAX_SAFE_INTEGER);

@@ -64,7 +64,11 @@ interface Problem {
 type RecordOutcome = 'new' | 'duplicate' | 'expired';
 
 /** Reads the whole source and reports what an import would do. It needs no cluster. */
-export async function previewImport(source: ImportParts, nowMs: number): Promise<ImportReport> {
+export async function previewImport(
+  source: ImportParts,
+  nowMs: number,
+  limitBytes = DEFAULT_SETTINGS.valueBytesMax,
+): Promise<ImportReport> {
   const counts = noCounts();
   const seen = new SeenKeys();
   const preview: KeyRecord[] = [];
@@ -72,11 +76,7 @@ export async function previewImport(source: ImportParts, nowMs: number): Promise
   for await (const rows of source.rows())
     for (const row of rows) {
       try {
-        const record = withinLimits(
-          row.source.recordOf(row),
-          DEFAULT_SETTINGS.valueBytesMax,
-          nowMs,
-        );
+        const record = withinLimits(row.source.recordOf(row), limitBytes, nowMs);
         const outcome = outcomeOf(record, seen.repeats(fingerprintOf(record.key)), nowMs);
         if (outcome !== 'expired' && preview.length < SHOWN) preview.push(record);
         count(counts, outcome);

@@ -73,6 +73,8 @@ const COMMANDS: Readonly<Record<string, string>> = {
   pausehandoff: 'hints pause',
   resumehandoff: 'hints resume',
   truncatehints: 'hints purge',
+  getmaxhintwindow: 'cluster settings',
+  setmaxhintwindow: 'cluster settings',
   setstreamthroughput: 'stream limit',
   getstreamthroughput: 'stream list',
   // cqlsh

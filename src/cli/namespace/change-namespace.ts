@@ -55,7 +55,7 @@ export async function printChanged(
     result: { done, epoch, namespace, behind },
     warnings: [
       ...changed.warnings,
-      ...warningsOf(behind, done),
+      ...behindWarnings(behind, UNTIL_THEN[done]),
       ...(done === 'dropped' ? [] : linkWarnings(changed)),
     ],
     text: (options) => (printer.quiet ? '' : renderNamespaceChanged(changed, done, options)),
@@ -74,9 +74,10 @@ function linkWarnings({ namespace }: NamespaceChanged): readonly Warning[] {
   return message === undefined ? [] : [{ code: 'KV_NEEDS_LINK', message }];
 }
 
-function warningsOf(behind: readonly string[], done: keyof typeof UNTIL_THEN): readonly Warning[] {
+/** Warns of the nodes that have not confirmed a change, and says what they do meanwhile. */
+export function behindWarnings(behind: readonly string[], meanwhile: string): readonly Warning[] {
   if (behind.length === 0) return [];
   const names = namesText(behind);
-  const message = `${names} ${behind.length === 1 ? 'has' : 'have'} not confirmed the change yet, and ${UNTIL_THEN[done]}`;
+  const message = `${names} ${behind.length === 1 ? 'has' : 'have'} not confirmed the change yet, and ${meanwhile}`;
   return [{ code: 'KV_NODES_BEHIND', message }];
 }

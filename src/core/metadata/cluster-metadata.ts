@@ -17,9 +17,10 @@ export type NodeId = string;
  * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, 6 adds
  * security, scheduled backups, and the author and time of each entry, and 7 adds final plans,
  * interrupted plans, plans for data centres and the wait for initial nodes. Format 8 adds
- * replacement in place, rack changes, derived replication and healing, and 9 adds change feeds.
+ * replacement in place, rack changes, derived replication and healing, 9 adds change feeds, and 10
+ * adds changes of the settings.
  */
-export const METADATA_FORMAT = 9;
+export const METADATA_FORMAT = 10;
 
 export interface NodeAddresses {
   /** The advertised host for all three ports. */
@@ -223,6 +224,7 @@ export type MetadataChange =
   | { readonly kind: 'voters'; readonly voters: readonly NodeId[] }
   | { readonly kind: 'await-nodes'; readonly count: number }
   | { readonly kind: 'open' }
+  | { readonly kind: 'set-settings'; readonly settings: ClusterSettings }
   | { readonly kind: 'create-namespace'; readonly namespace: NamespaceSpec }
   /** Replaces all defaults and limits. */
   | ({ readonly kind: 'alter-namespace'; readonly id: number } & NamespaceDefaults)

@@ -98,6 +98,10 @@ export class JsonReader {
     return this.#value;
   }
 
+  countOrText(): number | string {
+    return typeof this.#value === 'string' ? this.text() : this.count();
+  }
+
   flag(): boolean {
     if (typeof this.#value !== 'boolean') throw this.#buildTypeError('true or false');
     return this.#value;

@@ -133,6 +133,8 @@ const readSettings: Read<ClusterSettings> = objectOf({
   hintTargetBytes: (reader) => reader.optional(count) ?? DEFAULT_SETTINGS.hintTargetBytes,
   hintTotalBytes: (reader) => reader.optional(count) ?? DEFAULT_SETTINGS.hintTotalBytes,
   graceMs: count,
+  chosen: optional(mapOf((reader) => reader.countOrText())),
+  graceChange: optional(objectOf({ atMs: count, formerAgeMs: count })),
 });
 
 const readRateLimit = objectOf({ count, periodMs: count });
@@ -195,6 +197,7 @@ const CHANGES = {
   voters: { voters: listOf(text) },
   'await-nodes': { count },
   open: {},
+  'set-settings': { settings: readSettings },
   'create-namespace': { namespace: objectOf(NAMESPACE_SPEC) },
   'alter-namespace': { id: count, ...NAMESPACE_DEFAULTS },
   'drop-namespace': { id: count },

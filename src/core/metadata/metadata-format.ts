@@ -11,6 +11,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   voters: 1,
   'await-nodes': 7,
   open: 1,
+  'set-settings': 10,
   'create-namespace': 2,
   'alter-namespace': 2,
   'drop-namespace': 2,

@@ -59,6 +59,7 @@ const KINDS: ReadonlySet<string> = new Set([
   'voters',
   'await-nodes',
   'open',
+  'set-settings',
   'create-namespace',
   'alter-namespace',
   'drop-namespace',
@@ -137,6 +138,8 @@ function applyChange(
       return awaitNodes(state, change.count);
     case 'open':
       return openCluster(state);
+    case 'set-settings':
+      return { ...state, settings: change.settings };
     case 'create-namespace':
     case 'alter-namespace':
     case 'drop-namespace':

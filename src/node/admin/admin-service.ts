@@ -49,6 +49,7 @@ import type { ContextParts } from '../services.js';
 import type { EventLog } from '../readiness/event-log.js';
 import { gossipView } from '../views/gossip-view.js';
 import { NamespaceAdmin } from '../changes/namespace-admin.js';
+import { SettingsAdmin, type SettingsAdminParts } from '../changes/settings-admin.js';
 import type { NodeReadiness } from '../readiness/node-readiness.js';
 import { ownersView } from '../views/owners-view.js';
 import { rangesView } from '../views/ranges-view.js';
@@ -63,6 +64,7 @@ export interface AdminServiceParts extends ContextParts<
 > {
   readonly name: string;
   readonly events: EventLog;
+  readonly hlc: SettingsAdminParts['hlc'];
   /** Builds this node's report, with the liveness of these nodes or of all. */
   readonly report: (listed?: readonly NodeId[]) => NodeReport;
   readonly readiness: Pick<NodeReadiness, 'setDrained'>;
@@ -95,12 +97,14 @@ export class AdminService {
   readonly #lastDescribed = new WeakMap<ClusterMetadata, readonly DescribedNode[]>();
   readonly namespaces: NamespaceAdmin;
   readonly users: UserAdmin;
+  readonly settings: SettingsAdmin;
 
   constructor(parts: AdminServiceParts) {
     this.#parts = parts;
     const { clock, metadata, name, liveness } = parts;
     this.#reports = new ClusterReports(parts);
     this.users = new UserAdmin({ clock, metadata, liveness, reports: this.#reports, name });
+    this.settings = new SettingsAdmin({ ...parts, reports: this.#reports });
     this.namespaces = new NamespaceAdmin({
       clock,
       metadata,

@@ -24,7 +24,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { majority } from '../../core/metadata/voters.js';
-import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
+import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { Requester } from '../../core/security/requester.js';
 import { recordOfSet } from '../../core/siblings/set-codec.js';
@@ -206,7 +206,10 @@ export class RestoreService implements RestoreCalls {
         'KV_CLOCK_SKEW',
         `the restore's version is ${formatDuration(-ageMs)} ahead of this node's clock; check the nodes' clocks`,
       );
-    if (ageMs - (isTrial ? hlc.leadMs() : 0) > AGE_SHARE * forgottenAgeMs(settings))
+    if (
+      ageMs - (isTrial ? hlc.leadMs() : 0) >
+      AGE_SHARE * forgottenAgeAt(settings, hlc.versionMs())
+    )
       throw new KvError(
         'KV_RESTORE_REFUSED',
         `the restore began ${formatDuration(ageMs)} ago, so continuing could undo later deletes: restore into an empty namespace instead`,

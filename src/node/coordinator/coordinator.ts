@@ -13,6 +13,7 @@ import {
   withWarnings,
 } from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
+import { SETTINGS } from '../../core/settings.js';
 import { oversizedError } from '../../core/siblings/oversized-set.js';
 import { withSiblings } from '../../core/siblings/sibling-read.js';
 import { etagOf } from '../../core/version/etag.js';
@@ -241,8 +242,9 @@ export class Coordinator {
     let sizeBytes = 0;
     for (const value of values) {
       // Validate with the default level, because a serial namespace refuses `each-quorum`.
+      // A backup may hold values that were written under any value limit.
       const put = restoredPut(namespace, value, '');
-      const refusal = this.#validator.refusalOf(put, remainingMs);
+      const refusal = this.#validator.refusalOf(put, remainingMs, SETTINGS['value-limit'].max);
       if (refusal !== undefined) throw refusal;
       sizeBytes += sizeOfRequest(put);
     }

@@ -47,7 +47,11 @@ export class RequestValidator {
   }
 
   /** Returns the error to reject the request with, or undefined if it may run. */
-  refusalOf(request: ClientRequest, remainingMs: number): KvError | undefined {
+  refusalOf(
+    request: ClientRequest,
+    remainingMs: number,
+    valueBytesMax?: number,
+  ): KvError | undefined {
     const refusal = this.#parts.readiness.refusesClients();
     if (refusal !== undefined) return refusal;
     const metadata = this.#parts.metadata.current()?.metadata;
@@ -68,7 +72,7 @@ export class RequestValidator {
           ? snapshotRefusal(request.keys)
           : keyRefusal(request.key)) ??
       (namespace === undefined ? undefined : modeRefusal(namespace, request)) ??
-      this.#writeRefusal(request, settings) ??
+      this.#writeRefusal(request, settings, valueBytesMax) ??
       (namespace?.mode === 'lww' ? this.#laggingRefusal(request, settings) : undefined) ??
       (needsRedisFeature(request) ? this.#redisRefusal() : undefined)
     );
@@ -112,7 +116,11 @@ export class RequestValidator {
     );
   }
 
-  #writeRefusal(request: ClientRequest, settings: ClusterSettings): KvError | undefined {
+  #writeRefusal(
+    request: ClientRequest,
+    settings: ClusterSettings,
+    valueBytesMax = settings.valueBytesMax,
+  ): KvError | undefined {
     if (!isWrite(request)) return undefined;
     // The metadata in a disk image may name former owners, which would take the write and delete it
     // once they learn of the move.
@@ -124,10 +132,7 @@ export class RequestValidator {
       );
     const skew = this.#versionRefusal(request.version?.ms, settings);
     if (skew !== undefined || request.kind !== 'put') return skew;
-    return (
-      valueRefusal(request.value, settings.valueBytesMax) ??
-      this.#lifetimeRefusal(request, settings)
-    );
+    return valueRefusal(request.value, valueBytesMax) ?? this.#lifetimeRefusal(request, settings);
   }
 
   #transactionRefusal(request: TransactRequest, settings: ClusterSettings): KvError | undefined {

@@ -1,4 +1,4 @@
-import type { ClusterSettings } from '../../core/settings.js';
+import { settingOf, type ClusterSettings } from '../../core/settings.js';
 
 /** Size limits for the hints on one node. */
 export type HintBounds = Pick<ClusterSettings, 'hintTargetBytes' | 'hintTotalBytes'>;
@@ -9,11 +9,19 @@ export interface HintLoad {
   readonly totalBytes: number;
 }
 
-/** Scales the cluster's limits to the node's space for hints, if it has a figure of its own. */
-export function boundsOf(cluster: HintBounds, spaceBytes: number | undefined): HintBounds {
-  if (spaceBytes === undefined) return cluster;
-  const targetShare = cluster.hintTargetBytes / cluster.hintTotalBytes;
-  return { hintTargetBytes: spaceBytes * targetShare, hintTotalBytes: spaceBytes };
+/** A node's own figure for its space for hints. */
+export interface HintSpace {
+  readonly hintBytes?: number | undefined;
+  /** The operator gave the figure to this node, so it overrides the cluster's setting. */
+  readonly isHintSpaceSet?: boolean | undefined;
+}
+
+/** Returns a node's limits. Unless its space is set, one target gets a fixed share of the total. */
+export function boundsOf(cluster: ClusterSettings, own: HintSpace): HintBounds {
+  const chosenBytes = own.isHintSpaceSet === true ? undefined : settingOf(cluster, 'hint-space');
+  const hintTotalBytes = chosenBytes ?? own.hintBytes ?? cluster.hintTotalBytes;
+  const shareBytes = cluster.hintTargetBytes * (hintTotalBytes / cluster.hintTotalBytes);
+  return { hintTargetBytes: settingOf(cluster, 'hint-peer-space') ?? shareBytes, hintTotalBytes };
 }
 
 /** Returns the limit that a new hint would exceed, or undefined if it fits. */

@@ -1,6 +1,7 @@
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { HintReport } from '../../core/views/hint-views.js';
@@ -10,7 +11,7 @@ import { TaskGroup } from '../../env/task-group.js';
 import { assert } from '../../stdx/assert.js';
 import type { ContextParts, HintSink, LivenessService, MissedWrite } from '../services.js';
 import { DirtySlots } from './dirty-slots.js';
-import { boundsOf, windowLeftMs, type HintBounds } from './hint-bounds.js';
+import { boundsOf, windowLeftMs, type HintBounds, type HintSpace } from './hint-bounds.js';
 import { HintDelivery, type CorruptTarget, type DeliveryParts } from './hint-delivery.js';
 import { HintEvents } from './hint-events.js';
 import { hintMetrics, type HintMetrics } from './hint-metrics.js';
@@ -24,6 +25,7 @@ export interface HintServiceParts
     ContextParts<
       'ownId' | 'log' | 'metrics' | 'buggify' | 'metadata' | 'peers' | 'events' | 'tasks'
     >,
+    HintSpace,
     PacerEnv {
   readonly store: SystemStore;
   readonly boot: number;
@@ -37,7 +39,6 @@ export interface HintServiceParts
   readonly hlc: Pick<HlcService, 'versionMs' | 'isCompared'>;
   readonly fanouts: DeliveryParts['fanouts'];
   readonly reportCorrupt: (copy: CorruptTarget) => void;
-  readonly hintBytes?: number | undefined;
   readonly isDiskFull?: HintStoreParts['isDiskFull'];
 }
 
@@ -69,7 +70,7 @@ export class HintService implements HintSink {
     this.#parts = parts;
     this.#tasks = new TaskGroup(clock, parts.tasks);
     this.marks = new DirtySlots({ store, tasks: this.#tasks, nowMs });
-    const bounds = (): HintBounds => boundsOf(this.#settings(), parts.hintBytes);
+    const bounds = (): HintBounds => boundsOf(this.#settings(), parts);
     this.#hints = new HintStore({ store, marks: this.marks, nowMs, boot, bounds, isDiskFull });
     this.#delivery = new HintDelivery(parts);
     this.#remote = new RemoteHints({
@@ -234,8 +235,12 @@ export class HintService implements HintSink {
    */
   #leftMs(storedMs: number): number {
     const { hlc } = this.#parts;
-    const { hintWindowMs } = this.#settings();
-    return hlc.isCompared() ? windowLeftMs(storedMs, hlc.versionMs(), hintWindowMs) : hintWindowMs;
+    const settings = this.#settings();
+    if (!hlc.isCompared()) return settings.hintWindowMs;
+    const nowMs = hlc.versionMs();
+    // A longer window must not bring back a hint that is older than a purged tombstone.
+    if (nowMs - storedMs >= forgottenAgeAt(settings, nowMs)) return 0;
+    return windowLeftMs(storedMs, nowMs, settings.hintWindowMs);
   }
 
   /**

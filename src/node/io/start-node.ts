@@ -189,6 +189,7 @@ function configuredOptions(config: NodeConfig & NodeSizes, known: Identity | und
     cacheBytes: config.cacheBytes,
     treeCacheBytes: config.treeCacheBytes,
     hintBytes: config.hintBytes,
+    isHintSpaceSet: config.isHintSpaceSet,
     storage: config.storage,
   } satisfies Partial<NodeOptions>;
 }

@@ -9,6 +9,7 @@ import type {
   MetadataEntry,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import { describeSettings } from '../../core/metadata/setting-changes.js';
 import { describePlan, describeStep } from '../../core/rebalance/describe-plan.js';
 import { describeHealing } from '../../core/rebalance/healing.js';
 import { isSecurityChange } from '../../core/security/security-json.js';
@@ -104,6 +105,8 @@ export function describeChange(
       return `the cluster accepts writes once it has ${countOf(change.count, 'node')}`;
     case 'open':
       return 'the cluster is open for data: ring changes now require a plan';
+    case 'set-settings':
+      return describeSettings(before.settings, change.settings);
     case 'create-namespace':
       return `namespace ${change.namespace.name} is created`;
     case 'alter-namespace':

@@ -8,7 +8,7 @@ import { memberOf } from '../../core/metadata/member-of.js';
 import { PACE } from '../../core/pace-limits.js';
 import { forgottenBy, isDeclaredDead } from '../../core/rebalance/forgotten.js';
 import { streamRateOf } from '../../core/rebalance/plan-entries.js';
-import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
+import { forgottenAgeMs, GRACE_CHANGE_MS } from '../../core/repair/forgotten-age.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import type { HlcService } from '../../core/version/hlc.js';
@@ -356,6 +356,9 @@ export class GroupRepairs {
     // Watermarks are durable and reject older writes, so a clock that is days ahead would block
     // writes for days.
     if (!hlc.isCompared()) return 0;
+    // A write that a longer grace period admitted may still be on its way to the disk.
+    if (settings.graceChange && hlc.versionMs() < settings.graceChange.atMs + GRACE_CHANGE_MS)
+      return 0;
     // Subtract the skew limit, so that even an owner with a slow clock has rejected writes this old
     // since the repair started.
     const watermarkMs = Math.min(

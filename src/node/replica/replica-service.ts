@@ -12,16 +12,11 @@ import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
+import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { SerialRequest } from '../../core/serial/serial-messages.js';
 import { highestOf, type HlcService } from '../../core/version/hlc.js';
-import {
-  digestOf,
-  RECORD_OVERHEAD,
-  versionOfRecord,
-  isSetRecord,
-} from '../../core/version/record-codec.js';
+import { digestOf, versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
 import type {
@@ -302,7 +297,7 @@ export class Replica implements ReplicaService {
     const nowMs = this.#parts.nowMs?.();
     if (repair || background === true || nowMs === undefined) return undefined;
     const { settings } = view.metadata;
-    if (versionOfRecord(record).ms > nowMs - forgottenAgeMs(settings)) return undefined;
+    if (versionOfRecord(record).ms > nowMs - forgottenAgeAt(settings, nowMs)) return undefined;
     return highestOf(Math.floor(nowMs - settings.clockSkewMaxMs));
   }
 
@@ -397,21 +392,14 @@ export class Replica implements ReplicaService {
 }
 
 /**
- * Validates a write without consulting the store. Repairs, hints and sibling sets skip the value
- * size limit, which their values already passed.
+ * Validates a write without consulting the store. The value limit is left to the coordinator: if it
+ * were lowered during a write, some replicas would store a value that the others refuse.
  */
-function refusalOf(
-  { key, record, repair, background }: WriteRequest,
-  view: ClusterView,
-): KvError | undefined {
-  const { opened, settings } = view.metadata;
-  if (!opened) return new KvError('KV_NOT_READY', 'the cluster is not open for writes yet');
+function refusalOf({ key }: WriteRequest, view: ClusterView): KvError | undefined {
+  if (!view.metadata.opened)
+    return new KvError('KV_NOT_READY', 'the cluster is not open for writes yet');
   if (key.length === 0 || key.length > LIMITS.keyBytes)
     return new KvError('KV_KEY_INVALID', `a key of ${key.length} bytes`);
-  const recordBytesMax = settings.valueBytesMax + RECORD_OVERHEAD.expiring;
-  const isClientWrite = !repair && background !== true;
-  if (isClientWrite && record.length > recordBytesMax && !isSetRecord({ header: record }))
-    return new KvError('KV_VALUE_TOO_LARGE', `a record of ${record.length} bytes`);
   return undefined;
 }
 

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
+import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_COUNT, slotOf, type Token } from '../../core/ring/token.js';
 import { ballotAt } from '../../core/serial/paxos-rules.js';
@@ -39,7 +39,8 @@ export class BallotGate {
    */
   lowest(token: Token): Version {
     const { hlc, settings } = this.#parts;
-    const purgeableMs = Math.floor(hlc.versionMs() - forgottenAgeMs(settings())) + 1;
+    const nowMs = hlc.versionMs();
+    const purgeableMs = Math.floor(nowMs - forgottenAgeAt(settings(), nowMs)) + 1;
     return ballotAt(Math.max(this.#fencesMs[fenceOf(slotOf(token))]!, purgeableMs));
   }
 

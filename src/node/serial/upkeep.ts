@@ -41,17 +41,17 @@ export class Upkeep {
   start(): void {
     if (this.#isStarted) return;
     this.#isStarted = true;
-    const { graceMs } = this.#parts.settings();
     const { openPollMs, receiptSweepMs, headSweepMs } = SERIAL_LIMITS;
     this.#repeat('open proposals', openPollMs, () => this.#finishAbandoned());
-    this.#repeat('receipt sweep', Math.min(receiptSweepMs, graceMs), () => this.#sweepReceipts());
-    this.#repeat('head sweep', Math.min(headSweepMs, graceMs), () => this.#sweepHeads());
+    this.#repeat('receipt sweep', receiptSweepMs, () => this.#sweepReceipts());
+    this.#repeat('head sweep', headSweepMs, () => this.#sweepHeads());
   }
 
   #repeat(name: string, everyMs: number, work: () => Promise<unknown>): void {
-    const { random, acceptor, log, tasks } = this.#parts;
+    const { random, acceptor, log, tasks, settings } = this.#parts;
     // Jitter keeps the owners of a partition from competing to finish it.
-    const restMs = (): number => (everyMs * (1 + random.nextFloat())) / 2;
+    const restMs = (): number =>
+      (Math.min(everyMs, settings().graceMs) * (1 + random.nextFloat())) / 2;
     tasks.repeat(name, {
       turn: () => acceptor.open().then(work),
       firstMs: restMs(),

@@ -63,12 +63,13 @@ export function wireReport(
 
 /** Creates the service behind the admin API. */
 export function wireAdmin(
-  { store, events, readiness }: OpenedNode,
+  { store, events, readiness, hlc }: OpenedNode,
   { cluster, data, repair, storage }: ShownServices,
   { topology, report, routers }: Pick<AdminServiceParts, 'topology' | 'report' | 'routers'>,
 ): AdminService {
   return new AdminService({
     ...cluster.node,
+    hlc,
     events,
     readiness,
     report,

@@ -70,6 +70,7 @@ export function wireData(node: NodeContext, opened: OpenedNode, parts: DataParts
     hlc,
     boot: opened.directory.boot.boot,
     hintBytes: opened.options.hintBytes,
+    isHintSpaceSet: opened.options.isHintSpaceSet,
     isDiskFull: (use, bytes) => opened.reserve.refuse(use, bytes) !== undefined,
     isLeaving: () => isLeaving(node),
     fanouts: () => coordinator.context.fanouts,

@@ -44,6 +44,7 @@ export interface NodeOptions {
   readonly diskReserveBytes?: number | undefined;
   /** Space for hints. Defaults to the cluster's settings. */
   readonly hintBytes?: number | undefined;
+  readonly isHintSpaceSet?: boolean | undefined;
   /** Size of the record cache. 0 or undefined disables it. */
   readonly cacheBytes?: number | undefined;
   /** Size of the cache for hash tree pages. */

@@ -1,5 +1,6 @@
 import { formatRateLimit, type RateLimit } from '../../core/rate-limit.js';
 import type { Action } from '../../core/security/rights.js';
+import { SETTING_NAMES } from '../../core/settings.js';
 import { AdminService, type ChangeTopologyRequest } from '../../generated/kv/v1/admin.js';
 import type { BackupRequest } from '../../generated/kv/v1/backup.js';
 import { RestoreService } from '../../generated/kv/v1/restore.js';
@@ -115,6 +116,11 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
       option('changes-ms', change.changesMs),
       option('changes-bytes', change.changesBytes),
     ),
+  ),
+  describer(AdminService.settings, 'cluster', ({ values, dryRun }) =>
+    dryRun
+      ? undefined
+      : auditedAction('settings', ...SETTING_NAMES.map((name) => option(name, values[name]))),
   ),
   describer(AdminService.drain, 'node', ({ drained }) =>
     auditedAction(drained ? 'drain' : 'resume'),

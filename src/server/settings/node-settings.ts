@@ -185,7 +185,7 @@ export const NODE_SETTINGS = [
     value: 'text',
     helpValue: 'SIZE',
     fallback: '1% of the volume, at least 4GiB',
-    help: 'disk space for writes that other nodes missed; one node gets up to a quarter',
+    help: 'disk space for writes that other nodes missed; overrides the cluster setting',
   },
   {
     name: 's3-endpoint',

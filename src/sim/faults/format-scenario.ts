@@ -1,15 +1,8 @@
+import { exactDuration as exact } from '../../stdx/duration.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { FaultOf } from './fault-parts.js';
 import type { Fault } from './fault.js';
 import type { Scenario } from './scenario.js';
-
-const UNITS = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['m', 60_000],
-  ['s', 1000],
-  ['ms', 1],
-] as const;
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
@@ -123,16 +116,4 @@ function link(from: string, to: string): string {
 
 function sign(value: number): '+' | '-' {
   return value < 0 ? '-' : '+';
-}
-
-/** Formats a duration without the rounding of `formatDuration`, such as `1h3s`. */
-function exact(ms: number): string {
-  let restMs = ms;
-  let text = '';
-  for (const [unit, unitMs] of UNITS) {
-    const count = Math.floor(restMs / unitMs);
-    restMs -= count * unitMs;
-    if (count > 0) text += `${count}${unit}`;
-  }
-  return text === '' ? '0s' : text;
 }

@@ -33,6 +33,8 @@ export interface SimOptions {
   readonly heal?: boolean | undefined;
   /** Whether compression is switched on and off, and nodes compact. */
   readonly compression?: boolean | undefined;
+  /** Whether the grace period and the hint window change. `graceMs` must be at most a minute. */
+  readonly settings?: boolean | undefined;
   /** Whether the change feed is on, and consumers build copies from it. */
   readonly feed?: boolean | undefined;
   /** Three of every four clients use this many routers, which have faults of their own. */

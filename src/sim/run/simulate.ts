@@ -49,7 +49,7 @@ import { cacheBytesOf, settingsOf } from './settings-of.js';
 import type { SimHost, SimOptions } from './sim-options.js';
 import { checkStuckClocks } from './stuck-clocks.js';
 import { Supervisor } from './supervisor.js';
-import { switchCompression } from './switch-compression.js';
+import { switchCompression, switchSettings } from './switches.js';
 import { Timeline } from './timeline.js';
 import { TreeWatch } from './tree-watch.js';
 import { ViewReader } from './view-reader.js';
@@ -219,6 +219,8 @@ class Simulation {
     const bursts = this.#options.hotKeys === true ? this.#startBursts() : undefined;
     const healing = this.#options.heal === true ? this.#startHealing() : undefined;
     if (compression) switchCompression(this.#cluster, chanceOf(seed, 'codec'), minutes * MINUTE_MS);
+    if (this.#options.settings === true)
+      switchSettings(this.#cluster, chanceOf(seed, 'switches'), minutes * MINUTE_MS);
     await this.#work(minutes * MINUTE_MS);
     bursts?.stop();
     this.#routers?.stop();

@@ -137,6 +137,7 @@ const IN_TURN: readonly Row[] = [
   ['node safe-to-stop n3 --wait', 0, /^Safe to stop n3/],
   ['cluster restart --dry-run', 0, /n3/],
   ['bench --endpoints-only --keys 20 --rate 50 --warmup 0 --duration 200ms', 0, /; 0 failed/],
+  ['cluster settings --latency-target 1s --dry-run', 0, /would change from 10ms to 1s/],
   ['cluster heal', 0, /^healing is off/],
   ['node drain n3', 0, /^n3 is drained/],
   ['node resume n3', 0, /^n3 is accepting clients/],

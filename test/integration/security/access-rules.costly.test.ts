@@ -94,6 +94,8 @@ const ROWS: readonly Row[] = [
       { action, name: 'orders', ...fields },
     ]),
   ),
+  ['Admin/Settings', USERS],
+  ['Admin/Settings', OPERATORS, { values: { 'latency-target': '10ms' } }],
   ['Admin/ChangeTopology', OPERATORS, ORDERS],
   ['Admin/Drain', OPERATORS],
   ['Admin/Forward', OPERATORS, { method: 'FromALaterRelease' }],

@@ -280,7 +280,7 @@ it('a node refuses a malformed or misdirected batch', async () => {
     ['KV_NAMESPACE_UNKNOWN', { namespaceId: 0 }],
     ['KV_CLOCK_SKEW', { version: { ...version, ms: version.ms + 60_000 } }],
     ['KV_KEY_INVALID', { records: [{ ...record, key: new Uint8Array(0) }] }],
-    ['KV_VALUE_TOO_LARGE', { records: [{ ...record, value: new Uint8Array(2 ** 20 + 1) }] }],
+    ['KV_VALUE_TOO_LARGE', { records: [{ ...record, value: new Uint8Array(3 * 2 ** 20 + 1) }] }],
     ['KV_USAGE', { records: [{ ...record, expiresAtMs: 2 ** 48 }] }],
     ['KV_USAGE', { records: Array.from({ length: 1_025 }, () => record) }],
   ];

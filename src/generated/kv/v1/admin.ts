@@ -25,6 +25,7 @@ import { BackupRequest, BackupResponse, ScheduledBackups } from "./backup.js";
 import { HotKeyReport, HotRequest, HotResponse } from "./hot.js";
 import { Error } from "./kv.js";
 import { LatencyRequest, LatencyResponse, SlownessReport } from "./latency.js";
+import { SettingsRequest, SettingsResponse } from "./settings.js";
 import { ProfileRequest, ProfileResponse, SlowQuery, SlowRequests } from "./slow.js";
 
 export const protobufPackage = "kv.v1";
@@ -16684,6 +16685,16 @@ export const AdminService = {
       Buffer.from(ChangeNamespaceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ChangeNamespaceResponse => ChangeNamespaceResponse.decode(value),
   },
+  /** Shows or changes the cluster's settings. Since release 0.6.0. */
+  settings: {
+    path: "/kv.v1.Admin/Settings" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SettingsRequest): Buffer => Buffer.from(SettingsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SettingsRequest => SettingsRequest.decode(value),
+    responseSerialize: (value: SettingsResponse): Buffer => Buffer.from(SettingsResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SettingsResponse => SettingsResponse.decode(value),
+  },
   /** Returns the staged and running topology changes. */
   topology: {
     path: "/kv.v1.Admin/Topology" as const,
@@ -16846,6 +16857,8 @@ export interface AdminServer extends UntypedServiceImplementation {
   namespaces: handleUnaryCall<NamespacesRequest, NamespacesResponse>;
   /** Returns after the change is committed, waiting briefly for all responding nodes to learn it. */
   changeNamespace: handleUnaryCall<ChangeNamespaceRequest, ChangeNamespaceResponse>;
+  /** Shows or changes the cluster's settings. Since release 0.6.0. */
+  settings: handleUnaryCall<SettingsRequest, SettingsResponse>;
   /** Returns the staged and running topology changes. */
   topology: handleUnaryCall<TopologyRequest, TopologyResponse>;
   /**
@@ -17138,6 +17151,22 @@ export interface AdminClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ChangeNamespaceResponse) => void,
+  ): ClientUnaryCall;
+  /** Shows or changes the cluster's settings. Since release 0.6.0. */
+  settings(
+    request: SettingsRequest,
+    callback: (error: ServiceError | null, response: SettingsResponse) => void,
+  ): ClientUnaryCall;
+  settings(
+    request: SettingsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SettingsResponse) => void,
+  ): ClientUnaryCall;
+  settings(
+    request: SettingsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SettingsResponse) => void,
   ): ClientUnaryCall;
   /** Returns the staged and running topology changes. */
   topology(

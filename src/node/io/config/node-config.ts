@@ -51,6 +51,7 @@ export interface NodeConfig extends ServerConfig, BackupAccess {
   /** If undefined, these follow the machine. */
   readonly maxClients: number | undefined;
   readonly hintBytes: number | undefined;
+  readonly isHintSpaceSet: boolean;
   readonly scrubCycleMs: number;
   readonly gossipIntervalMs: number;
   /** The longest time for which a busy node delays its ready file after a start. */
@@ -98,6 +99,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     cacheBytes: raw['cache-size']?.value,
     maxClients: raw['max-clients']?.value,
     hintBytes: raw['hint-space']?.value,
+    isHintSpaceSet: raw['hint-space'] !== undefined,
     s3Endpoint: raw['s3-endpoint']?.value,
     s3Addressing: raw['s3-addressing']?.value,
     backupKeyFile: raw['backup-key-file']?.value,

@@ -14,6 +14,7 @@ import {
   encodeSnapshot,
 } from '../../../../src/core/metadata/metadata-codec.js';
 import { FRESH_ACCEPTOR } from '../../../../src/core/paxos/acceptor.js';
+import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
 import {
   after,
@@ -61,6 +62,14 @@ const CHANGES: readonly MetadataChange[] = [
     defaultLevel: 'all',
     changesMs: 1_000,
     changesBytes: 4_096,
+  },
+  {
+    kind: 'set-settings',
+    settings: {
+      ...DEFAULT_SETTINGS,
+      chosen: { 'latency-target': 20, later: 'word' },
+      graceChange: { atMs: 5, formerAgeMs: 60_000 },
+    },
   },
   { kind: 'hand-over-notes', feed: 9, member: 2, chain: 0, number: 17 },
   { kind: 'set-restore', namespaceIds: [1] },
@@ -136,7 +145,7 @@ describe('decoding an entry', () => {
     ['invalid JSON', utf8Encode('{"format":1'), 'metadata entry is not JSON'],
     ['null', utf8Encode('null'), 'metadata entry is not an object'],
     ['a missing format', asText({ entry }), 'metadata entry.format is missing'],
-    ['a newer format', asText({ format: 10, entry, more: 1 }), 'has format 10'],
+    ['a newer format', asText({ format: 11, entry, more: 1 }), 'has format 11'],
     [
       'a missing field',
       asText({ format: 1, entry: { ...entry, id: undefined } }),

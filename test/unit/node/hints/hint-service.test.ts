@@ -280,6 +280,15 @@ describe('hints over the size limit', () => {
     expect(await keep(hints, ...NAMES.slice(0, 3))).toEqual([true, true, false]);
   });
 
+  it.each([false, true])(
+    "follow the cluster's space unless the node has its own: %s",
+    async (isHintSpaceSet) => {
+      const metadata = withSettings({ chosen: { 'hint-space': 4 * (VALUE_BYTES + 200) } });
+      const hints = begin({ metadata, hintBytes: 2 ** 30, isHintSpaceSet });
+      expect(await keep(hints, ...NAMES.slice(0, 2))).toEqual([true, isHintSpaceSet]);
+    },
+  );
+
   it('are rejected, counted and reported once, and leave dirty slots', async () => {
     const hints = begin({ metadata: withSettings({ hintTargetBytes: 3 * (VALUE_BYTES + 200) }) });
     expect(await keep(hints, ...NAMES.slice(0, 5))).toEqual([true, true, true, false, false]);

@@ -129,7 +129,7 @@ class Cluster extends ViewsUnderTest {
         open: async () => this.now,
         change: async (decide) => {
           this.change(...this.meanwhile.splice(0));
-          const change = decide(this.now);
+          const change = await decide(this.now);
           if (change !== undefined) this.#commit(change);
           return this.now;
         },

@@ -55,7 +55,7 @@ export class DrivenPlan {
       catchUp: async () => this.views.now,
       open: async () => this.views.now,
       change: async (decide) => {
-        const change = decide(this.views.now);
+        const change = await decide(this.views.now);
         if (change !== undefined) this.views.change(change);
         return this.views.now;
       },

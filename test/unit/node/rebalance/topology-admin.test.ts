@@ -41,7 +41,7 @@ beforeEach(() => {
     open: async () => views.now,
     change: async (decide) => {
       views.change(...meanwhile.splice(0));
-      const change = decide(views.now);
+      const change = await decide(views.now);
       if (change !== undefined) views.change(change);
       return views.now;
     },

@@ -240,7 +240,7 @@ describe('a replica', () => {
     });
   });
 
-  it('rejects oversized keys and values, but accepts an oversized value in a repair', async () => {
+  it('rejects oversized keys, and leaves the value limit to the coordinator', async () => {
     const key = 'k'.repeat(LIMITS.keyBytes + 1);
     const long = recordOf(version(5_000), 'v', key);
     expect(await call({ kind: 'write', key: utf8Encode(key), record: long })).toMatchObject({
@@ -249,10 +249,6 @@ describe('a replica', () => {
     });
     const large = recordOf(version(5_000), 'x'.repeat(DEFAULT_SETTINGS.valueBytesMax + 7));
     expect(await call({ kind: 'write', record: large })).toMatchObject({
-      kind: 'failed',
-      code: 'KV_VALUE_TOO_LARGE',
-    });
-    expect(await call({ kind: 'write', record: large, repair: true })).toMatchObject({
       kind: 'written',
     });
   });

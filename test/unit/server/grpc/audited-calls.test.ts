@@ -13,6 +13,7 @@ const UNRECORDED = [
   // Audited as data, or as the method that they carry.
   ...['Session', 'Get', 'Exists', 'Put', 'Delete', 'Transact', 'Scan', 'Owners', 'Forward'],
   'Changes',
+  'Settings',
   ...['Describe', 'Tick', 'Watch', 'Audit', 'ChangeAudit', 'WhoAmI', 'ListUsers'],
   // A router's own calls. A failed login is audited as one.
   ...['CheckLogin', 'RecheckLogins', 'ReportRouter'],

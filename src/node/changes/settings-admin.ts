@@ -1,0 +1,192 @@
+import { expected, KvError } from '../../core/errors.js';
+import { FEATURES } from '../../core/features.js';
+import { LIMITS } from '../../core/limits.js';
+import type { MetadataChange } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import {
+  editSettings,
+  parseEdits,
+  rangeText,
+  settingRefused,
+  settingText,
+  type SettingEdits,
+} from '../../core/metadata/setting-changes.js';
+import { wayBackNotice } from '../../core/releases.js';
+import type { Requester } from '../../core/security/requester.js';
+import { SETTING_NAMES, settingOf, SETTINGS, type ClusterSettings } from '../../core/settings.js';
+import { unconfirmedClock, type HlcService } from '../../core/version/hlc.js';
+import type { SettingsCall, SettingsView } from '../../core/views/setting-views.js';
+import { namesText } from '../../stdx/wording.js';
+import { joinedView } from '../joined-view.js';
+import { refuseUnreadable } from '../metadata/older-members.js';
+import { membersBehind } from '../reports/members-behind.js';
+import type { ContextParts } from '../services.js';
+import type { NamespaceAdminParts } from './namespace-admin.js';
+
+export interface SettingsAdminParts
+  extends NamespaceAdminParts, ContextParts<'ownId' | 'peers' | 'liveness'> {
+  readonly hlc: Pick<HlcService, 'versionMs' | 'isCompared'>;
+}
+
+interface Attempt {
+  readonly leftMs: () => number;
+  readonly by: Requester | undefined;
+}
+
+/** The share of a call's time for the change. The rest is for reporting how it ended. */
+const CHANGE_SHARE = 0.9;
+
+/** Shows the cluster's settings, and changes them through the metadata log. */
+export class SettingsAdmin {
+  readonly #parts: SettingsAdminParts;
+
+  constructor(parts: SettingsAdminParts) {
+    this.#parts = parts;
+  }
+
+  /** @throws KvError KV_USAGE, KV_SETTING_REFUSED, KV_PLAN_REFUSED, KV_NO_VOTER_MAJORITY */
+  async call(call: SettingsCall, remainingMs: number, by?: Requester): Promise<SettingsView> {
+    const { clock, metadata } = this.#parts;
+    const endMs = clock.monotonicMs() + remainingMs * CHANGE_SHARE;
+    const attempt = { leftMs: () => endMs - clock.monotonicMs(), by };
+    const edits = parseEdits(call.values);
+    // A node that is behind could take a change for one that has already been made.
+    if (edits.size > 0) await metadata.syncWithVoters(attempt.leftMs());
+    const view = joinedView(metadata);
+    const { settings: before, minFormat } = view.metadata;
+    const wanted = this.#edit(view, edits);
+    if (wanted === before) return this.#viewOf(view, before, before);
+    await refuseUnreadable(this.#parts, view.metadata, 'settings');
+    if (call.dryRun) {
+      await this.#checkMembers(view, wanted, attempt);
+      const noWayBack = wayBackNotice('metadata', minFormat, FEATURES.settings.format);
+      return { noWayBack, ...this.#viewOf(view, before, wanted) };
+    }
+    const changed = await (wanted.graceMs > before.hintWindowMs
+      ? this.#commit(edits, attempt)
+      : this.#commitWindowFirst(edits, attempt));
+    return {
+      ...this.#viewOf(changed, before, wanted),
+      behind: await this.#behind(changed, attempt),
+    };
+  }
+
+  /** No node may still replay hints of an age at which the others already purge tombstones. */
+  async #commitWindowFirst(edits: SettingEdits, attempt: Attempt): Promise<ClusterView> {
+    await this.#commit(new Map([...edits].filter(([name]) => name === 'hint-window')), attempt);
+    return await this.#commit(edits, attempt).catch((cause: unknown) => {
+      const { code, message, hints } = expected(cause);
+      throw new KvError(code, `hint-window has changed, but the next step failed: ${message}`, {
+        hints,
+        outcome: 'unknown',
+        cause,
+      });
+    });
+  }
+
+  /** Edits and checks the state that the entry follows, so concurrent changes cannot evade a check. */
+  async #commit(edits: SettingEdits, attempt: Attempt): Promise<ClusterView> {
+    const decide = (view: ClusterView): Promise<MetadataChange> | undefined => {
+      const settings = this.#edit(view, edits);
+      if (settings === view.metadata.settings) return undefined;
+      if (settings.graceMs <= view.metadata.settings.hintWindowMs)
+        throw settingRefused(
+          'another command has just raised hint-window: check it, and try again',
+        );
+      return this.#checkMembers(view, settings, attempt).then(() => ({
+        kind: 'set-settings',
+        settings,
+      }));
+    };
+    return await this.#parts.metadata.change(decide, attempt.leftMs(), attempt.by);
+  }
+
+  #edit({ metadata }: ClusterView, edits: SettingEdits): ClusterSettings {
+    const { hlc } = this.#parts;
+    if (edits.has('tombstone-grace') && !hlc.isCompared())
+      throw unconfirmedClock('cannot change tombstone-grace');
+    return editSettings(metadata, edits, Math.floor(hlc.versionMs()));
+  }
+
+  /** Refuses a change that is unsafe while some nodes keep the former settings, or hold old hints. */
+  async #checkMembers(view: ClusterView, after: ClusterSettings, attempt: Attempt): Promise<void> {
+    const { settings: before, namespaces, members } = view.metadata;
+    const dropsHints = after.hintWindowMs < before.hintWindowMs;
+    if (!dropsHints && after.graceMs === before.graceMs) return;
+    const away = await this.#behind(view, attempt);
+    const refusal = (risk: string): KvError =>
+      settingRefused(
+        `${namesText(away)} did not confirm the current settings, and ${risk}: start or remove ${away.length === 1 ? 'it' : 'them'} first`,
+        'kv status',
+      );
+    if (away.length > 0 && dropsHints)
+      throw refusal('a shorter hint-window could drop the only copy of a write');
+    if (away.length > 0 && after.graceMs < before.graceMs)
+      throw refusal(
+        'may hold hints that would revive deleted keys under a shorter tombstone-grace',
+      );
+    // Only all owners of a range together can purge.
+    if (
+      away.length > 0 &&
+      namespaces.some((one) => view.ownersOf(one, 0).read.length <= away.length)
+    )
+      throw refusal('could go on purging by the former tombstone-grace');
+    if (!dropsHints) return;
+    const present = members.filter(({ state }) => state !== 'removed');
+    const results = await this.#parts.reports.fetch(
+      present.map(({ nodeId }) => nodeId),
+      { skipsDown: true },
+    );
+    const holders = present.filter(({ nodeId }) => {
+      const report = results.get(nodeId)?.report;
+      if (report === undefined || (report.unlisted?.hints ?? 0) > 0) return true;
+      // A hint keeps at least half of the new window for its delivery.
+      return report.hints.some(({ oldestAgeMs }) => oldestAgeMs > after.hintWindowMs / 2);
+    });
+    if (holders.length > 0)
+      throw settingRefused(
+        `this hint-window could drop hints on ${namesText(holders.map(({ name }) => name))}, and a hint can be the only copy of a write: wait until they are delivered`,
+        'kv hints list',
+      );
+  }
+
+  #behind(view: ClusterView, { leftMs }: Attempt): Promise<readonly string[]> {
+    return membersBehind(this.#parts, view, Math.min(LIMITS.namespacePropagationMs, leftMs() / 2));
+  }
+
+  #viewOf(
+    { metadata }: ClusterView,
+    before: ClusterSettings,
+    after: ClusterSettings,
+  ): SettingsView {
+    const settings = SETTING_NAMES.map((name) => {
+      const row = SETTINGS[name];
+      const isChanged = settingOf(before, name) !== settingOf(after, name);
+      const value = settingOf(isChanged ? after : metadata.settings, name);
+      return {
+        name,
+        value: settingText(row, value),
+        amount: typeof value === 'number' ? value : undefined,
+        kind: row.kind,
+        defaultValue: settingText(row, row.byDefault),
+        previous: isChanged ? settingText(row, settingOf(before, name)) : undefined,
+        allowed: rangeText(row),
+        summary: row.summary,
+      };
+    });
+    const { clusterName: cluster, epoch } = metadata;
+    const notes = notesOn(before, after);
+    return { viewedFrom: this.#parts.name, cluster, epoch, settings, behind: [], notes };
+  }
+}
+
+function notesOn(before: ClusterSettings, after: ClusterSettings): readonly string[] {
+  return [
+    after.valueBytesMax < before.valueBytesMax &&
+      'Larger values stay readable, but clients cannot write them again.',
+    after.graceMs < before.graceMs && 'Repairs begin to purge younger tombstones after a minute.',
+    after.graceMs > before.graceMs && 'Tombstones that are already purged do not come back.',
+    settingOf(after, 'hint-space') !== settingOf(before, 'hint-space') &&
+      'Stored hints stay. A node that was started with --hint-space keeps that size.',
+  ].filter((note) => note !== false);
+}

@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest';
+import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
+
+it('no rule breaks while the grace period and the hint window change under faults', async () => {
+  const report = await runSeed(1, {
+    settings: true,
+    graceMs: 60_000,
+    minutes: 5,
+    clients: 2,
+    ringChanges: true,
+  });
+  expect(brokenRules(report)).toEqual([]);
+  expect(report.forgotten.purged).toBeGreaterThan(0);
+});
