@@ -414,6 +414,7 @@ export class SimCluster {
 /** Small enough that segments are constantly created, collected and deleted. */
 const SMALL_LOG: LogLimits = {
   segmentBytes: { max: 64 * 1024, min: 8 * 1024 },
+  placeCacheBytes: 256 * 1024,
   checkpoint: { bytes: 32 * 1024, operations: 300, ms: 30_000 },
   garbage: { from: 0.2, to: 0.35, minBytes: 16 * 1024 },
   removals: 0.1,

@@ -139,21 +139,29 @@ function copyOf(chunk: Uint8Array, at: number, length: number): Uint8Array {
   return copy;
 }
 
-const MARKS = 65_536;
+const MARK_BITS_MAX = 16;
 
 /**
  * Remembers the last batch that changed a key, so that a slow read cannot put an old value into a
  * cache. Keys share marks, so a key may be reported as changed when it was not.
  */
 export class ChangeMarks {
-  readonly #batches = new Float64Array(MARKS);
+  readonly #batches: Float64Array;
+  readonly #mask: number;
+
+  /** A small cache gets about one mark for each 128 bytes. */
+  constructor(cacheBytes: number) {
+    const bits = Math.min(MARK_BITS_MAX, 32 - Math.clz32(cacheBytes / 256));
+    this.#batches = new Float64Array(1 << bits);
+    this.#mask = this.#batches.length - 1;
+  }
 
   /** Batch numbers must not decrease. */
   mark(hash: number, batch: number): void {
-    this.#batches[hash % MARKS] = batch;
+    this.#batches[hash & this.#mask] = batch;
   }
 
   isChangedAfter(hash: number, batch: number): boolean {
-    return this.#batches[hash % MARKS]! > batch;
+    return this.#batches[hash & this.#mask]! > batch;
   }
 }

@@ -4,6 +4,8 @@ const SUB_BITS = 6;
 const SUB_BUCKETS = 1 << SUB_BITS;
 const MAX_MICROS = 0xffff_ffff;
 const BUCKETS = (32 - SUB_BITS + 1) * SUB_BUCKETS;
+/** Many histograms never get a sample, and share these zeros. */
+const NO_COUNTS = new Float64Array(BUCKETS);
 
 /** A summary of the recorded durations, in milliseconds. All zero if there are none. */
 export interface HistogramSnapshot {
@@ -25,7 +27,7 @@ export type HistogramData = readonly [counts: Float64Array, sum: number, min: nu
  * minimum and maximum to 1 us.
  */
 export class Histogram {
-  readonly #counts = new Float64Array(BUCKETS);
+  #counts = NO_COUNTS;
   #count = 0;
   #sumMicros = 0;
   #minMicros = MAX_MICROS;
@@ -33,7 +35,7 @@ export class Histogram {
 
   static from([counts, ...micros]: HistogramData): Histogram {
     const histogram = new Histogram();
-    histogram.#counts.set(counts);
+    histogram.#ownCounts().set(counts);
     histogram.#count = counts.reduce((sum, n) => sum + n, 0);
     [histogram.#sumMicros, histogram.#minMicros, histogram.#maxMicros] = micros;
     return histogram;
@@ -55,7 +57,7 @@ export class Histogram {
   /** Records a duration, clamped to the supported range. */
   record(valueMs: number): void {
     const micros = toMicros(valueMs);
-    this.#counts[bucketOf(micros)]! += 1;
+    this.#ownCounts()[bucketOf(micros)]! += 1;
     this.#count += 1;
     this.#sumMicros += micros;
     this.#minMicros = Math.min(this.#minMicros, micros);
@@ -76,7 +78,8 @@ export class Histogram {
   merge(other: Histogram): void {
     if (other.#count === 0) return;
     const last = bucketOf(other.#maxMicros);
-    for (let i = bucketOf(other.#minMicros); i <= last; i++) this.#counts[i]! += other.#counts[i]!;
+    const counts = this.#ownCounts();
+    for (let i = bucketOf(other.#minMicros); i <= last; i++) counts[i]! += other.#counts[i]!;
     this.#count += other.#count;
     this.#sumMicros += other.#sumMicros;
     this.#minMicros = Math.min(this.#minMicros, other.#minMicros);
@@ -99,11 +102,16 @@ export class Histogram {
 
   /** Discards all samples. */
   reset(): void {
-    this.#counts.fill(0);
+    if (this.#count > 0) this.#counts.fill(0);
     this.#count = 0;
     this.#sumMicros = 0;
     this.#minMicros = MAX_MICROS;
     this.#maxMicros = 0;
+  }
+
+  #ownCounts(): Float64Array {
+    if (this.#counts === NO_COUNTS) this.#counts = new Float64Array(BUCKETS);
+    return this.#counts;
   }
 
   #bucketOfRank(rank: number): number {

@@ -28,7 +28,7 @@ export class RecordCache {
   readonly #heads: ByteCache;
   readonly #values: ByteCache;
   readonly #valueBytes: number;
-  readonly #marks = new ChangeMarks();
+  readonly #marks: ChangeMarks;
   /** Pairs of a key's hash and `#missedBytes` at its last miss. */
   readonly #lastMisses = new Float64Array(2 * MISSES);
   #missedBytes = 0;
@@ -38,6 +38,7 @@ export class RecordCache {
 
   constructor(capacityBytes: number, metrics: Metrics) {
     this.#valueBytes = capacityBytes * (1 - HEAD_SHARE);
+    this.#marks = new ChangeMarks(capacityBytes);
     this.#heads = new ByteCache(capacityBytes * HEAD_SHARE, 64);
     this.#values = new ByteCache(this.#valueBytes, 512);
     metrics.counterFrom(

@@ -4,6 +4,8 @@ const MIB = 1024 * 1024;
 export interface LogLimits {
   /** A small log has small segments, because the active one cannot be collected. */
   readonly segmentBytes: { readonly max: number; readonly min: number };
+  /** The size of the cache of records' locations. A key takes about 80 bytes. */
+  readonly placeCacheBytes: number;
   /** Whichever is reached first triggers a checkpoint; together they bound the replay after a crash. */
   readonly checkpoint: {
     readonly bytes: number;
@@ -30,6 +32,7 @@ export interface LogLimits {
 
 export const LOG_LIMITS: LogLimits = {
   segmentBytes: { max: 256 * MIB, min: 4 * MIB },
+  placeCacheBytes: 8 * MIB,
   checkpoint: { bytes: 256 * MIB, operations: 200_000, ms: 5 * 60_000 },
   // At 29 % garbage, the log is 1.41 times the live data. The index and the segment being evacuated
   // use the rest of the 1.5 budget.

@@ -2,9 +2,6 @@ import { ByteCache, cacheHash, ChangeMarks } from '../../stdx/byte-cache.js';
 import { readU32be, writeU32be } from '../../stdx/bytes.js';
 import { HEAD_BYTES, type Place } from './index-entry.js';
 
-/** Enough for about 100,000 keys. */
-const CAPACITY_BYTES = 8 * 1024 * 1024;
-
 /** `segment u32 | position u32 | length u32`, then a large value's head, then any `saved bytes u32`. */
 const FIXED = 12;
 const large = new Uint8Array(FIXED + HEAD_BYTES);
@@ -21,9 +18,14 @@ export type KnownPlace = Place | 'none' | 'index';
  * frame is being written, and the result of a read that overlapped that frame is not cached.
  */
 export class PlaceCache {
-  readonly #cache = new ByteCache(CAPACITY_BYTES, 48);
-  readonly #marks = new ChangeMarks();
+  readonly #cache: ByteCache;
+  readonly #marks: ChangeMarks;
   #frames = 0;
+
+  constructor(capacityBytes: number) {
+    this.#cache = new ByteCache(capacityBytes, 48);
+    this.#marks = new ChangeMarks(capacityBytes);
+  }
 
   get(key: Uint8Array): KnownPlace | undefined {
     const bytes = this.#cache.get(key, cacheHash(key));

@@ -22,6 +22,7 @@ import { turn } from './store-harness.js';
 /** Limits small enough that a few writes roll segments and take checkpoints. */
 export const SMALL_LOG: LogLimits = {
   segmentBytes: { max: 16 * 1024, min: 4 * 1024 },
+  placeCacheBytes: 256 * 1024,
   checkpoint: { bytes: 8 * 1024, operations: 40, ms: 60_000 },
   garbage: { from: 0.2, to: 0.35, minBytes: 4 * 1024 },
   removals: 0.1,

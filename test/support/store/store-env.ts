@@ -3,9 +3,13 @@ import type { Disk, RecordDisk } from '../../../src/env/storage.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { LogDisk } from '../../../src/store/log/log-disk.js';
+import { LOG_LIMITS } from '../../../src/store/log/log-limits.js';
 import { openStore, type OpenedStore } from '../../../src/store/open-store.js';
 import { Store } from '../../../src/store/store.js';
 import { formatOneRecords } from './format-one.js';
+
+/** Tests open thousands of stores, and V8 runs a full collection for every 64 MiB of buffers. */
+export const SMALL_CACHE = { ...LOG_LIMITS, placeCacheBytes: 256 * 1024 };
 
 /** Small buffers, so that LevelDB switches its logs and writes tables within a test. */
 const SMALL = { cacheBytes: 1 << 20, writeBufferBytes: 128 * 1024, maxFileBytes: 1 << 20 };
@@ -30,7 +34,7 @@ export function storeEnv(disk: Disk): StoreEnv {
   };
   const log = new LogRecorder().logger('store');
   const [metrics, random] = [new MetricsRecorder(), new SeededRandom(seed++)];
-  const records = new LogDisk({ clock, disk, log, random });
+  const records = new LogDisk({ clock, disk, log, random }, SMALL_CACHE);
   return { clock, disk, records, log, metrics, random, buggify: () => false };
 }
 

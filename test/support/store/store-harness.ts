@@ -7,6 +7,7 @@ import type { StoredRecord } from '../../../src/core/version/record.js';
 import type { NodeEnv } from '../../../src/env/env.js';
 import type { RecordDisk, RecordStorage } from '../../../src/env/storage.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import { SMALL_CACHE } from './store-env.js';
 import { followedLog } from '../../../src/sim/log-view.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import type { DiskStep } from '../../../src/sim/memory-storage.js';
@@ -119,7 +120,7 @@ export function copyOf(shape: Shape): StoredRecord {
 export function memoryRecords(
   env: Pick<NodeEnv, 'clock' | 'random' | 'log'> & { readonly disk: MemoryDisk },
 ): RecordDisk {
-  return followedLog(env.disk, new LogDisk(env));
+  return followedLog(env.disk, new LogDisk(env, SMALL_CACHE));
 }
 
 /** A store on an in-memory disk, with its dependencies. */

@@ -112,7 +112,7 @@ describe('a record cache', () => {
 
 describe('a place cache', () => {
   it('ignores a read that overlapped a write of the same key', () => {
-    const [cache, key] = [new PlaceCache(), dataKeyOf()];
+    const [cache, key] = [new PlaceCache(1 << 20), dataKeyOf()];
     const place = { segment: 1, position: 2, length: 3, savedBytes: 0, head: undefined };
     const note = cache.reading();
     const hash = cacheHash(key);
