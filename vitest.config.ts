@@ -1,4 +1,6 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { builtModules } from './scripts/built-modules.js';
+import { LongestFirst } from './scripts/longest-first.js';
 import { constantImports } from './test/support/constant-imports.js';
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>;
@@ -7,7 +9,7 @@ type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 const SHARED: Options = { isolate: false, restoreMocks: true };
 /** Real clusters start only after the tests that compute have ended, which would starve them. */
 const PROCESSES: Options = { ...SHARED, sequence: { groupOrder: 2 } };
-/** One file at a time: they measure time, count failed calls, or prefer the same ports (`kv dev`). */
+/** One file at a time: they measure time, count failed calls, prefer the same ports, or share the machine. */
 const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 3 } };
 /** Short tests end before V8 has earned back the time that it spends on inlining and on a small heap. */
 const SHORT_RUN_FLAGS = [
@@ -15,6 +17,8 @@ const SHORT_RUN_FLAGS = [
   '--no-flush-bytecode',
   '--min-semi-space-size=64',
   '--initial-old-space-size=768',
+  // Later releases have a cheaper compiler for warm code, and lack this flag.
+  ...(process.version.startsWith('v20.') ? ['--interrupt-budget=300000'] : []),
 ];
 const SHORT: Options = {
   ...SHARED,
@@ -45,11 +49,13 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...include: 
   ['full-drills', PROCESSES, filesIn('drills/!(dev|timed)'), `test/e2e/${COSTLY}`],
   ['full-dev', EXCLUSIVE, filesIn('drills/dev')],
   ['full-timed', EXCLUSIVE, filesIn('drills/timed')],
-  ['deploy', PROCESSES, filesIn('deploy')],
+  ['deploy', { ...SHARED, ...EXCLUSIVE }, filesIn('deploy')],
   ['redis', { ...SHARED, ...EXCLUSIVE }, filesIn('redis')],
-  ['s3', { ...PROCESSES, testTimeout: 300_000, hookTimeout: 300_000 }, filesIn('s3')],
+  ['s3', { ...SHARED, ...EXCLUSIVE, testTimeout: 300_000, hookTimeout: 300_000 }, filesIn('s3')],
   ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, filesIn('slow')],
 ];
+
+const built = builtModules();
 
 export default defineConfig({
   plugins: [constantImports],
@@ -57,11 +63,16 @@ export default defineConfig({
   test: {
     pool: 'forks',
     maxWorkers: 2,
+    sequence: { sequencer: LongestFirst },
     // Simulated clusters allocate fast, and the other core is busy with another file.
     execArgv: ['--max-semi-space-size=64', '--single-threaded-gc'],
     // A developer's current context must not direct a test to a real cluster.
     env: { XDG_CONFIG_HOME: '/nonexistent' },
-    setupFiles: ['test/support/test-seed.ts', 'test/support/file-cost.ts'],
+    setupFiles: [
+      'test/support/test-seed.ts',
+      'test/support/file-cost.ts',
+      'test/support/cheaper-checks.ts',
+    ],
     // The default of one second would make every poll a test of the machine's speed.
     expect: { poll: { timeout: 30_000 } },
     allowOnly: false,
@@ -77,6 +88,7 @@ export default defineConfig({
     coverage: { provider: 'v8', include: ['src/**'], exclude: ['src/generated/**'] },
     projects: PROJECTS.map(([name, options, ...include]) => ({
       extends: true,
+      plugins: name === 'full-planted' ? [] : built,
       test: { ...options, name, include },
     })),
   },

@@ -7,10 +7,12 @@ const ALWAYS =
   /^test\/(?:unit|property|scenarios|size|conformance|integration|e2e|sim\/regressions)\/|^test\/sim\/seeds\/lww/;
 /** The soak tests take hours, and have their own command. */
 const SOAK = /^test\/slow\//;
+/** These run beside the checks of earlier releases, so each share needs an equal part of them. */
+const BESIDE = /^test\/(?:drills\/dev|redis|s3|deploy)\//;
 /** The time that a run spends on tests of the changed features outside its share. */
 export const CHANGES_SECONDS = 180;
 /** The estimate for a file that `.ci/seconds.tsv` does not list yet. */
-const UNKNOWN_SECONDS = 15;
+export const UNKNOWN_SECONDS = 15;
 
 interface Run {
   readonly files: readonly string[];
@@ -55,10 +57,12 @@ export function planRun({ files, seconds, share, changed }: Run): {
  * recorded times, so a fix that adds or removes a test moves no other test out of a failed share.
  */
 function assignShares(seconds: Run['seconds']): ReadonlyMap<string, number> {
-  const totals = Array.from({ length: SHARES }, () => 0);
+  const noTime = (): number[] => Array.from({ length: SHARES }, () => 0);
+  const [beside, others] = [noTime(), noTime()];
   const shares = new Map<string, number>();
   for (const [file, cost] of [...seconds].sort((a, b) => b[1] - a[1])) {
     if (ALWAYS.test(file) || SOAK.test(file)) continue;
+    const totals = BESIDE.test(file) ? beside : others;
     const shortest = totals.indexOf(Math.min(...totals));
     totals[shortest]! += cost;
     shares.set(file, shortest + 1);

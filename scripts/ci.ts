@@ -1,7 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
 import { overBudget, planRun } from './ci-plan.js';
-import { testFiles } from './test-files.js';
+import { recordedSeconds, testFiles } from './test-files.js';
 
 /**
  * The decisions of `.ci/run`.
@@ -13,10 +12,9 @@ const [action, share] = process.argv.slice(2);
 const input = rowsOf(await text(process.stdin));
 
 if (action === 'files') {
-  const recorded = rowsOf(readFileSync('.ci/seconds.tsv', 'utf8'));
   const { chosen, deferred } = planRun({
     files: testFiles(),
-    seconds: new Map(recorded.map(([seconds, file = '']) => [file, Number(seconds)])),
+    seconds: recordedSeconds(),
     share: Number(share),
     changed: input.flat(),
   });

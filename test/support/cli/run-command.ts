@@ -1,4 +1,5 @@
 import { fileURLToPath } from 'node:url';
+import { Config } from '@oclif/core';
 import { vi } from 'vitest';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import type { ClientConnection } from '../../../src/client/transport.js';
@@ -6,7 +7,7 @@ import { KvError } from '../../../src/core/errors.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { nodeAdminCalls } from '../../../src/node/node-admin-calls.js';
 
-const root = fileURLToPath(new URL('../../..', import.meta.url));
+const config = await Config.load(fileURLToPath(new URL('../../..', import.meta.url)));
 
 /** A command's output and exit code. */
 export interface CommandRun {
@@ -18,7 +19,7 @@ export interface CommandRun {
 
 /** The part of a command class needed to run it. */
 interface Runnable {
-  run(argv: string[], root: string): Promise<unknown>;
+  run(argv: string[], loaded: Config): Promise<unknown>;
 }
 
 interface Surroundings {
@@ -45,7 +46,7 @@ export async function runCommand(
   const { isTTY } = process.stderr;
   process.stderr.isTTY = onTerminal;
   try {
-    await command.run([...argv, '-e', 'n1:7400'], root);
+    await command.run([...argv, '-e', 'n1:7400'], config);
     return { stdout: stdout.output(), stderr: stderr.output(), exit: process.exitCode };
   } finally {
     process.exitCode = undefined;

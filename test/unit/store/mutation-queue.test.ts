@@ -13,8 +13,8 @@ function pending(sizeBytes: number): PendingMutation {
 }
 
 function fill(queue: MutationQueue, live: readonly number[], background: readonly number[]): void {
-  for (const kb of live) expect(queue.push(pending(kb * KB), 'live')).toBe(true);
-  for (const kb of background) expect(queue.push(pending(kb * KB), 'background')).toBe(true);
+  expect(live.every((kb) => queue.push(pending(kb * KB), 'live'))).toBe(true);
+  expect(background.every((kb) => queue.push(pending(kb * KB), 'background'))).toBe(true);
 }
 
 /** Takes one batch and returns its live and background sizes in KiB. */
