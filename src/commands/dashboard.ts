@@ -37,6 +37,7 @@ export default class Dashboard extends ClientCommand {
         'hot',
         'routers',
         'keys',
+        'latency',
       ] as const,
     })(),
     interval: durationFlag({ summary: 'refresh interval [default: 1s]' }),

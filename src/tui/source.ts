@@ -2,6 +2,7 @@ import type { Change, ChangesOptions } from '../client/feed.js';
 import type { ScanEntry } from '../client/scan-entry.js';
 import type { ScanOptions, ScanPage } from '../client/scan.js';
 import type { HotQuery, HotView } from '../core/hot/hot-views.js';
+import type { LatencyQuery, LatencyView } from '../core/latency/latency-views.js';
 import type { Sibling } from '../core/operations.js';
 import type { TopologyView } from '../core/rebalance/topology-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
@@ -91,6 +92,7 @@ export interface TickSource {
   command(call: CommandCall, node: SourceNode | undefined): Promise<boolean>;
   /** Returns the busiest keys of the cluster. */
   hot(query: HotQuery, node: SourceNode | undefined): Promise<HotView>;
+  latency(query: LatencyQuery, node: SourceNode | undefined): Promise<LatencyView>;
   /** Returns a node's report on its store. */
   storage(node: SourceNode): Promise<StorageView>;
   /** Applies an action to the hints that `node` stores for `target`. */

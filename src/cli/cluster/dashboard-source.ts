@@ -8,6 +8,7 @@ import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { KvError } from '../../core/errors.js';
 import type { HotQuery, HotView } from '../../core/hot/hot-views.js';
+import type { LatencyQuery, LatencyView } from '../../core/latency/latency-views.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import type { Sibling } from '../../core/operations.js';
 import type { TopologyView } from '../../core/rebalance/topology-views.js';
@@ -34,6 +35,7 @@ import type {
 import { nodeJobs } from '../../wording/job-progress.js';
 import { fetchHot } from '../hot/fetch-hot.js';
 import { jobsOfNode } from '../job/job-list.js';
+import { fetchLatency } from '../latency/fetch-latency.js';
 import { fetchOwners } from '../ring/fetch-owners.js';
 import { requireOperator, runEmbedded } from './embedded-command.js';
 import { FollowedFeed } from './followed-feed.js';
@@ -175,6 +177,10 @@ export class DashboardSource implements TickSource {
 
   async hot(query: HotQuery, node: SourceNode | undefined): Promise<HotView> {
     return await fetchHot(() => this.#query(node, (one, ms) => one.hot(query, ms)));
+  }
+
+  async latency(query: LatencyQuery, node: SourceNode | undefined): Promise<LatencyView> {
+    return await fetchLatency(() => this.#query(node, (one, ms) => one.latency(query, ms)));
   }
 
   async storage(node: SourceNode): Promise<StorageView> {

@@ -7,7 +7,6 @@ import type { Action, Command, Effect } from '../state/actions.js';
 import { messageOf, withDeadline } from './deadline.js';
 import { Follower } from './follower.js';
 import { screenText } from '../screen/Screen.js';
-import { HotWatch } from './hot-watch.js';
 import { JobWatch } from './job-watch.js';
 import { KeyBrowser } from './key-browser.js';
 import { commandsFor } from '../input/keymap.js';
@@ -19,6 +18,7 @@ import { shownFacts, type State } from '../state/state.js';
 import type { Store } from '../state/store.js';
 import type { Terminal } from '../terminal/terminal.js';
 import type { Theme } from '../terminal/theme.js';
+import { ViewWatch } from './view-watch.js';
 
 const LOOK_UP_MS = 5000;
 const LONGEST_INTERVAL_MS = 60_000;
@@ -41,7 +41,7 @@ export class Dashboard {
   readonly #parts: DashboardParts;
   readonly #follower: Follower;
   readonly #jobs: JobWatch;
-  readonly #hot: HotWatch;
+  readonly #polled: ViewWatch;
   readonly #storage: StorageWatch;
   readonly #keys: KeyBrowser;
   readonly #runner: ActionRunner;
@@ -67,7 +67,7 @@ export class Dashboard {
       dispatch: (action: Action) => store.dispatch(action),
     };
     this.#jobs = new JobWatch(watchParts);
-    this.#hot = new HotWatch(watchParts);
+    this.#polled = new ViewWatch(watchParts);
     this.#storage = new StorageWatch(watchParts);
     this.#keys = new KeyBrowser(watchParts);
     this.#runner = new ActionRunner(watchParts);
@@ -81,7 +81,7 @@ export class Dashboard {
   stop(): void {
     this.#follower.stop();
     this.#jobs.stop();
-    this.#hot.stop();
+    this.#polled.stop();
     this.#keys.stop();
     this.#runner.stop();
   }
@@ -103,7 +103,7 @@ export class Dashboard {
   /** Fetches what the current view needs besides the ticks. */
   #refresh(): void {
     this.#jobs.refresh();
-    this.#hot.refresh();
+    this.#polled.refresh();
     this.#storage.refresh();
     this.#keys.refresh();
   }

@@ -5,6 +5,7 @@ import { hotJson } from '../../host/hot-json.js';
 import { formatStamp } from '../text/format.js';
 import { shownFacts, type State } from '../state/state.js';
 import { shownHot } from '../views/Hot.js';
+import { shownLatency } from '../views/Latency.js';
 
 /**
  * Saves the displayed data as JSON and text under a timestamped name, and returns the name. Never
@@ -31,6 +32,7 @@ export async function saveSnapshot(state: State, text: string, folder: string): 
       repairs: [...jobs.byNode.values()].flatMap((one) => one.jobs?.repairs ?? []),
       otherJobs: [...jobs.byNode.values()].flatMap((one) => one.jobs?.others ?? []),
       events,
+      latency: state.view === 'latency' ? shownLatency(state)?.view : undefined,
       hot: hot?.view && { ...hotJson(hot.view, hot.query, 'utf8'), uncounted: hot.view.uncounted },
     },
   };

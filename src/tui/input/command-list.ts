@@ -25,6 +25,7 @@ export const COMMANDS: readonly CommandEntry[] = [
   entry('events', 'event log'),
   entry('hot', 'the busiest keys'),
   entry('routers', 'routers and their traffic'),
+  entry('latency', 'why requests are slow'),
   entry('help', 'keys and commands'),
   entry('view NAME', 'view the cluster from a node', 'node'),
   entry('key KEY', "find a key's owners"),

@@ -85,6 +85,10 @@ const switching: readonly Binding[] = [
     );
   }),
   does(
+    { keystrokes: ['%'], label: '%', text: 'open the Latency view' },
+    { type: 'view', view: 'latency' },
+  ),
+  does(
     { keystrokes: ['tab'], label: 'tab shift-tab', text: 'next, previous view' },
     { type: 'next-view', count: 1 },
   ),

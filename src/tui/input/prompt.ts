@@ -86,6 +86,7 @@ function perform(name: string, argument: string, state: State): readonly Command
     case 'jobs':
     case 'events':
     case 'hot':
+    case 'latency':
     case 'routers':
     case 'help':
       return act({ type: 'view', view: name });

@@ -292,6 +292,21 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
     ),
     ...sorting,
   ],
+  latency: [
+    openNode,
+    does(
+      {
+        keystrokes: ['t'],
+        label: 't',
+        text: 'show the last 10 seconds, or the last hour',
+        hint: [2, 't now/hour'],
+      },
+      { type: 'toggle', what: 'hour' },
+    ),
+    nodeActions,
+    viewFrom,
+    ...sorting,
+  ],
   routers: sorting,
   keys: [...onKeys, ...sorting],
   help: [],

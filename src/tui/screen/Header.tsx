@@ -145,13 +145,15 @@ function Tabs({ state }: StateProps): ReactNode {
   // Separate tabs with one space instead of two, then drop the help, then shorten the names.
   const cut = (cells: number): readonly Span[] =>
     labelled(needed, (label) => label.slice(0, cells));
-  const tight = [labelled(all, String), cut(Infinity), cut(5)].find((tabs) => fits(tabs, 1));
+  const tight = [labelled(all, String), cut(Infinity), cut(5), cut(4)].find((tabs) =>
+    fits(tabs, 1),
+  );
   const words = (tabs: readonly Span[]): ReactNode =>
     tabs.map((tab, at) => <Word key={at} {...tab} />);
   if (!fits(roomy, 0))
     return (
       <Fitting columnGap={1} paddingRight={0}>
-        {words(tight ?? cut(4))}
+        {words(tight ?? cut(3))}
       </Fitting>
     );
   return (

@@ -6,6 +6,7 @@ import type { NodeAction } from '../operations/node-actions.js';
 import type {
   Browse,
   HotFacts,
+  LatencyFacts,
   Link,
   Lookup,
   Moment,
@@ -27,6 +28,7 @@ export type Motion =
 export type Action =
   | { readonly type: 'tick'; readonly tick: WatchTick }
   | { readonly type: 'hot'; readonly hot: HotFacts }
+  | { readonly type: 'latency'; readonly latency: LatencyFacts }
   | { readonly type: 'storage'; readonly storage: StorageFacts }
   | { readonly type: 'events'; readonly events: readonly EventView[] }
   | { readonly type: 'topology'; readonly topology: TopologyView }
@@ -57,7 +59,10 @@ export type Action =
   | { readonly type: 'sort'; readonly column: string }
   | { readonly type: 'sort-reverse' }
   | { readonly type: 'interval'; readonly intervalMs: number }
-  | { readonly type: 'toggle'; readonly what: 'header' | 'wide' | 'matrix' | 'ages' | 'peaks' }
+  | {
+      readonly type: 'toggle';
+      readonly what: 'header' | 'wide' | 'matrix' | 'ages' | 'peaks' | 'hour';
+    }
   | { readonly type: 'traffic'; readonly isOn: boolean }
   | { readonly type: 'freeze' }
   | { readonly type: 'severity' }

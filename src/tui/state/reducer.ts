@@ -33,6 +33,8 @@ export function reduce(before: State, { action, now }: Timed): State {
       return withEvents(state, action.events);
     case 'hot':
       return { ...state, facts: { ...state.facts, hot: action.hot } };
+    case 'latency':
+      return { ...state, facts: { ...state.facts, latency: action.latency } };
     case 'storage':
       return { ...state, facts: { ...state.facts, storage: action.storage } };
     case 'topology':
@@ -95,6 +97,7 @@ type Still =
   | 'tick'
   | 'events'
   | 'hot'
+  | 'latency'
   | 'storage'
   | 'topology'
   | 'jobs'
@@ -160,6 +163,7 @@ function withTick(facts: Facts, tick: WatchTick, monoMs: number): Facts {
     tracks: trackPlan(facts.tracks, tick.status, monoMs),
     jobs: facts.jobs,
     hot: facts.hot,
+    latency: facts.latency,
     storage: facts.storage,
     events: merge(facts.events, tick.events),
   };

@@ -68,7 +68,7 @@ function rowsOf({ status, ring, gossip }: WatchTick): NodeRows {
 }
 
 /** Returns the filter of a view that has a row per node. It takes the node's name first. */
-function nodeFilter(state: State, view: ViewName): (texts: readonly string[]) => boolean {
+export function nodeFilter(state: State, view: ViewName): (texts: readonly string[]) => boolean {
   const { filter } = state.places[view];
   if (!filter.startsWith(HOST_FILTER)) return (texts) => matches(filter, texts);
   const wanted = filter.slice(HOST_FILTER.length);

@@ -1,4 +1,5 @@
 import type { HotQuery, HotView } from '../../core/hot/hot-views.js';
+import type { LatencyView } from '../../core/latency/latency-views.js';
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import type { OwnersView } from '../../core/views/ring-views.js';
 import type { StorageView } from '../../core/views/storage-views.js';
@@ -24,7 +25,7 @@ export const TABBED_VIEWS = [
   'keys',
 ] as const;
 
-export type ViewName = (typeof TABBED_VIEWS)[number] | 'help';
+export type ViewName = (typeof TABBED_VIEWS)[number] | 'latency' | 'help';
 
 /** A reading of the monotonic clock, for durations, and the wall clock, for the time of day. */
 export interface Moment {
@@ -48,6 +49,8 @@ export interface Facts {
   readonly jobs: JobFacts;
   /** Absent until the Hot view has been open. */
   readonly hot?: HotFacts | undefined;
+  /** Absent until the Latency view has been open. */
+  readonly latency?: LatencyFacts | undefined;
   /** Absent until the Node view has been open. */
   readonly storage?: StorageFacts | undefined;
   /** Newest last, at most LIMITS.events. */
@@ -59,6 +62,12 @@ export interface HotFacts {
   readonly query: HotQuery;
   readonly view: HotView | undefined;
   readonly error: string | undefined;
+}
+
+/** The latest diagnosis. A string is an error. */
+export interface LatencyFacts {
+  readonly isHour: boolean;
+  readonly view: LatencyView | string;
 }
 
 /** The latest report on one node's store. A string is an error. */
@@ -212,6 +221,8 @@ export interface State {
   readonly ages: boolean;
   /** Whether the Hot view shows the peaks of the last hour. */
   readonly peaks: boolean;
+  /** Whether the Latency view shows the last hour. */
+  readonly hour: boolean;
   readonly severity: Severity;
 }
 
@@ -271,6 +282,7 @@ export function initialState(
       jobs: START,
       events: START,
       hot: START,
+      latency: START,
       routers: START,
       keys: START,
       help: START,
@@ -292,6 +304,7 @@ export function initialState(
     matrixLeft: 0,
     ages: false,
     peaks: false,
+    hour: false,
     severity: 'info',
   };
 }

@@ -7,6 +7,7 @@ import { hintList, Hints } from './hints/Hints.js';
 import { Hot, hotList } from './Hot.js';
 import { jobList, Jobs } from './jobs/Jobs.js';
 import { keyList, Keys } from './Keys.js';
+import { Latency, latencyList } from './Latency.js';
 import { Node, peerList } from './node/Node.js';
 import { Overview, overviewList } from './overview/Overview.js';
 import { Ring, ringList } from './ring/Ring.js';
@@ -30,16 +31,18 @@ export const VIEWS: Readonly<Record<ViewName, View>> = {
   hot: { Body: Hot, list: hotList },
   routers: { Body: Routers, list: routerList },
   keys: { Body: Keys, list: keyList },
+  latency: { Body: Latency, list: latencyList },
   help: { Body: Help, list: helpList },
 };
 
 /** The tabs in order, labelled with their shortcut keys. */
-const TABS: readonly { readonly view: ViewName; readonly label: string }[] = TABBED_VIEWS.map(
-  (view, i) => ({
+const TABS: readonly { readonly view: ViewName; readonly label: string }[] = [
+  ...TABBED_VIEWS.map((view, i) => ({
     view,
     label: `${(i + 1) % 10}${view.slice(0, 1).toUpperCase()}${view.slice(1)}`,
-  }),
-);
+  })),
+  { view: 'latency', label: '%Latency' },
+];
 
 /** Returns the tabs to show. A cluster without routers has no tab for them. */
 export function tabsOf(state: State): typeof TABS {

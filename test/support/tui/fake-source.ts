@@ -1,4 +1,5 @@
 import type { HotView } from '../../../src/core/hot/hot-views.js';
+import type { LatencyView } from '../../../src/core/latency/latency-views.js';
 import type { TopologyView } from '../../../src/core/rebalance/topology-views.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../../../src/core/views/hint-views.js';
@@ -8,6 +9,7 @@ import type { SourceNode, TickOptions, TickSource } from '../../../src/tui/sourc
 import { HOT_VIEW } from '../views/traffic-views.js';
 import { FakeCalls } from './fake-calls.js';
 import { fakeTick, type FakeCluster } from './fake-cluster.js';
+import { fakeLatency } from './fake-latency.js';
 import { fakeTopology } from './fake-plan.js';
 
 /** The owners of any key in the fake cluster. */
@@ -93,6 +95,10 @@ export class LivingSource extends FakeCalls implements TickSource {
 
   async hints(_action: HintsAction, _target: string, node: SourceNode): Promise<HintsDone> {
     return { node: node.name, hints: 1 };
+  }
+
+  async latency(): Promise<LatencyView> {
+    return fakeLatency(6);
   }
 
   async hot(): Promise<HotView> {

@@ -112,8 +112,9 @@ describe('views', () => {
     expect(after('tab')).toBe('events');
     expect(after('tab')).toBe('hot');
     expect(after('tab')).toBe('keys');
+    expect(after('tab')).toBe('latency');
     expect(after('tab')).toBe('overview');
-    expect(after('shift-tab')).toBe('keys');
+    expect(after('shift-tab')).toBe('latency');
     expect(['1', '2', '3', '4', '5', '6', '7', '8', '9', '0'].map((key) => after(key))).toEqual(
       TABBED_VIEWS,
     );

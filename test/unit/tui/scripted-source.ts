@@ -1,4 +1,5 @@
 import type { HotQuery, HotView } from '../../../src/core/hot/hot-views.js';
+import type { LatencyQuery, LatencyView } from '../../../src/core/latency/latency-views.js';
 import type { TopologyView } from '../../../src/core/rebalance/topology-views.js';
 import type { RepairJobView } from '../../../src/core/repair/repair-views.js';
 import type { EventView, WatchTick } from '../../../src/core/views/event-views.js';
@@ -14,6 +15,7 @@ import type {
 } from '../../../src/tui/source.js';
 import { repairJob } from '../../../src/wording/job-progress.js';
 import { FakeCalls } from '../../support/tui/fake-calls.js';
+import { fakeLatency } from '../../support/tui/fake-latency.js';
 import { fakeRepair, fakeTopology } from '../../support/tui/fake-plan.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
 import { HOT_VIEW } from '../../support/views/traffic-views.js';
@@ -32,6 +34,7 @@ export class ScriptedSource extends FakeCalls implements TickSource {
   readonly intervals: number[] = [];
   /** Nodes that refuse connections. */
   readonly refusing = new Set<string>();
+  latencyCalls = 0;
   readonly hotQueries: HotQuery[] = [];
   past: readonly EventView[] = [];
   ownersError: Error | undefined;
@@ -67,6 +70,11 @@ export class ScriptedSource extends FakeCalls implements TickSource {
       else yield tick;
     }
     signal.removeEventListener('abort', wake);
+  }
+
+  async latency({ sinceMs = 0 }: LatencyQuery): Promise<LatencyView> {
+    this.latencyCalls += 1;
+    return { ...fakeLatency(6), sinceMs };
   }
 
   async hot(query: HotQuery): Promise<HotView> {

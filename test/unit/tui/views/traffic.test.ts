@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { fakeLatency } from '../../../support/tui/fake-latency.js';
 import { open } from '../open-dashboard.js';
 import { busy, type Bench } from '../states.js';
 import { frame, plain, snapshot, THEMES } from '../themes.js';
@@ -49,5 +50,43 @@ describe('the Hot and Routers views', () => {
     tty.type('t');
     await see('PEAK AT');
     expect(source.hotQueries.at(-1)).toMatchObject({ sinceMs: 3_600_000 });
+  });
+});
+
+describe('the Latency view', () => {
+  const diagnosed = (size: readonly [number, number], nodes: number): Bench =>
+    busy(size, 'latency').do({
+      type: 'latency',
+      latency: { isHour: false, view: fakeLatency(nodes) },
+    });
+
+  it.each([
+    [60, 15, 6],
+    [80, 24, 1_200],
+    [140, 20, 6],
+  ])('fits %ix%i with %i nodes, and shows the slow one', async (columns, rows, nodes) => {
+    const drawn = snapshot(frame(diagnosed([columns, rows], nodes).state, THEMES.mono));
+    expect(drawn).toMatch(new RegExp(`n${nodes} .*PPPP`));
+    await expect(drawn).toMatchFileSnapshot(`../frames/latency-${columns}x${rows}-mono.txt`);
+  });
+
+  it('filters nodes, never shows the present as the hour, and says why it cannot load', () => {
+    const bench = diagnosed([80, 24], 6);
+    bench.press('/', 'x', 'enter');
+    expect(text(bench)).toContain('no nodes match');
+    bench.press('t');
+    expect(text(bench)).toContain('loading');
+    bench.do({ type: 'latency', latency: { isHour: true, view: 'too old' } });
+    expect(text(bench)).toContain('cannot load: too old');
+  });
+
+  it('asks the nodes only once it is open', async () => {
+    const { tty, source, see } = open();
+    await see('6 nodes');
+    expect(source.latencyCalls).toBe(0);
+    tty.type('%');
+    await see('last 10s');
+    tty.type('t');
+    await see('last 1h');
   });
 });
