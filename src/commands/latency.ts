@@ -5,9 +5,11 @@ import { FailoverClient } from '../cli/failover-client.js';
 import { durationFlag } from '../cli/flags.js';
 import { fetchLatency } from '../cli/latency/fetch-latency.js';
 import { latencyFacts, renderLatency } from '../cli/latency/render-latency.js';
+import { fetchSlow, renderSlow, slowFacts } from '../cli/latency/slow-list.js';
 import { repeatPoll } from '../cli/poll.js';
 import type { KvClient } from '../client/client.js';
-import { latencyQueryRefusal } from '../core/latency/latency-views.js';
+import { LATENCY_LIMITS, latencyQueryRefusal } from '../core/latency/latency-views.js';
+import { SLOW_LIMITS } from '../core/views/slow-views.js';
 
 const INTERVAL_MS = 2000;
 
@@ -19,17 +21,28 @@ export default class Latency extends ClientCommand {
 
 The percentiles run from the moment at which a node reads a request to its response. CLIENTS, BACKGROUND and WAITS FOR CPU are shares of the node's time. CACHE is the share of reads that the record cache answered. In a stall, a node answers nothing.
 
+--slow lists single requests that took longer than the target, and where each waited. A key is shown as (hidden) unless you have the reader role for its namespace.
+
 Nodes keep their measurements for an hour, or until they restart.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --since 15m --node n2',
     '<%= config.bin %> <%= command.id %> --watch --since 10s',
+    '<%= config.bin %> <%= command.id %> --slow --since 1h',
   ];
 
   static override readonly flags = {
     since: durationFlag({ summary: 'how far to look back, up to 1h [default: 1m]' }),
     node: Flags.string({ helpValue: 'NAME', summary: 'show only this node' }),
+    slow: Flags.boolean({ summary: 'list the slowest requests' }),
+    limit: Flags.integer({
+      helpValue: 'N',
+      summary: `maximum number of requests for --slow [default: ${SLOW_LIMITS.defaultRows}]`,
+      min: 1,
+      max: SLOW_LIMITS.maxRows,
+      dependsOn: ['slow'],
+    }),
     watch: Flags.boolean({ char: 'w', summary: 'refresh continuously' }),
     interval: durationFlag({ summary: 'refresh interval for --watch [default: 2s]' }),
   };
@@ -42,6 +55,16 @@ Nodes keep their measurements for an hour, or until they restart.`;
     const screen = new WatchText(process.stdout);
     const place = (text: string): string => (flags.watch ? screen.next(text) : text);
     const show = async (client: KvClient): Promise<void> => {
+      if (flags.slow) {
+        const { since: sinceMs = LATENCY_LIMITS.defaultMs, limit = SLOW_LIMITS.defaultRows } =
+          flags;
+        const list = await fetchSlow(client, { sinceMs, limit, node: flags.node });
+        await this.print({
+          ...slowFacts(list),
+          text: (options) => place(renderSlow(list, options)),
+        });
+        return;
+      }
       const view = await fetchLatency(() => client.askAny((node, ms) => node.latency(query, ms)));
       await this.print({
         ...latencyFacts(view),

@@ -40,6 +40,8 @@ export interface ReplyTotals {
 }
 
 const STALLS_KEPT = 32;
+/** The input that arrived during a stall is read within this time after it. */
+const BACKLOG_MS = 3;
 
 /** Counts where a process's time goes. Requests pay a few additions; the node's history drains it. */
 export class LatencyMeter {
@@ -50,6 +52,9 @@ export class LatencyMeter {
   /** Totals since startup. `blockedMs` is the time of the reads that held the main thread. */
   readonly lifetime = { operations: 0, operationMs: 0, syncs: 0, syncMs: 0, blockedMs: 0 };
   readonly stalls = new RingBuffer<Stall>(STALLS_KEPT);
+  /** When the next check for a stall is due. Input may be handled before a late check runs. */
+  checkDueMs = Infinity;
+  #latestStall: Stall | undefined = undefined;
   /** Called at the next request, and then forgotten. */
   onRequest: (() => void) | undefined = undefined;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -121,8 +126,16 @@ export class LatencyMeter {
     return result;
   }
 
+  /** Returns the length of a stall through which the input that is handled now may have waited, or 0. */
+  unreadMs(nowMs: number): number {
+    const stall = this.#latestStall;
+    const endedMs = stall !== undefined && nowMs - stall.endMs < BACKLOG_MS ? stall.lengthMs : 0;
+    return Math.max(endedMs, nowMs - this.checkDueMs);
+  }
+
   stalled(stall: Stall): void {
     this.stalls.push(stall);
+    this.#latestStall = stall;
     if (stall.lengthMs > (this.longestStall?.lengthMs ?? 0)) this.longestStall = stall;
   }
 }

@@ -1,6 +1,7 @@
 import { KvError } from '../core/errors.js';
 import { formatDuration } from '../stdx/duration.js';
 import type { Clock, Timer } from './clock.js';
+import { meterOf } from './latency-meter.js';
 
 /** A CPU quota renews every 100 ms. At a multiple of that, each beat would meet a fresh quota and be on time. */
 const BEAT_MS = 220;
@@ -75,9 +76,10 @@ export class PauseWatch {
     return unnoticedMs;
   }
 
-  /** The longest pause through which the input of a socket that is being read may have waited, or 0. */
+  /** The longest pause or stall through which the input that is read now may have waited, or 0. */
   get unreadMs(): number {
-    return this.longestSince(this.readMs);
+    const stalledMs = meterOf(this.clock).unreadMs(this.clock.monotonicMs());
+    return Math.max(stalledMs, this.longestSince(this.readMs));
   }
 
   /** Calls `run` once the input that has arrived is handled, which includes a client's close. */

@@ -135,9 +135,7 @@ export class SlowLog {
 
   #waitsOf(ended: EndedRequest): RequestWait[] {
     const { key, startMs, endMs, unreadMs } = ended;
-    const stalls = this.#parts.stalls?.() ?? [];
-    const stalledMs = (span: Interval): number =>
-      stalls.reduce((sum, stall) => sum + overlapMs(span, stall), 0);
+    const stalls = this.#parts.stalls?.().toSorted((a, b) => a.startMs - b.startMs) ?? [];
     const tookMs = unreadMs + endMs - startMs;
     const waits = new Map<string, RequestWait>();
     let leftMs = tookMs;
@@ -146,10 +144,10 @@ export class SlowLog {
       leftMs -= ms;
     };
     add('unread', '', unreadMs);
-    add('stall', '', stalledMs(ended));
+    add('stall', '', coveredMs(ended, stalls));
     // A reply that arrives while this process stands still is not the replica's fault.
     for (const wait of (key && this.#parts.pathOf?.(key, ended)) ?? [])
-      add(wait.kind, wait.node, wait.endMs - wait.startMs - stalledMs(wait));
+      add(wait.kind, wait.node, wait.endMs - wait.startMs - coveredMs(wait, stalls));
     add('other', '', leftMs);
     return [...waits.values()]
       .filter(({ ms }) => ms >= MIN_SHARE * tookMs)
@@ -157,8 +155,14 @@ export class SlowLog {
   }
 }
 
-function overlapMs(a: Interval, b: Interval): number {
-  return Math.max(0, Math.min(a.endMs, b.endMs) - Math.max(a.startMs, b.startMs));
+/** Returns how much of a span lies in the stalls, which are sorted by their start and may overlap. */
+function coveredMs(span: Interval, stalls: readonly Interval[]): number {
+  let [sumMs, fromMs] = [0, span.startMs];
+  for (const { startMs, endMs } of stalls) {
+    sumMs += Math.max(0, Math.min(endMs, span.endMs) - Math.max(startMs, fromMs));
+    fromMs = Math.max(fromMs, endMs);
+  }
+  return sumMs;
 }
 
 /** Clients and routers choose these fields, and a slice would keep its whole frame or string alive. */

@@ -9,6 +9,7 @@ import {
   type SlowView,
 } from '../../core/views/slow-views.js';
 import type { Clock } from '../../env/clock.js';
+import { meterOf } from '../../env/latency-meter.js';
 import { SlowLog, type SlowLogParts } from '../../env/slow-log.js';
 import type { KvNode } from '../node.js';
 
@@ -24,6 +25,13 @@ export class SlowRequests {
     const parts: SlowLogParts = {
       clock,
       targetMs: () => settingOf(metadata()?.settings, 'latency-target'),
+      stalls: () => {
+        const { stalls, checkDueMs } = meterOf(clock);
+        const ended = stalls
+          .toArray()
+          .map(({ endMs, lengthMs }) => ({ startMs: endMs - lengthMs, endMs }));
+        return [...ended, { startMs: checkDueMs, endMs: Infinity }];
+      },
       levelOf: (namespace) =>
         metadata()?.namespaces.find(({ name }) => name === namespace)?.defaultLevel,
       pathOf: (key, request) =>

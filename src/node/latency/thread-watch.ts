@@ -54,6 +54,7 @@ export class ThreadWatch {
   stop(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
+    this.#meter.checkDueMs = Infinity;
   }
 
   /** Counts a stall that has just ended. Input is handled before the timer that would notice it. */
@@ -108,6 +109,7 @@ export class ThreadWatch {
 
   #schedule(): void {
     this.#dueMs = this.#last.atMs + this.#intervalMs + TIMER_RESOLUTION_MS;
+    this.#meter.checkDueMs = this.#dueMs;
     this.#timer = this.#clock.after(this.#intervalMs, this.#beat);
   }
 

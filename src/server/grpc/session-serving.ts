@@ -59,6 +59,8 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   readonly #chunks = new ChunkAssembly();
   /** The cluster id sent to the client. */
   readonly #clusterId: string;
+  /** The longest stall through which the latest frame may have waited. */
+  #stalledMs = 0;
 
   /** `ended` is called once, when the stream closes, and `used` for each frame. */
   constructor(
@@ -116,6 +118,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
 
   requestsIn(bytes: Buffer): readonly ClientOp[] {
     this.#used();
+    this.#stalledMs = this.#env.listener.pauses.unreadMs;
     this.#window.received(bytes.length);
     const frame = decodeClientFrame(bytes);
     const whole = frame.chunk === undefined ? undefined : this.#chunks.add(frame.chunk);
@@ -152,7 +155,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
 
   #arrivalOf({ request, claim }: ClientOp, remainingMs: number): Arrival {
     const caller = claim === undefined ? this.#caller : this.#routed.callerOf(claim);
-    const { unreadMs } = this.#stream;
+    const unreadMs = Math.max(this.#stream.unreadMs, this.#stalledMs);
     return { request, context: { caller, remainingMs }, protocol: 'stream', unreadMs };
   }
 }

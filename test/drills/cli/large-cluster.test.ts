@@ -60,6 +60,7 @@ describe('with 1,200 members on 300 hosts, and a dead rack', () => {
     ['node list --host db2', /^ +NODE.*\n(.* db2 .*\n){4}$/],
     ['gossip matrix', /800 nodes .* see all nodes up, except\n +400 down: n9 /],
     ['hints list', /more hints .* are not in these rows/],
+    ['latency --slow', /on 800 nodes\n\nTIME.*\n.* n1196 .*\n(.*\n){19}$/],
     ['ring show', /16 of 1200 rows/],
     ['events --severity bad --limit 1', /^x .* the disk is full\n$/],
     ['storage show', /16 of 800 rows/],

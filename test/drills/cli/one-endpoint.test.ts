@@ -93,6 +93,8 @@ const GROUPS: readonly (readonly Row[])[] = [
   ],
   [['status', 0, /\n. n3 +up /]],
   [['shell', 0, /^$/]],
+  [['debug profile n3 BACKUPS.cpuprofile --duration 100ms', 0, /100ms of n3/]],
+  [['latency --slow', 0, /on 3 nodes/]],
   [['debug bundle BACKUPS.tar.gz', 0, /from 3 of 3 nodes/]],
   [['node join n3', 0, /^n3 has already joined/]],
   [['whoami', 0, /anonymous/]],

@@ -45,6 +45,14 @@ export function typicalCalls(
         ...(called().name === 'n700' ? { differing: 1, slots: [7] } : { differing: 0, slots: [] }),
       },
     }),
+    slow: async () => {
+      const request = {
+        ...{ atMs: AT_MS, tookMs: 10 + Number(called().name.slice(1)), protocol: 'redis' },
+        ...{ operation: 'keys', client: 'app:1', namespace: 'default', level: '', outcome: 'ok' },
+        ...{ keyBytes: 0, sizeBytes: 5, waits: [] },
+      };
+      return { targetMs: 10, requests: [request] };
+    },
     hints: async () => ({ node: called().name, hints: 500 }),
     drain: async (drained) => ({ node: called().name, drained, queuedBytes: 0 }),
     repair: async (call) => ({
