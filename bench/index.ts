@@ -30,6 +30,7 @@ const ALL = [
   'clients',
   'limits',
   'paused',
+  'latency',
   'availability',
   'soak',
   'serial',

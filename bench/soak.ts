@@ -151,6 +151,9 @@ await workload.fill();
 await upkeep.scheduleBackups(backupDir);
 const periods = Math.floor(options.durationMs / periodMs);
 const [samples] = await Promise.all([measure(), upkeep.repair(periods)]);
+// The first half includes the start, at which the nodes compile their code.
+for (const sinceMs of [options.durationMs, options.durationMs / 2])
+  print(`kv latency\n${await upkeep.latency(sinceMs)}`);
 print('reading every key');
 const unreadKeys = await workload.verify();
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { KvClient } from '../../src/client/client.js';
+import { LATENCY_LIMITS } from '../../src/core/latency/latency-views.js';
 import { assert } from '../../src/stdx/assert.js';
 import { defaultEnvironment } from '../real-cluster.js';
 import { MODES } from './workload.js';
@@ -70,10 +71,16 @@ export class Upkeep {
     }
   }
 
-  async #command(...words: readonly string[]): Promise<void> {
+  /** Returns what `kv latency` says about the last `sinceMs`, or why it failed. */
+  latency(sinceMs: number): Promise<string> {
+    const since = Math.ceil(Math.min(sinceMs, LATENCY_LIMITS.historyMs) / 1000);
+    return this.#command('latency', '--since', `${since}s`, '-o', 'wide').catch(String);
+  }
+
+  async #command(...words: readonly string[]): Promise<string> {
     const { launcher, endpoints } = this.#parts;
     const args = [launcher, ...words, '-e', endpoints, '--timeout', '30s'];
     const options = { env: defaultEnvironment(), timeout: COMMAND_MS };
-    await promisify(execFile)(process.execPath, args, options);
+    return (await promisify(execFile)(process.execPath, args, options)).stdout;
   }
 }

@@ -478,6 +478,10 @@ tests:
         values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_CLIENT_LIMIT", severity="warn"}'
         values: 1x89 stale
+      - series: 'kv_alerts{instance="n1", code="KV_NODE_SLOW", severity="warn"}'
+        values: 1x89 stale
+      - series: 'kv_alerts{instance="n1", code="KV_LATENCY_HIGH", severity="warn"}'
+        values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_HOT_KEY", severity="warn"}'
         values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_SCRUB_LATE", severity="warn"}'
@@ -517,6 +521,8 @@ tests:
           - { labels: '{alertname="KvHintsNotDelivered", code="KV_REPAIR_MARKED"}', value: 1 }
           - { labels: '{alertname="KvRepairLate", code="KV_REPAIR_LATE"}', value: 1 }
           - { labels: '{alertname="KvClientLimit", code="KV_CLIENT_LIMIT"}', value: 1 }
+          - { labels: '{alertname="KvNodeSlowerThanPeers", code="KV_NODE_SLOW"}', value: 1 }
+          - { labels: '{alertname="KvLatencyAboveTarget", code="KV_LATENCY_HIGH"}', value: 1 }
           - { labels: '{alertname="KvHotKey", code="KV_HOT_KEY"}', value: 1 }
           - { labels: '{alertname="KvScrubLate", code="KV_SCRUB_LATE"}', value: 1 }
           - { labels: '{alertname="KvBackupFailing", code="KV_BACKUP_FAILED"}', value: 1 }

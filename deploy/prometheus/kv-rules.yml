@@ -410,6 +410,24 @@ groups:
           description: *any
           runbook_url: docs/incidents.md#a-node-has-too-many-clients
 
+      - alert: KvNodeSlowerThanPeers
+        expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_NODE_SLOW"})
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A node of {{ $labels.cluster }} stays much slower than its peers
+          description: kv latency names the cause.
+          runbook_url: docs/incidents.md#a-node-is-slow
+
+      - alert: KvLatencyAboveTarget
+        expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_LATENCY_HIGH"})
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The p99 of {{ $labels.cluster }} stays above its target
+          description: kv latency names the cause.
+          runbook_url: docs/incidents.md#latency-is-high
+
       - alert: KvHotKey
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_HOT_KEY"})
         for: 15m
@@ -463,7 +481,7 @@ groups:
           summary: Replicas of {{ $labels.cluster }} stay slow
           description: >-
             Coordinators work around {{ $value }} of its nodes;
-            kv_coordinator_replica_late_seconds names them.
+            kv latency names them.
           runbook_url: docs/incidents.md#a-node-is-slow
 
       - alert: KvForwardingFails

@@ -95,7 +95,7 @@ function diskReason(one: LatencyFigures, { names, say, suspect, evidence }: Phra
 
 function unmeasuredReason({ names, say, suspect: { link } }: Phrase): string {
   return link === undefined
-    ? `${names} ${say('does', 'do')} not answer: ${say('its process is', 'their processes are')} paused or cut off`
+    ? `${names} ${say('does', 'do')} not answer: ${say('its process is', 'their processes are')} paused, starved or cut off`
     : `${names} ${say('takes', 'take', 'took')} ${formatDuration(link.replyMs)} to reply, and sent no measurements that say why`;
 }
 

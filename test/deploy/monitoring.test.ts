@@ -41,8 +41,9 @@ async function panel(title: string, chosen?: Readonly<Record<string, string>>) {
 
 /** The descriptions of the alerts that are pending or firing, by name. */
 async function alerts(): Promise<Record<string, string | undefined>> {
-  // That alert depends on the speed of the machine.
-  const rules = (await prometheus.rules()).filter(({ name }) => name !== 'KvOperationsSlow');
+  // These alerts depend on the speed of the machine.
+  const timed = ['KvOperationsSlow', 'KvLatencyAboveTarget', 'KvNodeSlowerThanPeers'];
+  const rules = (await prometheus.rules()).filter(({ name }) => !timed.includes(name));
   const all = rules.flatMap(({ name, alerts: active = [] }) =>
     active.map(({ state, annotations }) => [
       name,

@@ -1,5 +1,5 @@
 import { listAt } from '../../stdx/maps.js';
-import type { LatencyFigures, PeerFigures, SlowCause } from './latency-views.js';
+import type { LatencyFigures, NodeLatency, PeerFigures, SlowCause } from './latency-views.js';
 
 interface MeasuredNode {
   readonly node: string;
@@ -12,8 +12,8 @@ export interface Evidence {
   readonly readP99Ms: number | undefined;
   readonly writeP99Ms: number | undefined;
   readonly nodes: readonly MeasuredNode[];
-  /** Nodes that are connected, but did not answer in time. */
-  readonly silent: readonly string[];
+  /** Nodes that are connected, but did not answer in time, with the figures of an earlier answer. */
+  readonly silent: readonly NodeLatency[];
 }
 
 /** A cause, and the nodes that show it, worst first. */
@@ -57,6 +57,7 @@ const NAMED_SHARE = 0.4;
 const given = (holds: boolean, strength: number): number => (holds ? strength : 0);
 const operationsOf = ({ reads, writes }: LatencyFigures): number => reads + writes;
 const waitOf = (one: LatencyFigures): number => one.cpuWaitShare / Math.max(0.02, one.cpuShare);
+const isFull = (one: LatencyFigures): boolean => one.cpuShare + one.cpuWaitShare > 0.85;
 /** The share of a disk's replies that may be late because of the thread alone. */
 const excusedOf = (one: LatencyFigures): number => 1.5 * one.stalledShare + one.cpuWaitShare / 2;
 
@@ -92,8 +93,15 @@ function starved(one: LatencyFigures, { usualWait }: Context): number {
   return given(waitOf(one) > Math.max(1.5, 2 * usualWait), one.cpuWaitShare / 0.1);
 }
 
-function backgroundOf({ background: [first] }: LatencyFigures, isScripts: boolean): number {
-  return given((first?.kind === 'scripts') === isScripts, (first?.share ?? 0) / 0.12);
+/** A step that waits for a core takes longer without doing more. */
+function backgroundOf(
+  { background: [first], cpuWaitShare }: LatencyFigures,
+  isScripts: boolean,
+): number {
+  return given(
+    (first?.kind === 'scripts') === isScripts,
+    ((first?.share ?? 0) * (1 - cpuWaitShare)) / 0.1,
+  );
 }
 
 /**
@@ -123,14 +131,14 @@ const OWN_RULES: readonly Rule[] = [
       given(one.largeOperations > one.slowOperations / 20, partOf(one.largeOperations, one, 0.005)),
   },
   { cause: 'garbage-collection', from: 'fault', strength: collecting },
+  // The percentiles leave out the time for which scripts run.
+  { cause: 'background', from: 'fault', strength: (one) => backgroundOf(one, true) / 2 },
   { cause: 'contention', from: 1, strength: (one) => partOf(one.contendedOperations, one, 0.2) },
 ];
 
 /** These follow slow links. */
 const LOAD_RULES: readonly Rule[] = [
   { cause: 'hot-key', from: 1, strength: (one) => partOf(one.hotOperations, one, 0.4) },
-  // The percentiles leave out the time for which scripts run.
-  { cause: 'background', from: 'fault', strength: (one) => backgroundOf(one, true) },
   { cause: 'background', from: 1, strength: (one) => backgroundOf(one, false) },
   {
     cause: 'thread-full',
@@ -161,15 +169,15 @@ export function diagnose(evidence: Evidence): readonly Suspect[] {
   const working = nodes.filter(({ figures }) => isServing(figures));
   const usualWait = lowerMedian(working.map(({ figures }) => waitOf(figures)));
   const context = { targetMs, p99Ms, usualWait };
-  const suspects: Suspect[] = silent.length === 0 ? [] : [{ cause: 'paused', nodes: silent }];
-  const blamed = new Set(silent);
+  const suspects: Suspect[] = [];
+  const blamed = new Set<string>();
   const add = (suspect: Suspect | undefined): void => {
     if (suspect === undefined) return;
     suspects.push(suspect);
     for (const node of suspect.nodes) blamed.add(node);
   };
-  const apply = (rule: Rule, minStrength: number): void => {
-    const shown = working
+  const apply = (rule: Rule, minStrength: number, among = working): void => {
+    const shown = among
       .filter(({ node, figures }) => !blamed.has(node) && isSlowFor(rule, figures, context))
       .map(({ node, figures }) => ({ node, figures, strength: rule.strength(figures, context) }))
       .filter(({ strength }) => strength >= minStrength)
@@ -179,8 +187,15 @@ export function diagnose(evidence: Evidence): readonly Suspect[] {
     const named = shown.filter(({ strength }) => strength >= NAMED_SHARE * worst.strength);
     add({ cause: rule.cause, nodes: named.map(({ node }) => node), figures: worst.figures });
   };
+  const late = silent.flatMap(({ node, figures }) => (figures ? { node, figures } : []));
+  for (const rule of [...OWN_RULES, ...LOAD_RULES])
+    if (rule.from === 'fault') apply(rule, CLEAR, late);
+  const unexplained = silent.map(({ node }) => node).filter((node) => !blamed.has(node));
+  if (unexplained.length > 0) add({ cause: 'paused', nodes: unexplained });
   for (const rule of OWN_RULES) apply(rule, rule.from === 'fault' ? CLEAR : 1);
-  add(slowLink(evidence, blamed));
+  // Requests queue in the sockets of a full thread, where neither end measures them.
+  const full = working.filter(({ figures }) => isFull(figures)).map(({ node }) => node);
+  add(slowLink(evidence, new Set([...blamed, ...full])));
   for (const rule of LOAD_RULES) apply(rule, rule.from === 'fault' ? CLEAR : 1);
   if (suspects.length === 0 && p99Ms > WEAK_FROM * targetMs)
     for (const rule of [...OWN_RULES, ...LOAD_RULES]) apply(rule, 1);
@@ -190,7 +205,7 @@ export function diagnose(evidence: Evidence): readonly Suspect[] {
 /** One node of 1,200 hardly moves the cluster's percentiles, and a full thread hides its queue. */
 function isSlowFor({ from }: Rule, one: LatencyFigures, { targetMs, p99Ms }: Context): boolean {
   if (from === 'fault' || p99Ms > from * targetMs) return true;
-  if (from === 1 && one.cpuShare + one.cpuWaitShare > 0.85) return true;
+  if (from === 1 && isFull(one)) return true;
   const ownMs = Math.max(one.readP99Ms ?? 0, one.writeP99Ms ?? 0);
   return one.slowOperations >= REPLIES_MIN && ownMs > 2 * from * targetMs;
 }

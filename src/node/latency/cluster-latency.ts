@@ -15,6 +15,7 @@ import { unknownNode } from '../../core/metadata/unknown-node.js';
 import { settingOf } from '../../core/settings.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { inTurns, startedInBatches } from '../../env/incremental.js';
+import { within } from '../../env/within.js';
 import { formatElapsed } from '../../stdx/figures.js';
 import type { Steps } from '../../stdx/steps.js';
 import { blamelessFinding, findingOf } from '../../wording/latency-findings.js';
@@ -26,7 +27,10 @@ import type { ContextParts, LivenessService, MetadataService } from '../services
 
 const { periodMs: PERIOD_MS, defaultMs: DEFAULT_MS } = LATENCY_LIMITS;
 /** The longest that an unresponsive node can delay each of the two rounds. */
-const TIMEOUT_MS = { first: 1_000, second: 500 };
+const TIMEOUT_MS = { first: 1_800, second: 400 };
+const GRACE_MS = 100;
+/** A starved node may answer this late. Its answer then explains its silence to the next caller. */
+const LATE_MS = 15_000;
 /** Different times for which a node collects at once. */
 const QUERIES_AT_ONCE = 8;
 const FINDINGS_MAX = 4;
@@ -42,6 +46,7 @@ interface Reply {
   /** Empty if there is a failure. */
   readonly windows: readonly MeasuredWindow[];
   readonly failure?: 'down' | 'unreachable' | 'silent' | 'too-old';
+  readonly late?: MeasuredWindow | undefined;
 }
 
 interface Collected {
@@ -57,6 +62,7 @@ export class ClusterLatency {
   readonly #parts: ClusterLatencyParts;
   /** Callers share a running round, and in a large cluster a recent one. */
   readonly #rounds = new Map<number, { readonly result: Promise<Collected>; untilMs: number }>();
+  readonly #late = new Map<NodeId, { readonly recent: MeasuredWindow; readonly untilMs: number }>();
 
   constructor(parts: ClusterLatencyParts) {
     this.#parts = parts;
@@ -103,8 +109,8 @@ export class ClusterLatency {
 
   async #shared(members: readonly Member[], sinceMs: number): Promise<Collected> {
     const { clock } = this.#parts;
-    for (const [id, { untilMs }] of this.#rounds)
-      if (untilMs <= clock.monotonicMs()) this.#rounds.delete(id);
+    forgetExpired(this.#rounds, clock.monotonicMs());
+    forgetExpired(this.#late, clock.monotonicMs());
     const shared = this.#rounds.get(sinceMs);
     if (shared !== undefined) return await shared.result;
     if (this.#rounds.size >= QUERIES_AT_ONCE)
@@ -124,7 +130,7 @@ export class ClusterLatency {
       startedInBatches({ clock, atOnce: VIEW_LIMITS.reportsAtOnce }, asked, async (member) => {
         const found = await this.#ask(member.nodeId, windows, ms);
         return typeof found === 'string'
-          ? { member, windows: [], failure: found }
+          ? { member, windows: [], failure: found, late: this.#late.get(member.nodeId)?.recent }
           : { member, windows: found };
       });
     const ages = [sinceMs, Math.min(sinceMs, PERIOD_MS)];
@@ -155,12 +161,22 @@ export class ClusterLatency {
     // An older node ignores the windows and sends its report, which should be a short one.
     const brief = { membersHash: membersHash(joinedView(metadata).metadata.members), about: [] };
     const sentMs = clock.monotonicMs();
-    const reply = await link.meta({ kind: 'report', brief, latency }, timeoutMs).catch(expected);
-    if (!(reply instanceof KvError)) return reply.kind === 'latency' ? reply.windows : 'too-old';
-    // A process that has ended refuses at once. A far later timeout means that this node stood still.
-    const waited = (clock.monotonicMs() - sentMs) / timeoutMs;
-    return waited > 0.9 && waited < 1.1 ? 'silent' : 'unreachable';
+    const asked = link.meta({ kind: 'report', brief, latency }, LATE_MS).catch(expected);
+    // If this node stood still, the reply may be waiting in its socket.
+    const reply = (await within(clock, timeoutMs, asked)) ?? (await within(clock, GRACE_MS, asked));
+    if (reply instanceof KvError) return 'unreachable';
+    if (reply !== undefined) return reply.kind === 'latency' ? reply.windows : 'too-old';
+    void asked.then((late) => {
+      const recent =
+        late instanceof KvError || late.kind !== 'latency' ? undefined : late.windows[1];
+      if (recent !== undefined) this.#late.set(nodeId, { recent, untilMs: sentMs + 2 * LATE_MS });
+    });
+    return 'silent';
   }
+}
+
+function forgetExpired<Id>(kept: Map<Id, { readonly untilMs: number }>, nowMs: number): void {
+  for (const [id, { untilMs }] of kept) if (untilMs <= nowMs) kept.delete(id);
 }
 
 function evidenceOf(replies: readonly Reply[], at: number, targetMs: number): Evidence {
@@ -188,8 +204,8 @@ function* findingsOf(
   { replies, worst, worstAgeMs }: Collected,
   { sinceMs, targetMs, only }: Question,
 ): Steps<readonly LatencyFinding[]> {
-  const silent = replies.flatMap(({ member, failure }) =>
-    failure === 'silent' ? member.name : [],
+  const silent = replies.flatMap(({ member, failure, late }) =>
+    failure === 'silent' ? { node: member.name, figures: late?.figures } : [],
   );
   function* suspectsIn(evidence: Evidence, when?: string) {
     yield;

@@ -1,0 +1,92 @@
+import { describe, expect, it } from 'vitest';
+import { bucketOf, BUCKETS, p99Of } from '../../../../src/core/latency/buckets.js';
+import { diagnose } from '../../../../src/core/latency/diagnosis.js';
+import type { LatencyFigures } from '../../../../src/core/latency/latency-views.js';
+import { blamelessFinding, reasonOf } from '../../../../src/wording/latency-findings.js';
+import { HEALTHY_FIGURES } from '../../../support/latency/figures.js';
+
+type Signs = Partial<LatencyFigures>;
+
+function evidenceOf(p99Ms: number | undefined, ...signs: Signs[]) {
+  const nodes = [0, 1, 2].map((at) => ({
+    node: `n${at + 1}`,
+    figures: { ...HEALTHY_FIGURES, ...signs[at] },
+  }));
+  return { targetMs: 10, readP99Ms: p99Ms, writeP99Ms: p99Ms, nodes, silent: [] };
+}
+
+function blamed(p99Ms: number, ...signs: Signs[]): readonly string[] {
+  const evidence = evidenceOf(p99Ms, ...signs);
+  return diagnose(evidence).map((suspect) => {
+    expect(reasonOf(suspect, evidence)).toContain(suspect.nodes[0]);
+    expect(reasonOf(suspect, evidence)).not.toMatch(/NaN|undefined|Infinity/);
+    return [suspect.cause, ...suspect.nodes].join(' ');
+  });
+}
+
+const hears = (...nodes: string[]): Signs => ({
+  peers: nodes.map((node) => ({ node, replies: 300, meanMs: 40 })),
+});
+const BACKUP = { background: [{ kind: 'backup', share: 0.4 }] };
+const DISK = { syncs: 240, slowSyncs: 240, slowSyncMs: 41, syncMeanMs: 41 };
+/** Stalls make the disk and the background work look slow too. */
+const STALLS = { stalledShare: 0.6, lagMs: 30, slowSyncs: 30, slowSyncMs: 150, ...BACKUP };
+
+describe('the diagnosis', () => {
+  it.each<[string, Signs]>([
+    ['cpu-quota', { ...STALLS, throttledShare: 0.6, cpuWaitShare: 0.7 }],
+    ['cpu-steal', { ...STALLS, stolenShare: 0.5, cpuWaitShare: 0.6 }],
+    ['cpu-shortage', { ...STALLS, cpuWaitShare: 0.8 }],
+    ['paused', { ...STALLS, pausedShare: 0.6 }],
+    ['garbage-collection', { ...STALLS, gcShare: 0.5, cpuShare: 0.8, pausedShare: 0.1 }],
+    ['slow-disk', { ...DISK, ...BACKUP, contendedOperations: 400 }],
+    ['slow-disk', { slowSyncs: 20, slowSyncMs: 200 }],
+    ['slow-disk', { diskStalled: true }],
+    ['disk-reads', { slowMisses: 200, slowMissMs: 20 }],
+    ['thread-full', { cpuShare: 0.9, cpuWaitShare: 0.08 }],
+    ['background', { background: [{ kind: 'scripts', share: 0.9 }] }],
+  ])('names %s instead of its effects, even if clients do not notice', (cause, signs) => {
+    for (const p99Ms of [5, 80])
+      expect(blamed(p99Ms, hears('n2'), signs, hears('n2'))).toEqual([`${cause} n2`]);
+  });
+
+  it.each<[string, Signs]>([
+    ['background', BACKUP],
+    ['hot-key', { hotOperations: 600 }],
+    ['large-values', { largeOperations: 50, largeBytes: 5e7 }],
+    ['contention', { contendedOperations: 400 }],
+    ['distance', { remoteReplyMs: 70 }],
+  ])('names %s only if operations are slow', (cause, signs) => {
+    expect(blamed(80, signs)).toEqual([`${cause} n1`]);
+    expect(blamed(5, signs)).toEqual([]);
+  });
+
+  it('names several faulty nodes, also if none is healthy', () => {
+    expect(blamed(80, DISK, DISK, DISK)).toEqual(['slow-disk n1 n2 n3']);
+    expect(blamed(80, DISK, { pausedShare: 0.5 })).toEqual(['paused n2', 'slow-disk n1']);
+  });
+
+  it('blames the node that the slow links share', () => {
+    expect(blamed(80, hears('n2'), hears('n1', 'n3'), hears('n2'))).toEqual(['slow-link n2']);
+    expect(blamed(80, {}, hears('n1', 'n3'))).toEqual(['slow-link n2']);
+    expect(blamed(80, hears('n2'), hears('n1'))).toEqual(['slow-link n2 n1']);
+    expect(blamed(5, hears('older'), hears('older'))).toEqual(['slow-peer older']);
+  });
+
+  it.each([
+    [undefined, 'no-requests'],
+    [9, 'outside'],
+    [12, 'unknown'],
+    [500, 'unknown'],
+  ])('blames no healthy node for a p99 of %s', (p99Ms, cause) => {
+    expect(diagnose(evidenceOf(p99Ms))).toEqual([]);
+    expect(blamelessFinding(evidenceOf(p99Ms), false).cause).toBe(cause);
+  });
+
+  it('has percentiles within a quarter of the truth', () => {
+    for (let ms = 0.13; ms < 16_000; ms *= 1.07) {
+      const counts = Array.from({ length: BUCKETS }, (_, at) => (at === bucketOf(ms) ? 2 : 0));
+      expect(Math.abs(Number(p99Of([[98], counts])) / ms - 1)).toBeLessThan(0.25);
+    }
+  });
+});
