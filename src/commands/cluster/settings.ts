@@ -22,7 +22,7 @@ const SETTING_FLAGS = Object.fromEntries(
   Object.entries(SETTINGS).map(([name, row]) => [
     name,
     Flags.string({
-      helpValue: row.kind.toUpperCase(),
+      helpValue: row.kind === 'duration' ? 'TIME' : row.kind.toUpperCase(),
       summary: `${row.summary}: ${rangeText(row)}`,
     }),
   ]),

@@ -16,6 +16,7 @@ import type { Requester } from '../../core/security/requester.js';
 import { SETTING_NAMES, settingOf, SETTINGS, type ClusterSettings } from '../../core/settings.js';
 import { unconfirmedClock, type HlcService } from '../../core/version/hlc.js';
 import type { SettingsCall, SettingsView } from '../../core/views/setting-views.js';
+import { pause } from '../../env/pause.js';
 import { namesText } from '../../stdx/wording.js';
 import { joinedView } from '../joined-view.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
@@ -35,6 +36,8 @@ interface Attempt {
 
 /** The share of a call's time for the change. The rest is for reporting how it ended. */
 const CHANGE_SHARE = 0.9;
+/** Lets an entry spread before the nodes are asked, because a frozen node leaves time for one round. */
+const SPREAD_MS = 200;
 
 /** Shows the cluster's settings, and changes them through the metadata log. */
 export class SettingsAdmin {
@@ -65,6 +68,7 @@ export class SettingsAdmin {
     const changed = await (wanted.graceMs > before.hintWindowMs
       ? this.#commit(edits, attempt)
       : this.#commitWindowFirst(edits, attempt));
+    await pause(clock, SPREAD_MS);
     return {
       ...this.#viewOf(changed, before, wanted),
       behind: await this.#behind(changed, attempt),

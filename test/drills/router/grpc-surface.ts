@@ -36,10 +36,8 @@ const EMPTY_REQUESTS: readonly (readonly [method: string, node: string, router?:
   ['Kv/Changes', 'KV_CHANGES_OFF'],
   ['Kv/Session', 'OK'],
   ...[
-    ...['Describe', 'Status', 'Ring', 'Gossip', 'Events', 'Storage', 'Tombstones'],
     ...['Diagnostics', 'Namespaces', 'Topology', 'ChangeAudit', 'Hot', 'Latency', 'Watch', 'Tick'],
     ...['Describe', 'Status', 'Ring', 'Gossip', 'Events', 'Storage', 'Tombstones', 'Settings'],
-    ...['Diagnostics', 'Namespaces', 'Topology', 'ChangeAudit', 'Hot', 'Watch', 'Tick'],
   ].map((name) => [`Admin/${name}`, 'OK'] as const),
   ['Admin/Owners', 'KV_KEY_INVALID'],
   ...['Node', 'Repair', 'Hints', 'StorageJob', 'ChangeNamespace', 'ChangeTopology', 'Backup'].map(

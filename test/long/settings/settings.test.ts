@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
 import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
 import { DEFAULT_SETTINGS, settingOf } from '../../../src/core/settings.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
@@ -179,6 +180,17 @@ describe('the tombstone grace', () => {
       [40_000, DEFAULT_SETTINGS.graceMs],
       [40_000, 60_000],
     ]);
+  });
+
+  it('is not raised while all owners of a range may be purging out of reach', async () => {
+    await boot(3);
+    const namespace = { ...DEFAULT_NAMESPACE, name: 'single', replication: { dc1: 1 } };
+    const { id: _, ...spec } = namespace;
+    await cluster.run(
+      cluster.at('n1').node.admin.namespaces.change({ action: 'create', namespace: spec }, 5_000),
+    );
+    await cluster.lose('n3');
+    await expectRefused({ 'tombstone-grace': '20d' });
   });
 
   it('lets no old hint, write or restore revive a purged key once it is raised', async () => {

@@ -124,7 +124,9 @@ describe('the metadata codec', () => {
       return parsed;
     });
     expect(formats).toMatchObject(
-      [1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 9, 9, 7, 7, 3, 4, 3, 4, 7, 7].map((format) => ({ format })),
+      [1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 9, 10, 9, 7, 7, 3, 4, 3, 4, 7, 7].map((format) => ({
+        format,
+      })),
     );
   });
 
