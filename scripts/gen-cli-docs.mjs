@@ -12,6 +12,8 @@ const MANIFEST = new URL('../oclif.manifest.json', import.meta.url);
 
 /** Help groups whose flags are listed once, instead of under each command. */
 const COMMON_GROUPS = ['CONNECTION', 'OUTPUT'];
+/** A flag that this many commands share is listed with the common ones. */
+const SHARED_BY = 5;
 
 const INTRODUCTION = `# Command reference
 
@@ -24,6 +26,7 @@ const INTRODUCTION = `# Command reference
 export async function renderCliDocs(manifest) {
   const commands = Object.values(manifest.commands).filter(({ hidden }) => !hidden);
   const groups = COMMON_GROUPS.map((group) => commonGroup(group, commands));
+  const { shared, homes } = placeFlags(commands, groups);
   const blocks = [
     INTRODUCTION,
     table(
@@ -32,8 +35,10 @@ export async function renderCliDocs(manifest) {
     ),
     '## Common flags',
     ...groups.flatMap(({ title, flags }) => [`### ${capitalise(title)}`, flagTable(flags)]),
+    '### Shared flags',
+    flagTable(shared),
     '## Commands',
-    ...commands.flatMap((command) => commandBlocks(command, groups)),
+    ...commands.flatMap((command) => commandBlocks(command, groups, homes)),
   ];
   const options = { ...(await resolveConfig(PAGE)), filepath: PAGE };
   return format(blocks.filter(Boolean).join('\n\n'), options);
@@ -51,9 +56,46 @@ function commonGroup(group, commands) {
   return { title: `${group.toLowerCase()} flags`, users, flags };
 }
 
-function commandBlocks(command, groups) {
+/** Returns a command's flags, without those of the common groups. */
+function ownFlags(command, groups) {
+  const common = groups.flatMap(({ users, flags }) => (users.includes(command) ? flags : []));
+  return flagsOf(command).filter((flag) => !common.some((one) => rowOf(one) === rowOf(flag)));
+}
+
+/**
+ * Chooses the one heading under which each flag is described: the shared flags for a name's most
+ * common meaning, and otherwise the command with the most flags among those that take it.
+ */
+function placeFlags(commands, groups) {
+  const homes = new Map(
+    groups.flatMap(({ title, flags }) => flags.map((flag) => [rowOf(flag), title])),
+  );
+  const uses = new Map();
+  for (const command of commands.toSorted((a, b) => flagsOf(a).length - flagsOf(b).length))
+    for (const flag of flagsOf(command).filter((one) => !homes.has(rowOf(one))))
+      uses.set(rowOf(flag), { flag, command, count: (uses.get(rowOf(flag))?.count ?? 0) + 1 });
+  const shared = [];
+  for (const { flag, command, count } of [...uses.values()].sort((a, b) => b.count - a.count)) {
+    const isShared = count >= SHARED_BY && !shared.some(({ name }) => name === flag.name);
+    if (isShared) shared.push(flag);
+    homes.set(rowOf(flag), isShared ? 'shared flags' : nameOf(command));
+  }
+  return { shared: shared.sort((a, b) => (a.name < b.name ? -1 : 1)), homes };
+}
+
+function rowOf(flag) {
+  return `${flagUsage(flag)} ${describe(flag)}`;
+}
+
+function commandBlocks(command, groups, homes) {
   const used = groups.filter(({ users }) => users.includes(command));
-  const common = used.flatMap(({ flags }) => flags);
+  const flags = ownFlags(command, groups);
+  const under = (home) => flags.filter((flag) => homes.get(rowOf(flag)) === home);
+  const names = (home) => under(home).map(({ name }) => `\`--${name}\``);
+  const accepted = [...new Set(flags.map((flag) => homes.get(rowOf(flag))))]
+    .filter((home) => home !== nameOf(command))
+    .map((home) => `${names(home).join(', ')} (see ${link(home)})`);
+  if (used.length > 0) accepted.push(`the ${used.map(({ title }) => link(title)).join(' and ')}`);
   const args = Object.values(command.args);
   const examples = (command.examples ?? []).map((example) =>
     example
@@ -68,10 +110,8 @@ function commandBlocks(command, groups) {
       ['Argument', 'Description'],
       args.map((arg) => [`\`${arg.name.toUpperCase()}\``, describe(arg)]),
     ),
-    flagTable(
-      flagsOf(command).filter((flag) => !common.some((one) => isDeepStrictEqual(one, flag))),
-    ),
-    used.length > 0 && `Accepts the ${used.map(({ title }) => link(title)).join(' and ')}.`,
+    flagTable(under(nameOf(command))),
+    accepted.length > 0 && `Accepts ${accepted.join('; ')}.`,
     examples.length > 0 && ['```sh', ...examples, '```'].join('\n'),
   ];
 }

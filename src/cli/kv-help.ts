@@ -1,13 +1,13 @@
 import { CommandHelp, Errors, Help, type Command, type Interfaces } from '@oclif/core';
 import { reportUnknown } from './errors/unknown-command.js';
 
-/** The first word of every command, by task. */
+/** The first word of every command: the dozen of daily work, and then the others by task. */
 const GROUPS = {
-  'READ AND WRITE':
-    'get put delete exists scan add txn siblings import export changes mirror namespace shell',
-  'WATCH AND DIAGNOSE': 'status dashboard latency events gossip ring hot explain debug',
-  'RUN AND RESIZE': 'node cluster dc router job stream',
-  'PROTECT AND MAINTAIN': 'backup restore repair hints storage compact',
+  'DAILY WORK': 'get put delete scan shell status latency dashboard events job node backup',
+  'WORK WITH DATA': 'exists add txn siblings import export changes mirror namespace',
+  DIAGNOSE: 'gossip ring hot explain debug',
+  'RUN AND RESIZE': 'cluster dc router stream',
+  'PROTECT AND MAINTAIN': 'restore repair hints storage compact',
   'CONNECT AND SECURE': 'context whoami user cert security',
   'TRY AND TEST': 'dev bench sim',
   OTHER: 'help autocomplete version',

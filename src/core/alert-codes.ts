@@ -154,7 +154,7 @@ export const ALERTS = {
   },
   KV_REPAIR_ENDED: {
     means: 'The repair ended before it could be cancelled.',
-    next: 'No action is needed; the repair list shows the result.',
+    next: 'No action is needed; the job list shows the result.',
   },
   KV_BACKUP_FAILED: {
     means: 'The latest scheduled backup failed; older backups are kept.',

@@ -57,7 +57,7 @@ const COMMANDS: Readonly<Record<string, string>> = {
   cfstats: 'storage show',
   tpstats: 'node show',
   netstats: 'stream list',
-  compactionstats: 'compact status',
+  compactionstats: 'job list',
   gossipinfo: 'gossip',
   failuredetector: 'gossip',
   getendpoints: 'ring owners',

@@ -7,6 +7,9 @@ import { backupJob } from '../../wording/job-progress.js';
 
 /** Cancels the running backup. */
 export default class BackupCancel extends ClientCommand {
+  /** An older form of `kv job cancel`. */
+  static override readonly hidden = true;
+
   static override readonly summary = 'cancel the running backup';
 
   static override readonly description =

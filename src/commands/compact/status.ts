@@ -9,6 +9,9 @@ import {
 
 /** Shows compaction progress. */
 export default class CompactStatus extends ClientCommand {
+  /** An older form of `kv job list`. */
+  static override readonly hidden = true;
+
   static override readonly summary = "show the status of each node's latest compaction";
 
   static override readonly examples = [

@@ -5,7 +5,10 @@ import type { StorageJobView } from '../../core/views/storage-views.js';
 
 /** Stops running compactions. */
 export default class CompactStop extends ClientCommand {
-  static override readonly summary: string =
+  /** An older form of `kv compact cancel`. */
+  static override readonly hidden: boolean = true;
+
+  static override readonly summary =
     'stop compactions after the current part, keeping finished work';
 
   static override readonly examples = [

@@ -7,6 +7,9 @@ import { namespaceNamed } from '../../core/metadata/namespaces.js';
 
 /** Makes the cluster forget an unfinished restore. */
 export default class NamespaceAbandonRestore extends ClientCommand {
+  /** An older form of `kv job cancel`. */
+  static override readonly hidden = true;
+
   static override readonly summary = 'give up the unfinished restore of a namespace';
 
   static override readonly description = `The keys that were restored stay, and the others remain missing. The alert ends, and the namespace purges tombstones again. A restore that is running stops, as with \`kv job cancel\`.`;

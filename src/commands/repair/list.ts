@@ -5,6 +5,9 @@ import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
 
 /** Lists manually requested repairs. */
 export default class RepairList extends ClientCommand {
+  /** An older form of `kv job list`. */
+  static override readonly hidden = true;
+
   static override readonly summary = 'list manually requested repairs, newest first';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %>'];

@@ -7,6 +7,9 @@ import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
 
 /** Watches a repair until it finishes. */
 export default class RepairWatch extends ClientCommand {
+  /** An older form of `kv job watch`. */
+  static override readonly hidden = true;
+
   static override readonly summary = 'watch a repair until it finishes';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> r-7c1e'];

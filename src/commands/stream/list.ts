@@ -7,7 +7,7 @@ export default class StreamList extends ClientCommand {
   static override readonly summary = 'list the active streams of a ring change and their rates';
 
   static override readonly description =
-    'Each row is a group of ranges being streamed. ON is the node that runs the stream, FROM lists the sources and TO the receivers. Records go straight into the receiving store. For the progress of the whole plan, use `kv job show`; for data moved by repairs, use `kv repair list`.';
+    'Each row is a group of ranges being streamed. ON is the node that runs the stream, FROM lists the sources and TO the receivers. Records go straight into the receiving store. For the progress of the whole plan, use `kv job show`; for data moved by repairs, use `kv job list`.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

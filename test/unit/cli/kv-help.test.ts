@@ -37,3 +37,21 @@ it('leaves the commands as they were, for the shell', async () => {
   await help('ring', 'show');
   expect(config.commands.map(({ id }) => id)).toEqual(ids);
 });
+
+it('leads with a dozen commands of daily work', async () => {
+  expect((await help()).split('\n\n')[2]).toMatch(/^DAILY WORK(\n.+){12}$/);
+});
+
+it.each([
+  ['repair', 'list'],
+  ['compact', 'stop'],
+  ['backup', 'cancel'],
+])('does not list the older kv %s %s, which keeps its own help', async (topic, verb) => {
+  expect(await help(topic)).not.toContain(`${topic} ${verb}`);
+  expect(await help(topic, verb)).toContain(`kv ${topic} ${verb}`);
+});
+
+it('accepts both spellings of the warm-up', () => {
+  expect(config.findCommand('bench')?.flags['warmup']?.aliases).toEqual(['warm-up']);
+  expect(config.findCommand('node:start')?.flags['warm-up']?.aliases).toEqual(['warmup']);
+});

@@ -12,14 +12,12 @@ describe('docs/cli.md', () => {
     expect(page, 'the page is stale; run `npm run gen:docs`').toBe(rendered);
   });
 
-  it.each(['nodes to try, in order', 'output format;'])(
-    'lists the common flag "%s" once',
-    (summary) => {
-      expect(page.split('\n').filter((line) => line.includes(`| ${summary}`))).toHaveLength(1);
-    },
-  );
+  it('describes each flag once', () => {
+    const rows = page.replace(/ +/g, ' ').match(/^\| `-.*/gm)!;
+    expect(rows.filter((row, at) => rows.indexOf(row) < at)).toEqual([]);
+  });
 
   it('contains no hidden commands or unexpanded templates', () => {
-    expect(page).not.toMatch(/kv dev supervise|<%/);
+    expect(page).not.toMatch(/kv dev supervise|kv repair list|<%/);
   });
 });
