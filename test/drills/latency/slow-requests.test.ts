@@ -66,7 +66,7 @@ beforeAll(async () => {
   await cluster.startNode('n2', [...seed, ...(await tlsOf('n2'))]);
   await cluster.settled();
   await output('namespace create redis --mode serial');
-  await output('user create ops --role operator');
+  await output('user create ops --role operator --no-password');
   await output('put first 1');
   await output('security stage optional --yes');
   const dir = writeTlsDir(join(stage.dir, 'tls-edge'), await authority.router('edge'), 'router');
@@ -82,8 +82,8 @@ beforeAll(async () => {
 
 afterAll(() => stage.clear());
 
-describe('after requests by every way in have met a frozen node', () => {
-  beforeAll(async () => {
+describe('when requests by every way in meet a frozen node', () => {
+  it('a router reports its own to a node', async () => {
     const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
     const open = async (address?: string): Promise<SocketClient> => {
       const client = await SocketClient.open(address, admin);
@@ -95,6 +95,7 @@ describe('after requests by every way in have met a frozen node', () => {
       await open(router.ready.redis),
       await open(n2.ready.redis),
     ];
+    const multi = await open(n1.ready.redis);
     const library = await connect(router.ready.listen, { tls: admin });
     await library.get('first');
     const grpc = new Client(n1.ready.listen, credentials.createInsecure());
@@ -107,7 +108,8 @@ describe('after requests by every way in have met a frozen node', () => {
     };
     n2.process.signal('SIGSTOP');
     await Promise.all([
-      direct.pipeline(['SET secret-redis private', 'MULTI', 'SET secret-multi private', 'EXEC']),
+      direct.call('SET secret-redis private'),
+      multi.pipeline(['MULTI', 'SET secret-multi private', 'EXEC']),
       routed.call('SET secret-routed private'),
       frozen.call('GET secret-unread'),
       library.put('secret-\u001b[2J', 'private'),
@@ -207,7 +209,7 @@ it('kv debug profile takes one profile at a time, for an admin, and is audited',
   const ends = await Promise.all(
     [1, 2].map(() => kv('debug profile n2 n2.cpuprofile --duration 5s')),
   );
-  expect(ends.map(({ code }) => code === 0).sort(), ends[0]?.stderr).toEqual([false, true]);
+  expect(new Set(ends.map(({ code }) => code)), ends[0]?.stderr).toEqual(new Set([0, 6]));
   const text = readFileSync(join(stage.dir, 'n2.cpuprofile'), 'utf8');
   const { startTime, endTime } = JSON.parse(text) as Record<'startTime' | 'endTime', number>;
   expect(endTime - startTime).toBeGreaterThan(4.9e6);
