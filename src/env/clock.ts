@@ -1,3 +1,9 @@
+/**
+ * An idle server wakes this often. A CPU quota renews every 100 ms. At a multiple of that, each beat
+ * would meet a fresh quota and be on time, so `PauseWatch` would miss the starvation.
+ */
+export const BEAT_MS = 220;
+
 /** A scheduled call that can be cancelled. */
 export interface Timer {
   /** Cancels the call. Does nothing if it has already run. */
@@ -17,6 +23,11 @@ export interface Clock {
    * node.
    */
   after(delayMs: number, run: () => void): Timer;
+  /**
+   * Shortens the delay of periodic work by less than `BEAT_MS`, so that it shares a wake-up with
+   * other such work. Absent where waking costs nothing.
+   */
+  sharedDelayMs?(maxMs: number): number;
   /**
    * Called from a timer: calls `run` once the messages that have arrived are handled. Absent where
    * messages and timers run in the order of their times.

@@ -1,10 +1,8 @@
 import { KvError } from '../core/errors.js';
 import { formatDuration } from '../stdx/duration.js';
-import type { Clock, Timer } from './clock.js';
+import { BEAT_MS, type Clock, type Timer } from './clock.js';
 import { meterOf } from './latency-meter.js';
 
-/** A CPU quota renews every 100 ms. At a multiple of that, each beat would meet a fresh quota and be on time. */
-const BEAT_MS = 220;
 /** A longer time between two beats is a pause. */
 const PAUSE_MS = 2 * BEAT_MS;
 /** A backlog is read within this time after a pause, or after it began. Without a bound, a busy one would stay old. */
@@ -37,6 +35,7 @@ export class PauseWatch {
   /** Each is later and shorter than the one before it. */
   #pauses: readonly Pause[] = [];
   #beatMs = Infinity;
+  #delayMs = BEAT_MS;
   #lateMs = 0;
   #beatCpuMs = 0;
   #timer: Timer | undefined;
@@ -58,7 +57,7 @@ export class PauseWatch {
 
   /** Whether the process has lately had far less processor time than it needs. */
   get isStarved(): boolean {
-    const overdueMs = this.clock.monotonicMs() - this.#beatMs - BEAT_MS;
+    const overdueMs = this.clock.monotonicMs() - this.#beatMs - this.#delayMs;
     return this.#lateMs > STARVED_MS || (overdueMs > BUSY_LATE_MS && !this.#wasBusy(overdueMs));
   }
 
@@ -97,13 +96,16 @@ export class PauseWatch {
       const longer = this.#pauses.filter((one) => one.lengthMs > lengthMs);
       this.#pauses = [...longer.slice(0, PAUSES_MAX - 1), { endMs: nowMs, lengthMs }];
     }
-    const lateMs = Math.max(0, lengthMs - BEAT_MS);
+    const lateMs = Math.max(0, lengthMs - this.#delayMs);
     const maxMs = lateMs > BUSY_LATE_MS && this.#wasBusy(lateMs) ? BUSY_LATE_MS : PAUSE_MS;
     this.#lateMs += (Math.min(lateMs, maxMs) - this.#lateMs) * LATENESS_WEIGHT;
     this.#beatCpuMs = this.clock.cpuMs?.() ?? 0;
     this.#beatMs = nowMs;
     this.afterInput(() => (this.readMs = nowMs));
-    this.#timer = this.clock.after(BEAT_MS, this.#beat);
+    // A late beat may have waited for a quota. A whole period from then on meets the same wait again.
+    this.#delayMs =
+      lateMs > STARVED_MS ? BEAT_MS : (this.clock.sharedDelayMs?.(BEAT_MS) ?? BEAT_MS);
+    this.#timer = this.clock.after(this.#delayMs, this.#beat);
   };
 }
 

@@ -21,7 +21,7 @@ export interface Loop<T> {
  * A task that rejects has a bug. Its rejection stays unhandled, which ends the process.
  */
 export class TaskGroup {
-  readonly #clock: Pick<Clock, 'after'>;
+  readonly #clock: Pick<Clock, 'after' | 'sharedDelayMs'>;
   readonly #parent: TaskGroup | undefined;
   readonly #stopping = new AbortController();
   readonly #running = new Map<Promise<unknown>, string>();
@@ -29,7 +29,7 @@ export class TaskGroup {
   readonly signal: AbortSignal = this.#stopping.signal;
 
   /** @param parent a group that stops this one too, and waits for its tasks */
-  constructor(clock: Pick<Clock, 'after'>, parent?: TaskGroup) {
+  constructor(clock: Pick<Clock, 'after' | 'sharedDelayMs'>, parent?: TaskGroup) {
     this.#clock = clock;
     this.#parent = parent;
     parent?.onStop(() => this.abort());
@@ -69,17 +69,22 @@ export class TaskGroup {
           if (!this.isStopping()) onError(error);
           outcome = error;
         }
-        await this.pause(typeof restMs === 'number' ? restMs : restMs(outcome));
+        await this.pause(this.#shared(typeof restMs === 'number' ? restMs : restMs(outcome)));
       }
     });
   }
 
   /** Calls `tick` after each period until the group stops, without waiting for what it starts. */
   every(periodMs: number | (() => number), tick: () => void): void {
-    this.after(typeof periodMs === 'number' ? periodMs : periodMs(), () => {
+    this.after(this.#shared(typeof periodMs === 'number' ? periodMs : periodMs()), () => {
       this.every(periodMs, tick);
       tick();
     });
+  }
+
+  /** A short period stays exact, because it would lose too large a part. */
+  #shared(periodMs: number): number {
+    return periodMs < 1000 ? periodMs : (this.#clock.sharedDelayMs?.(periodMs) ?? periodMs);
   }
 
   /** Calls `run` after the delay, unless the group stops first. */

@@ -1,8 +1,21 @@
 import { performance } from 'node:perf_hooks';
-import type { Clock, Timer } from '../env/clock.js';
+import { BEAT_MS, type Clock, type Timer } from '../env/clock.js';
+
+/** Timers count the whole milliseconds of `hrtime`, which `performance` counts from a later origin. */
+const FRACTION_MS = (Number(process.hrtime.bigint()) / 1e6 - performance.now()) % 1;
+
+/** Returns the time until the last beat of this process within `maxMs`. Shorter delays stay as they are. */
+export function sharedDelayMs(maxMs: number): number {
+  if (maxMs < BEAT_MS) return maxMs;
+  // A timer that ran just before its beat must not get the same beat again.
+  const delayMs = maxMs - ((Math.floor(performance.now() + FRACTION_MS) + maxMs) % BEAT_MS);
+  return delayMs > 2 ? Math.round(delayMs) : maxMs;
+}
 
 /** The real system clock. */
 export class SystemClock implements Clock {
+  readonly sharedDelayMs = sharedDelayMs;
+
   wallMs(): number {
     return Date.now();
   }

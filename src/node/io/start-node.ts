@@ -1,4 +1,3 @@
-import { collectDefaultMetrics } from 'prom-client';
 import { asKvError, KvError } from '../../core/errors.js';
 import { stageOf } from '../../core/security/security-state.js';
 import { openNotice, stepsText } from '../../core/security/security-summary.js';
@@ -9,6 +8,7 @@ import { TaskGroup } from '../../env/task-group.js';
 import type { HostPort } from '../../host/host-port.js';
 import { readKeyFile } from '../../host/objects/key-file.js';
 import { SystemClock } from '../../host/system-clock.js';
+import { collectProcessMetrics } from '../../server/metrics/process-metrics.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { notifySystemd } from '../../server/process/notify-systemd.js';
 import type { PinoLogger } from '../../server/process/pino-logger.js';
@@ -162,7 +162,7 @@ function directoryOptionsOf(
 
 function processMetrics(): PrometheusMetrics {
   const metrics = new PrometheusMetrics();
-  collectDefaultMetrics({ register: metrics.registry });
+  collectProcessMetrics(metrics.registry);
   reportDroppedLines(metrics);
   return metrics;
 }

@@ -33,6 +33,7 @@ export class LivenessWatch {
   readonly #options: LivenessWatchOptions;
   readonly #detector: FailureDetector;
   #probing = 0;
+  #probedMs = -Infinity;
   #tickDueMs: number;
 
   constructor(options: LivenessWatchOptions) {
@@ -102,18 +103,22 @@ export class LivenessWatch {
   }
 
   #schedule(): void {
-    const tickMs = scaledMs('suspicionTickMs', this.#options.intervalMs);
+    const { clock, intervalMs } = this.#options;
+    const maxMs = scaledMs('suspicionTickMs', intervalMs);
+    // With shorter ticks, the third probe round would start too early for a verdict, which then needs a fourth.
+    const isCalm = this.#now() - this.#probedMs > 2 * intervalMs && this.#probing === 0;
+    const tickMs = isCalm ? (clock.sharedDelayMs?.(maxMs) ?? maxMs) : maxMs;
     this.#tickDueMs = this.#now() + tickMs;
     this.#options.tasks.after(tickMs, () => this.#tick());
   }
 
   #tick(): void {
     const nowMs = this.#observedNow();
-    this.#schedule();
     for (const transition of this.#detector.tick(nowMs)) this.#publish(transition);
     const room = GOSSIP_LIMITS.probeRounds - this.#probing;
     for (const ticket of this.#detector.beginProbes(room, nowMs)) void this.#probe(ticket);
     if (this.#options.buggify('gossip.early-probe')) this.#probeEarly(nowMs);
+    this.#schedule();
   }
 
   /** Probes nodes that are not suspect. A reply counts as contact, and a failure is ignored. */
@@ -124,6 +129,7 @@ export class LivenessWatch {
 
   async #probe(ticket: ProbeTicket): Promise<void> {
     this.#probing += 1;
+    this.#probedMs = ticket.startedMs;
     try {
       const result = await this.#options.prober.probe(ticket.nodeId);
       if (this.#options.tasks.isStopping()) return;

@@ -1,5 +1,4 @@
 import { hostname } from 'node:os';
-import { collectDefaultMetrics } from 'prom-client';
 import type { RedisReport } from '../../core/views/node-views.js';
 import type { RouterReport } from '../../core/views/router-views.js';
 import type { Clock } from '../../env/clock.js';
@@ -7,6 +6,7 @@ import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import type { SlowChange } from '../../env/slow-log.js';
 import { SystemClock } from '../../host/system-clock.js';
+import { collectProcessMetrics } from '../../server/metrics/process-metrics.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
 import { SystemRandom } from '../../server/process/system-random.js';
@@ -101,7 +101,7 @@ export class RouterWorker {
         refusal: () => router.refusal(),
         slow: router.slow,
       });
-    collectDefaultMetrics({ register: metrics.registry });
+    collectProcessMetrics(metrics.registry);
     reportDroppedLines(metrics);
   }
 

@@ -39,7 +39,8 @@ interface Member {
 /** The variable that tells a router's workers from those of a supervisor, such as pm2. */
 export const WORKER_MARK = '_KV_ROUTER_WORKER';
 
-const TICK_MS = 1_000;
+/** Under a second, so that the task group keeps the period exact. */
+const TICK_MS = 999;
 /** A worker that is silent for this many ticks does not count, and is then replaced. */
 const SILENT_TICKS = { ignored: 10, killed: 60 };
 /** All workers share one budget of restarts a minute, which is `perWorker` times their number. */

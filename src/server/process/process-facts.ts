@@ -1,14 +1,9 @@
-import { monitorEventLoopDelay, performance, type IntervalHistogram } from 'node:perf_hooks';
+import { performance } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
 import type { ProcessFacts } from '../../env/process-facts.js';
+import { NANOSECONDS_PER_MS, SAMPLE_MS, watchLoopDelay, type LoopDelays } from './loop-delay.js';
 
 const WINDOW_MS = 60_000;
-const NANOSECONDS_PER_MS = 1e6;
-/** Event loop sampling interval. */
-const SAMPLE_MS = 10;
-
-/** The nanoseconds between samples of the event loop. */
-type DelayHistogram = Pick<IntervalHistogram, 'count' | 'percentile' | 'reset' | 'disable'>;
 
 export function rssBytes(): number {
   try {
@@ -25,12 +20,12 @@ export class NodeProcessFacts implements ProcessFacts {
   readonly nodeVersion = process.versions.node;
   readonly rssBytes = rssBytes;
   readonly release: string;
-  readonly #delay: DelayHistogram;
-  readonly #recent: DelayHistogram;
+  readonly #delay: LoopDelays;
+  readonly #recent: LoopDelays;
   #windowStartMs = performance.now();
   #lastP99Ms = 0;
 
-  constructor(release: string, monitorDelay = delayOfLoop) {
+  constructor(release: string, monitorDelay = watchLoopDelay) {
     this.release = release;
     this.#delay = monitorDelay();
     this.#recent = monitorDelay();
@@ -67,17 +62,11 @@ export class NodeProcessFacts implements ProcessFacts {
   }
 }
 
-function delayOfLoop(): DelayHistogram {
-  const delay = monitorEventLoopDelay({ resolution: SAMPLE_MS });
-  delay.enable();
-  return delay;
-}
-
 /**
  * Returns a percentile of event loop delay in ms. The histogram records the time between samples,
  * so this subtracts the interval.
  */
-function lateBy(delay: DelayHistogram, percent: number): number | undefined {
+function lateBy(delay: LoopDelays, percent: number): number | undefined {
   if (delay.count === 0) return undefined;
   return Math.max(0, delay.percentile(percent) / NANOSECONDS_PER_MS - SAMPLE_MS);
 }

@@ -9,6 +9,7 @@ import {
   statSync,
   symlinkSync,
   truncateSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -178,6 +179,15 @@ it('counts the space that backups hold, and a segment in two directories once', 
     { path: first, bytes: segments[0]!.bytes + manifestBytes, sharedBytes: segments[1]!.bytes },
     { path: second, bytes: manifestBytes, sharedBytes: 0 },
   ]);
+});
+
+it('measures the first backup at once, although the figures had settled', async () => {
+  const { measure } = new PinnedFiles(root);
+  await measure(NODE);
+  utimesSync(root, 0, 0);
+  expect((await measure(NODE)).spaces).toBe((await measure(NODE)).spaces);
+  await backUp(manifestOf(1, [1]), { mayLink: true });
+  expect((await measure(NODE)).spaces[0]?.kind).toBe('backup');
 });
 
 it('finds a backup of an earlier release near the data directory', async () => {

@@ -1,6 +1,7 @@
 import type { BigIntStats } from 'node:fs';
 import { lstat, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { PinnedSpace } from '../../../core/views/pinned-views.js';
 import type { MeasurePinnedFiles } from '../../../env/pinned-files.js';
 import { knownBackupDirs } from '../../../host/backup/known-dirs.js';
@@ -13,6 +14,8 @@ import { segmentName } from '../../log/segment.js';
 const NEIGHBOURS = 256;
 /** A path with one of these errors holds nothing of this node. */
 const ABSENT = ['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'];
+/** How often a settled result is returned again, unless the data directory's entries change. */
+const REUSES = 15;
 
 type Node = Parameters<MeasurePinnedFiles>[0];
 
@@ -20,13 +23,16 @@ type Node = Parameters<MeasurePinnedFiles>[0];
 export class PinnedFiles {
   readonly #dataDir: string;
   #nearby: readonly string[] | undefined;
+  #last = { mtimeNs: 0n, spaces: [] as readonly PinnedSpace[], reuses: 0 };
 
   constructor(dataDir: string) {
     this.#dataDir = resolve(dataDir);
   }
 
   readonly measure: MeasurePinnedFiles = async (node) => {
-    const { dev } = await stat(this.#dataDir, { bigint: true });
+    const { dev, mtimeNs } = await stat(this.#dataDir, { bigint: true });
+    const last = this.#last;
+    if (mtimeNs === last.mtimeNs && last.reuses-- > 0) return { spaces: last.spaces, files: 0 };
     const at = (...names: readonly string[]): string => join(this.#dataDir, ...names);
     const ballastBytes = Number((await statOf(at('ballast')))?.size ?? 0);
     const cost = { files: 0 };
@@ -36,6 +42,9 @@ export class PinnedFiles {
       await folderSpace('salvage', at(SHARD_FOLDER, 'lost'), dev),
       { kind: 'ballast', path: at('ballast'), bytes: ballastBytes, sharedBytes: 0 },
     ];
+    // Backups come and go in their own directories. The first one leaves a note in this one.
+    const isSettled = spaces[0]?.kind !== 'backup' && isDeepStrictEqual(spaces, last.spaces);
+    this.#last = { mtimeNs, spaces, reuses: isSettled ? REUSES : 0 };
     return { spaces, ...cost };
   };
 

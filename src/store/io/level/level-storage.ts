@@ -12,6 +12,7 @@ import type {
 import { StoreDamage } from '../../../env/store-damage.js';
 import { syncDirectory } from '../../../host/directories.js';
 import { isIoLate } from '../../../host/pending-io.js';
+import { sharedDelayMs } from '../../../host/system-clock.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import type { Eventually } from '../../../stdx/eventually.js';
 import { TaskQueue } from '../../../stdx/task-queue.js';
@@ -30,8 +31,11 @@ import { WriteBuffer, type Level } from './write-buffer.js';
 /** LevelDB reads tables only to compact them, so it gets the smallest caches that it accepts. */
 const LEVEL_CACHES = { cacheSize: 64 * 1024, maxOpenFiles: 74 };
 
-/** How often to look for finished compactions. The files that they replace stay open until then. */
-const REFRESH_MS = 500;
+/**
+ * How often to look for finished compactions. The files that they replace stay open until then. Only
+ * a change of the tables starts a compaction, so the time doubles while they stay the same.
+ */
+const REFRESH_MS = { min: 500, max: 8_000 };
 /** The shortest time between two compactions that iterations cause. */
 const PURGE_EVERY_MS = 60_000;
 /** A flush starts at this share of the write buffer, before LevelDB would start its own. */
@@ -64,7 +68,7 @@ export class LevelStorage implements Storage {
   readonly #flushBytes: number;
   readonly #writes: WriteBuffer;
   readonly #reader: LevelReader;
-  readonly #timer: NodeJS.Timeout;
+  #timer: NodeJS.Timeout | undefined;
   /** The first memtable takes the writes. The others are being flushed. */
   #memtables: readonly Memtable[] = [new Memtable()];
   readonly #flushes = new TaskQueue();
@@ -109,7 +113,7 @@ export class LevelStorage implements Storage {
       },
       closed: closedError,
     });
-    this.#timer = setInterval(() => void this.#followCompactions(), REFRESH_MS).unref();
+    this.#followAfter(REFRESH_MS.min);
   }
 
   /** @throws KvError KV_STORE_FAILED, KV_DATA_DIR_LOCKED */
@@ -297,6 +301,15 @@ export class LevelStorage implements Storage {
     });
   }
 
+  #followAfter(delayMs: number): void {
+    clearTimeout(this.#timer);
+    if (this.#closing.signal.aborted) return;
+    this.#timer = setTimeout(() => {
+      this.#followAfter(Math.min(REFRESH_MS.max, 2 * delayMs));
+      void this.#followCompactions();
+    }, sharedDelayMs(delayMs)).unref();
+  }
+
   async #followCompactions(): Promise<void> {
     if (this.#isFollowing) return;
     this.#isFollowing = true;
@@ -307,7 +320,9 @@ export class LevelStorage implements Storage {
 
   async #refresh(): Promise<void> {
     try {
+      const before = this.#tables.current;
       await this.#tables.refresh();
+      if (this.#tables.current !== before) this.#followAfter(REFRESH_MS.min);
     } catch (error) {
       if (error instanceof StoreDamage && !(this.#stopped instanceof StoreDamage)) {
         this.#stopped = error;
@@ -324,7 +339,7 @@ export class LevelStorage implements Storage {
   async #close(): Promise<void> {
     this.#stopped ??= closedError();
     this.#closing.abort();
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
     await Promise.all([this.#reader.stop(), this.#flushes.settled, this.#purging]);
     await this.#writes.drained();
     await this.#level.close();

@@ -1,0 +1,53 @@
+import { createHistogram, performance, type Histogram } from 'node:perf_hooks';
+import { BEAT_MS } from '../../env/clock.js';
+import { SystemClock } from '../../host/system-clock.js';
+
+/** The time between two samples of a loop that has work. */
+export const SAMPLE_MS = 10;
+export const NANOSECONDS_PER_MS = 1e6;
+/** A process has work while it uses more than this share of a core, judged over `WINDOW_MS`. */
+const IDLE_SHARE = 0.06;
+const WINDOW_MS = 800;
+
+/** Each sample is `SAMPLE_MS` plus a delay, in nanoseconds, as with `monitorEventLoopDelay`. */
+export type LoopDelays = Histogram & { disable(): void };
+
+const histograms = new Set<ReturnType<typeof createHistogram>>();
+let timer: NodeJS.Timeout | undefined;
+
+/**
+ * Records how late the event loop runs a timer. All callers share that timer. An idle loop is sampled
+ * only when it wakes anyway, because a hundred wake-ups a second would double the cost of an idle node.
+ */
+export function watchLoopDelay(): LoopDelays {
+  const histogram = createHistogram();
+  if (histograms.size === 0) startSampling();
+  histograms.add(histogram);
+  const disable = (): void => {
+    histograms.delete(histogram);
+    if (histograms.size === 0) clearTimeout(timer);
+  };
+  return Object.assign(histogram, { disable });
+}
+
+function startSampling(): void {
+  const clock = new SystemClock();
+  let window = { fromMs: performance.now(), cpuMs: clock.cpuMs(), hadWork: true };
+  let dueMs = window.fromMs + SAMPLE_MS;
+  const sample = (): void => {
+    const nowMs = performance.now();
+    const value = Math.round((SAMPLE_MS + Math.max(0, nowMs - dueMs)) * NANOSECONDS_PER_MS);
+    for (const histogram of histograms) histogram.record(value);
+    const { fromMs, hadWork } = window;
+    if (nowMs - fromMs >= WINDOW_MS) {
+      // The loop's own busy time would include the waits for a core, which sampling adds to.
+      const cpuMs = clock.cpuMs();
+      const share = (cpuMs - window.cpuMs) / (nowMs - fromMs);
+      window = { fromMs: nowMs, cpuMs, hadWork: share > IDLE_SHARE };
+    }
+    const delayMs = window.hadWork ? SAMPLE_MS : clock.sharedDelayMs(BEAT_MS);
+    dueMs = nowMs + delayMs;
+    timer = hadWork && window.hadWork ? timer?.refresh() : setTimeout(sample, delayMs).unref();
+  };
+  timer = setTimeout(sample, SAMPLE_MS).unref();
+}
