@@ -12,7 +12,7 @@ interface Load {
 }
 
 /** Returns how the wait ended, and after how many milliseconds. */
-async function warmUp({ busy, perSecond = 500, maxMs = 20_000, stopMs }: Load) {
+async function warmUp({ busy, perSecond = 1_000, maxMs = 20_000, stopMs }: Load) {
   const scheduler = new Scheduler(eachTurn);
   const stopping = new AbortController();
   if (stopMs !== undefined) scheduler.after(stopMs, () => stopping.abort());
@@ -41,6 +41,11 @@ describe('the warm-up of a node', () => {
   it('lasts until the node has been quiet for three seconds in a row', async () => {
     const busy = [0.9, 0.3, 0.3, 0.5, 0.3];
     expect(await warmUp({ busy })).toEqual(['spare', 7_000]);
+  });
+
+  it('lasts until the request path has run often enough, unless requests are rare', async () => {
+    expect(await warmUp({ busy: [0.1], perSecond: 250 })).toEqual(['spare', 8_000]);
+    expect(await warmUp({ busy: [0.1], perSecond: 50 })).toEqual(['spare', 3_000]);
   });
 
   it('ends at its limit if the node stays busy', async () => {
