@@ -2,6 +2,7 @@ import type { KvError } from '../core/errors.js';
 import type { RecordHead, StoredRecord } from '../core/version/record.js';
 import type { Version } from '../core/version/version.js';
 import type { BatchOperation } from '../env/storage.js';
+import { oneShape } from '../stdx/keep-shapes.js';
 import type { SpaceUse } from './disk-reserve.js';
 
 /** A record to merge into the store. */
@@ -194,3 +195,25 @@ export interface PendingUpdate extends PendingChange {
 
 /** A change queued for the writer. */
 export type PendingMutation = PendingMerge | PendingSwap | PendingUpdate | PendingSystem;
+
+/** The writer's compiled code then survives the first copied run, or the first clean-up. */
+export const shapedMutation = oneShape<PendingMutation>(() => ({
+  kind: undefined,
+  deadlineMs: undefined,
+  sizeBytes: undefined,
+  done: undefined,
+  dataKey: undefined,
+  record: undefined,
+  repair: undefined,
+  reportsNew: undefined,
+  isDecision: undefined,
+  compressed: undefined,
+  isAbsent: undefined,
+  expected: undefined,
+  by: undefined,
+  refuses: undefined,
+  records: undefined,
+  operations: undefined,
+  heldBytes: undefined,
+  update: undefined,
+}));

@@ -7,6 +7,8 @@ import {
   type DescribeView,
 } from '../../core/views/describe-views.js';
 import { formatAddress } from '../../stdx/address.js';
+import { mapped } from '../../stdx/filled.js';
+import { interned } from '../../stdx/keep-shapes.js';
 import type { Steps } from '../../stdx/steps.js';
 import type { Endpoint } from '../transport.js';
 
@@ -63,7 +65,7 @@ export class TokenMap {
     this.serialHomes = new Map(serial.map(({ name, home }) => [name, home]));
     this.#modes = new Map(view.namespaces.map(({ name, mode = 'lww' }) => [name, mode]));
     const serving = view.nodes.filter((node) => node.membership !== 'removed');
-    this.nodes = serving.map(routed);
+    this.nodes = mapped(serving, routed);
     this.#byId = new Map(this.nodes.map((node) => [node.nodeId, node]));
     this.#dcByAddress = new Map(this.nodes.map((node) => [formatAddress(node.endpoint), node.dc]));
     const [dc, ...others] = new Set(this.#dcByAddress.values());
@@ -168,7 +170,7 @@ function routed(node: DescribedNode): RoutedNode {
   return {
     nodeId: node.nodeId,
     name: node.name,
-    dc: node.dc,
+    dc: interned(node.dc),
     endpoint: { host: node.addressHost, port: node.clientPort },
     alive: node.liveness !== 'down',
   };

@@ -55,20 +55,7 @@ export function clusterViewOf(
   const now = layoutOf(metadata, known);
   const after = plan && stateAfter(metadata, plan.changes);
   const next = after && layoutOf(after, [now.ring, ...known], after.namespaces);
-  const ownerMapOf = perNamespace((namespace) => {
-    const current = now.placed(namespace).get();
-    if (next === undefined || plan === undefined || plan.step === 'prepare')
-      return OwnerMap.of(current, undefined);
-    const placement = next.placed(namespace).get();
-    const movesHome = homeAfter(plan, namespace) !== namespace.home;
-    return OwnerMap.of(current, { placement, step: plan.step, movesHome });
-  });
-  const view: ClusterView = Object.assign(new LayoutView(now), {
-    metadata: deepFreeze(metadata),
-    planned: next && Object.freeze(new LayoutView(next)),
-    ownerMapOf,
-    ownersOf: (namespace: Namespace, token: number) => ownerMapOf(namespace).ownersOf(token),
-  });
+  const view = new EpochView(deepFreeze(metadata), now, next);
   layouts.set(view, next ? [now, next] : [now]);
   return Object.freeze(view);
 }
@@ -94,18 +81,50 @@ export function* placeRings(view: ClusterView, count = 2): Steps<void> {
   }
 }
 
-/** A class, so that the views of all epochs have one shape despite the getter. */
+/** Classes, so that the views of all epochs have the same shape and the same functions. */
 class LayoutView implements PlannedView {
-  readonly #ring: LazyRing;
-  readonly placementOf: PlannedView['placementOf'];
+  readonly #layout: Layout;
 
-  constructor({ ring, placed }: Layout) {
-    this.#ring = ring;
-    this.placementOf = (namespace) => placed(namespace).get();
+  constructor(layout: Layout) {
+    this.#layout = layout;
   }
 
   get ring(): Ring {
-    return this.#ring.built.get();
+    return this.#layout.ring.built.get();
+  }
+
+  placementOf(namespace: Namespace): Placement {
+    return this.#layout.placed(namespace).get();
+  }
+}
+
+class EpochView extends LayoutView implements ClusterView {
+  readonly metadata: ClusterMetadata;
+  readonly planned: PlannedView | undefined;
+  readonly #ownerMaps = new WeakMap<Namespace, OwnerMap>();
+
+  constructor(metadata: ClusterMetadata, now: Layout, next: Layout | undefined) {
+    super(now);
+    this.metadata = metadata;
+    this.planned = next && Object.freeze(new LayoutView(next));
+  }
+
+  ownersOf(namespace: Namespace, token: Token): Owners {
+    return this.ownerMapOf(namespace).ownersOf(token);
+  }
+
+  ownerMapOf(namespace: Namespace): OwnerMap {
+    return this.#ownerMaps.get(namespace) ?? this.#mapOwners(namespace);
+  }
+
+  #mapOwners(namespace: Namespace): OwnerMap {
+    const { plan } = this.metadata;
+    const placement = plan?.step === 'prepare' ? undefined : this.planned?.placementOf(namespace);
+    const movesHome = homeAfter(plan, namespace) !== namespace.home;
+    const planned = plan && placement && { placement, step: plan.step, movesHome };
+    const map = OwnerMap.of(this.placementOf(namespace), planned);
+    this.#ownerMaps.set(namespace, map);
+    return map;
   }
 }
 

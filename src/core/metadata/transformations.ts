@@ -42,6 +42,7 @@ import {
 import { memberOf } from './member-of.js';
 import { checkDescriptor, checkId, checkName, checkTokens } from './member-rules.js';
 import { formatOf, formatOfEntry } from './metadata-format.js';
+import { inOneShape } from './metadata-shape.js';
 import {
   alterNamespace,
   createNamespace,
@@ -100,6 +101,10 @@ export function applyEntry(
   state: ClusterMetadata | undefined,
   entry: MetadataEntry,
 ): ClusterMetadata {
+  return inOneShape(nextState(state, entry));
+}
+
+function nextState(state: ClusterMetadata | undefined, entry: MetadataEntry): ClusterMetadata {
   checkId('entry id', entry.id);
   const { change, epoch } = entry;
   if (!KINDS.has(change.kind)) throw unknownKind(change.kind, epoch);

@@ -252,6 +252,8 @@ export function repairWriteBack(
       key,
       record: winner.encoded,
       repair: true,
+      background: undefined,
+      reportsNew: undefined,
     },
     confirms: ({ kind }) => kind === 'written' || kind === 'superseded',
   };
@@ -295,6 +297,7 @@ export function expiryWriteBack(
       key,
       mode: 'digest',
       stamp,
+      skipsCache: undefined,
       expiredMs,
       needsOne: true,
     },

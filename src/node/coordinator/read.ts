@@ -16,7 +16,7 @@ import type { StoredRecord } from '../../core/version/record.js';
 import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { filled } from '../../stdx/filled.js';
+import { filled, mapped } from '../../stdx/filled.js';
 import type { Waiter } from '../routing/hedging.js';
 import {
   observeReply,
@@ -27,7 +27,7 @@ import {
   type TimedReply,
 } from '../routing/operation-context.js';
 import { OperationTimer, type TimedOperation } from '../routing/operation-timers.js';
-import { needsOne, withNeighbours } from '../routing/requirement.js';
+import { needsOne, requirementWith, withNeighbours } from '../routing/requirement.js';
 import { findRoute, newerPlacement, type Route } from '../routing/route.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import { explainFailedRead, explainFailedWriteBack } from './read-failure.js';
@@ -256,6 +256,7 @@ export class ReadOperation implements TimedOperation, Waiter {
       mode,
       stamp: hlc.read(),
       skipsCache,
+      expiredMs: undefined,
       needsOne: needsOne(route.requirement) || undefined,
     };
     const nowMs = clock.monotonicMs();
@@ -303,7 +304,7 @@ export class ReadOperation implements TimedOperation, Waiter {
     this.#task.trace?.note(router.nameOf(router.ownId), 'MISMATCH', wins);
     const repair = repairWriteBack(attempt, record, this.#task.parameters.key);
     this.#writeBack(attempt, repair, (taken) => {
-      const repaired = taken.map((i) => router.nameOf(attempt.plan.replicas[i]!.nodeId));
+      const repaired = mapped(taken, (i) => router.nameOf(attempt.plan.replicas[i]!.nodeId));
       this.#evaluateExpiry(attempt, { digest: digestOf(record), record, repaired });
     });
   }
@@ -466,7 +467,7 @@ function routeThrough(route: Route, nodeId: string): Route {
   if (replica < 0) return route;
   // It comes first, so that the other groups count it before they recruit.
   const groups = [{ dc: undefined, needed: 1, members: [replica] }, ...requirement.groups];
-  return { ...route, requirement: { level: requirement.level, groups } };
+  return { ...route, requirement: requirementWith(requirement.level, groups) };
 }
 
 function healingRoute(route: Route, corrupt: readonly string[]): Route {
@@ -526,7 +527,7 @@ function agreementOf(
   return {
     digest: quorum.readOf(replied)?.digest,
     record: from === undefined ? undefined : records[from],
-    repaired: [],
+    repaired: mapped([], String),
   };
 }
 

@@ -495,6 +495,7 @@ function beginWriteAttempt(route: Route, stamped: StampedWrite): WriteAttempt {
       key: stamped.request.key,
       record: stamped.assigned?.encoded ?? recordOf(namespace, stamped),
       repair: false,
+      background: undefined,
       reportsNew: stamped.reportsNew === true || undefined,
     },
     sentAtMs: filled(plan.replicas.length, undefined),

@@ -68,6 +68,7 @@ export class HintDelivery {
       record: hint.record,
       repair: false,
       background: true,
+      reportsNew: undefined,
     };
     const ends = await Promise.all(
       recipients.map(async (nodeId) => {

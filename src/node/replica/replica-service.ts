@@ -13,6 +13,7 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
+import { shapedReply } from '../../core/reply-shape.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { SerialRequest } from '../../core/serial/serial-messages.js';
 import { highestOf, type HlcService } from '../../core/version/hlc.js';
@@ -104,7 +105,8 @@ export class Replica implements ReplicaService {
     return this.#hintReceivedMs;
   }
 
-  handle(request: DataRequest, remainingMs: number, done: Done): void {
+  handle(request: DataRequest, remainingMs: number, respond: Done): void {
+    const done: Done = (reply) => respond(shapedReply(reply));
     if (remainingMs <= 0) {
       done({ kind: 'failed', code: 'timeout', message: 'the request expired before it started' });
       return;

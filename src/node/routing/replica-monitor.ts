@@ -183,7 +183,8 @@ export class ReplicaMonitor {
     this.#members = members;
     this.#observed = new Map();
     this.#delays = new Map();
-    for (const delays of knownDelays.values()) for (const kind of KINDS) delays[kind].replicas = [];
+    for (const delays of knownDelays.values())
+      for (const kind of KINDS) delays[kind].replicas.length = 0;
     for (const { nodeId, dc } of members ?? []) {
       const delays = this.#delays.get(dc) ?? knownDelays.get(dc) ?? newDelays();
       const before = known.get(nodeId);

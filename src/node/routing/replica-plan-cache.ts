@@ -129,7 +129,7 @@ export class ReplicaPlanCache {
       replicas: owners.write.map((nodeId) => ({
         nodeId,
         dc: this.#members.get(nodeId)?.dc ?? '',
-        ...(isMovingToken(owners) && this.#forgotten.has(nodeId) ? { isForgotten: true } : {}),
+        isForgotten: (isMovingToken(owners) && this.#forgotten.has(nodeId)) || undefined,
       })),
       move: isMovingToken(owners) ? moveOf(owners) : undefined,
     });

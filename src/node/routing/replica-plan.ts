@@ -1,4 +1,5 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { mapped } from '../../stdx/filled.js';
 
 interface PlannedReplica {
   readonly nodeId: NodeId;
@@ -42,12 +43,10 @@ export function makeReplicaPlan({ epoch, namespace, replicas, move }: ReplicaPla
   return Object.freeze({
     epoch,
     namespace,
-    // V8 has no fast paths for frozen arrays, and every operation reads this one.
-    replicas: replicas.map((replica) => Object.freeze({ ...replica })),
-    move: move && frozenMove(move),
+    // V8 has no fast paths for frozen arrays, and every operation reads these.
+    replicas: mapped(replicas, ({ nodeId, dc, isForgotten }) =>
+      Object.freeze({ nodeId, dc, isForgotten }),
+    ),
+    move: move && Object.freeze({ old: [...move.old], next: [...move.next], reads: move.reads }),
   });
-}
-
-function frozenMove({ old, next, reads }: PlannedMove): PlannedMove {
-  return Object.freeze({ old: Object.freeze([...old]), next: Object.freeze([...next]), reads });
 }

@@ -187,6 +187,8 @@ export class ReplicaRouter {
         mode: 'value',
         stamp,
         skipsCache: true,
+        expiredMs: undefined,
+        needsOne: undefined,
       } as const;
       this.send(nodeId, { request, remainingMs: LIMITS.requestMs }, () => undefined);
     }

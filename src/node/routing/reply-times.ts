@@ -23,7 +23,7 @@ const INSERTION_SORT_MAX = 16;
  */
 export class HedgeDelay {
   /** One for each node of the data centre. */
-  replicas: ReplicaReplyTimes[] = [];
+  readonly replicas: ReplicaReplyTimes[] = [];
   readonly #minMs: number;
   #ms: number = LIMITS.silentReplicaMs;
   #measured = 0;

@@ -1,6 +1,7 @@
 import type { CountedLevel } from '../../core/consistency-level.js';
 import { KvError } from '../../core/errors.js';
 import { majority } from '../../core/metadata/voters.js';
+import { mapped } from '../../stdx/filled.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { OwnerSet, ReplicaPlan } from './replica-plan.js';
 
@@ -56,7 +57,18 @@ export function requirementOf(
   );
   const short = groups.find((group) => group.needed > group.members.length);
   if (short !== undefined) return unreachableLevel(level, short);
-  return { level, groups };
+  return requirementWith(level, groups);
+}
+
+/** Copies the groups, so that their arrays are of one kind in V8, however they were made. */
+export function requirementWith(level: CountedLevel, groups: readonly QuorumGroup[]): Requirement {
+  const copy = ({ dc, needed, members, of }: QuorumGroup): QuorumGroup => ({
+    dc,
+    needed,
+    members: mapped(members, Number),
+    of,
+  });
+  return { level, groups: mapped(groups, copy) };
 }
 
 /**
@@ -111,7 +123,7 @@ export function withNeighbours(
       return isImplied ? [] : [{ dc, needed, members, of: group.of }];
     }),
   );
-  return { level, groups: [...local, ...groups] };
+  return requirementWith(level, [...local, ...groups]);
 }
 
 /** A set of replicas in which the level must be met. */

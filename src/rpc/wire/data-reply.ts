@@ -1,5 +1,6 @@
 import { isErrorCode } from '../../core/errors.js';
 import type { DataReply, RecordDigest } from '../../core/messages.js';
+import { shapedReply, stampIn } from '../../core/reply-shape.js';
 import type { Stamp, Version } from '../../core/version/version.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
@@ -35,7 +36,8 @@ export function writeDataReply(writer: ProtoWriter, { id, reply }: NumberedReply
   const start = writer.begin(4);
   writer.uint(1, id);
   writer.uint(2, KINDS.indexOf(reply.kind));
-  if ('stamp' in reply) writer.stamp(3, reply.stamp);
+  const stamp = stampIn(reply);
+  if (stamp !== undefined) writer.stamp(3, stamp);
   switch (reply.kind) {
     case 'superseded':
       writer.version(4, reply.version);
@@ -98,7 +100,7 @@ export function readDataReply(reader: ProtoReader): NumberedReply<DataReply> {
     isRecovering: false,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
-  return { id: fields.id, reply: replyOf(fields) };
+  return { id: fields.id, reply: shapedReply(replyOf(fields)) };
 }
 
 interface ReplyFields {

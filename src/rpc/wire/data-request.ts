@@ -203,12 +203,12 @@ function requestOf(fields: OpFields): DataRequest {
   // The handler reads the record's version before the record is verified.
   if (isWrite && record.length < RECORD_OVERHEAD.plain)
     throw new BadFrame(`a record of ${record.length} bytes`);
-  if (kind === WRITE && fields.reportsNew)
-    return { kind: 'write', epoch, namespace, key, record, repair: false, reportsNew: true };
-  if (kind === WRITE || kind === REPAIR)
-    return { kind: 'write', epoch, namespace, key, record, repair: kind === REPAIR };
-  if (kind === HINT)
-    return { kind: 'write', epoch, namespace, key, record, repair: false, background: true };
+  if (isWrite) {
+    const repair = kind === REPAIR;
+    const background = kind === HINT || undefined;
+    const reportsNew = (kind === WRITE && fields.reportsNew) || undefined;
+    return { kind: 'write', epoch, namespace, key, record, repair, background, reportsNew };
+  }
   if (kind !== READ_VALUE && kind !== READ_DIGEST)
     throw new BadFrame(`a request of unknown kind ${kind}`);
   if (stamp === undefined) throw new BadFrame('a read without a timestamp');

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { DataReply, DataRequest } from '../../../../src/core/messages.js';
+import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
 import type { ClusterSettings } from '../../../../src/core/settings.js';
 import { encodeDataKey } from '../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
@@ -84,7 +85,7 @@ function withSettings(settings: Partial<ClusterSettings>): MetadataService {
       const view = metadata.current();
       if (view === undefined) return undefined;
       const changed = { ...view.metadata.settings, ...settings };
-      return { ...view, ring: view.ring, metadata: { ...view.metadata, settings: changed } };
+      return clusterViewOf({ ...view.metadata, settings: changed }, view);
     },
     syncWithVoters: () => Promise.resolve(),
     catchUp: (epoch, remainingMs) => metadata.catchUp(epoch, remainingMs),
