@@ -1,6 +1,7 @@
 import { badUsage, KvError } from '../../core/errors.js';
 import { awaitedShortage } from '../../host/descriptors.js';
 import { isOpenToOthers } from '../../host/directories.js';
+import { lowerCompactor } from '../../host/compactor-priority.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
 import { loadNativeSnappy } from '../../host/native-snappy.js';
 import { isIoLate } from '../../host/pending-io.js';
@@ -53,6 +54,7 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   if (known !== undefined) await confirmLoss?.(known.name, config.dataDir);
   const name = config.name ?? known?.name ?? config.defaultName;
   const log = processLog(config, name);
+  lowerCompactor(log);
   if (namedTilde(settings) !== undefined)
     log.warn(
       `this node's data is in ${config.dataDir}, but ~ now means the home directory: stop the node and move the data to ${settings['data-dir']?.value ?? ''}`,

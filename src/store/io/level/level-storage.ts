@@ -11,6 +11,7 @@ import type {
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { syncDirectory } from '../../../host/directories.js';
+import { findingCompactor } from '../../../host/compactor-priority.js';
 import { isIoLate } from '../../../host/pending-io.js';
 import { sharedDelayMs } from '../../../host/system-clock.js';
 import { Deferred } from '../../../stdx/deferred.js';
@@ -253,7 +254,7 @@ export class LevelStorage implements Storage {
   async #compact(gte: Uint8Array, lt: Uint8Array): Promise<void> {
     try {
       if (this.#reopening !== undefined) await this.#reopening.promise;
-      await this.#level.compactRange(gte, lt);
+      await findingCompactor(() => this.#level.compactRange(gte, lt));
     } catch (error) {
       throw failed('compact a range', error);
     }
@@ -351,7 +352,7 @@ export class LevelStorage implements Storage {
 
 function openLevel(level: Level, options: StorageOptions): Promise<void> {
   const { writeBufferBytes: writeBufferSize, maxFileBytes: maxFileSize } = options;
-  return level.open({ writeBufferSize, maxFileSize, ...LEVEL_CACHES });
+  return findingCompactor(() => level.open({ writeBufferSize, maxFileSize, ...LEVEL_CACHES }));
 }
 
 function closedError(): KvError {
