@@ -220,7 +220,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       const fit = Math.floor(LIMITS.peerQueueBytes / request.record.length);
       for (let i = 0; i < fit + 2; i++)
         link.data(request, 30_000, (reply) =>
-          codes.push('code' in reply ? reply.code : reply.kind),
+          codes.push(reply.kind === 'failed' ? reply.code : reply.kind),
         );
       expect(codes.length).toBeGreaterThanOrEqual(2);
       expect(new Set(codes)).toEqual(new Set(['KV_OVERLOADED']));

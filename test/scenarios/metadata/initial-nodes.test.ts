@@ -68,7 +68,7 @@ describe('a new cluster that waits for its initial nodes', () => {
     }
     await start(cluster, 'n3');
     expect(await cluster.execute('n2', PUT)).toMatchObject({ acks: { length: 3 } });
-    expect(cluster.view('n2').metadata).not.toHaveProperty('initialNodes');
+    expect(cluster.view('n2').metadata.initialNodes).toBeUndefined();
   });
 
   it('is critical in its status until then', async () => {
