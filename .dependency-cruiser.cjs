@@ -3,7 +3,7 @@
  * docs/internals/architecture.md.
  *
  * Imports go one way: stdx < core < {wording, env} < {store, server, client} <
- * {node, router, restore} < sim < {cli, commands}.
+ * restore < {node, router} < sim < {cli, commands}.
  */
 const layers = {
   stdx: '^src/stdx/',
@@ -49,8 +49,8 @@ const allowed = {
   server: serving,
   client: ['clientGrpc', ...base],
   clientGrpc: ['client', 'host', 'rpc', 'generated', ...base],
-  node: ['store', 'wording', ...base],
-  nodeIo: ['node', 'store', 'storeIo', 'wording', ...serving],
+  node: ['restore', 'store', 'wording', ...base],
+  nodeIo: ['node', 'restore', 'restoreIo', 'store', 'storeIo', 'wording', ...serving],
   restore: ['store', ...base],
   restoreIo: ['restore', 'store', 'host', ...base],
   redis: base,

@@ -37,6 +37,7 @@ const ALL = [
   'redis',
   'import',
   'backup',
+  'restore-by-node',
   'scan',
   'changes',
   'tls',

@@ -81,7 +81,7 @@ export async function compareRestores(options: Comparison): Promise<readonly obj
   return rows;
 }
 
-function measureRestore(
+export function measureRestore(
   from: string,
   data: DataSet,
   command: Command,

@@ -133,6 +133,7 @@ export async function measureMessages(members: number): Promise<Costs> {
     name,
     clock,
     log: new LogRecorder().logger('backup'),
+    files: {},
     events: { emit: () => undefined },
     liveness: { stateOf: () => 'up' },
     metadata: { current: () => view },

@@ -126,5 +126,12 @@ backup:
   # Instead of S3: a ReadWriteMany claim, which all nodes mount at /backups.
   claim: ''
 
+# Fills the empty volumes of a new installation from a backup. Later starts ignore it.
+restore:
+  # s3://bucket/prefix, or a path under /backups.
+  from: ''
+  # The backup's id.
+  backup: ''
+
 serviceAccount:
   annotations: {}

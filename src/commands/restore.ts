@@ -35,7 +35,9 @@ From the first write, \`kv job list\` shows the progress, and \`kv job cancel\` 
 
 --jobs uses several cores. --worker divides the restore among machines, which must share DIR and --temp-dir and run at the same time. The cluster's status lists the workers that are not done.
 
-Values, expiry times, siblings and namespace settings are restored. Keys get new versions. Users, cluster settings and the backup schedule are not restored.`;
+Values, expiry times, siblings and namespace settings are restored. Keys get new versions. Users, cluster settings and the backup schedule are not restored.
+
+To bring back a whole cluster in its old shape, start its nodes with --restore instead. That is much faster, and keeps versions, settings and users.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /mnt/backups --dry-run',
@@ -150,6 +152,14 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
     options: Omit<RestoreOptions, 'onProgress' | 'onWaiting'> & { readonly jobs: RestoreJobs },
   ): Promise<void> {
     const { source, dryRun } = options;
+    if (
+      !this.wantsJson &&
+      source.fitsByNode === true &&
+      (options.as ?? options.replication) === undefined
+    )
+      await this.note(
+        'to bring back the whole cluster in its old shape, kv node start --restore is much faster',
+      );
     const at = new Date(source.atMs).toISOString();
     const startMs = performance.now();
     const live = new LiveText(this.quiet ? {} : process.stderr, (text) => this.output.note(text));

@@ -49,6 +49,8 @@ export interface Pruned {
 
 /** A node's access to backup directories. Failures are `KvError`s that name the path. */
 export interface BackupFiles {
+  /** Whether unencrypted backups hold the users too. */
+  readonly backsUpUsers?: boolean | undefined;
   /** Returns a new backup id that starts with this time. */
   newId(wallMs: number): string;
   /** Checks a new backup against this node's settings, and adds the key that they name. */

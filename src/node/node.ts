@@ -1,3 +1,4 @@
+import { awaitedText, unfinishedByNode } from '../core/backup/restore-state.js';
 import { asKvError, KvError } from '../core/errors.js';
 import type { ChangesRequest, ChangesResult, FeedReader } from '../core/feed/feed-messages.js';
 import { GOSSIP_LIMITS } from '../core/gossip-limits.js';
@@ -14,17 +15,18 @@ import { formatDuration } from '../stdx/duration.js';
 import { namesText } from '../stdx/wording.js';
 import type { HashTree } from '../store/api/access.js';
 import type { AdminService } from './admin/admin-service.js';
-import type { RestoreService } from './backup/restore-service.js';
-import type { EventLog } from './readiness/event-log.js';
-import { awaitedData, missingPeers } from './readiness/readiness-checks.js';
-import type { NodeReadiness } from './readiness/node-readiness.js';
 import type { BackupService } from './backup/backup-service.js';
+import type { RestoreService } from './backup/restore-service.js';
+import { RestoreSteps } from './backup/restore-steps.js';
 import type { HintService } from './hints/hint-service.js';
 import { formatAddresses } from './membership/address-fact.js';
 import { ABSTAINS, FACT } from './membership/fact-names.js';
 import { dialledWithinMs } from './metadata/abstention.js';
-import type { AdminForwarder } from './reports/admin-forwarder.js';
+import type { EventLog } from './readiness/event-log.js';
+import type { NodeReadiness } from './readiness/node-readiness.js';
+import { awaitedData, missingPeers } from './readiness/readiness-checks.js';
 import { awaitSpareTime } from './readiness/warm-up.js';
+import type { AdminForwarder } from './reports/admin-forwarder.js';
 import { revoked } from './security/peer-rules.js';
 import type { MetadataService, NodeContext } from './services.js';
 import { requireBackups } from './wiring/backup-services.js';
@@ -367,6 +369,15 @@ export class KvNode {
     if (options.countsKeys === true)
       tasks.spawn('key count', () => store.counts.count(store, this.#context, tasks.signal));
     backups?.start();
+    if (unfinishedByNode(this.metadata.current()?.metadata) === undefined) return;
+    const steps = new RestoreSteps({
+      ...this.#context,
+      isEmpty: this.#opened.directory.restored?.stage === 'empty',
+      hints: data.hints,
+      workers: data.restore.workers,
+      recovery: () => repair.cycle.report().recovery,
+    });
+    tasks.spawn('restore', () => steps.run());
   }
 
   /**
@@ -473,6 +484,8 @@ export class KvNode {
   #followMetadata(metadata: ClusterMetadata): void {
     this.#cluster.peerSecurity.followMetadata();
     this.readiness.setMaintained(metadata.maintenance?.includes(this.nodeId) === true);
+    const restore = unfinishedByNode(metadata);
+    this.readiness.setRestoring(restore && awaitedText(restore, metadata.members));
     this.#cluster.departure.note(metadata);
     const isLastStep = metadata.plan?.step === 'read-new';
     this.readiness.setNotice('leaving', isLastStep && this.#cluster.departure.isLeaving);

@@ -39,10 +39,24 @@ export interface BackupLogs {
 
 /** Builds the error for a file that makes a node's whole part unusable: it may hide removals. */
 export function damagedPart(node: string, problem: string): KvError {
-  return new KvError(
-    'KV_BACKUP_DAMAGED',
-    `${problem}: replace the file, or restore from the other replicas with --without ${node}`,
-  );
+  return new PartDamage(node, problem);
+}
+
+export class PartDamage extends KvError {
+  /** The message without its advice. */
+  readonly problem: string;
+
+  constructor(node: string, problem: string) {
+    super(
+      'KV_BACKUP_DAMAGED',
+      `${problem}: replace the file, or restore from the other replicas with --without ${node}`,
+    );
+    this.problem = problem;
+  }
+}
+
+export function isDamage(error: unknown): error is KvError {
+  return error instanceof KvError && error.code === 'KV_BACKUP_DAMAGED';
 }
 
 /** Yields a segment's frames, with a reader for their values. @throws KvError KV_BACKUP_DAMAGED */

@@ -1,8 +1,18 @@
 import { bytesLeft, type BackupJobView } from '../core/backup/backup-views.js';
-import { progressIntervalMs, workersText } from '../core/backup/restore-state.js';
+import {
+  awaitedText,
+  isByNode,
+  progressIntervalMs,
+  stepByNode,
+  workersText,
+} from '../core/backup/restore-state.js';
 import type { NamespaceRestore, NodeId } from '../core/metadata/cluster-metadata.js';
-import { restartId, restartRecordOf, stepKey } from '../core/metadata/restart-lease.js';
-import type { RestartRecord } from '../core/metadata/restart-lease.js';
+import {
+  restartId,
+  restartRecordOf,
+  stepKey,
+  type RestartRecord,
+} from '../core/metadata/restart-lease.js';
 import { planProgress } from '../core/rebalance/plan-progress.js';
 import { jobOf } from '../core/rebalance/topology-plan.js';
 import type { PlanView, TopologyView } from '../core/rebalance/topology-views.js';
@@ -239,12 +249,12 @@ export function restoreId({ version }: Pick<NamespaceRestore, 'version'>): strin
 function restoreJob(restore: NamespaceRestore, names: readonly string[]): JobView {
   const { backup, workers, missing } = restore;
   const isShared = workers > 1;
-  const waits = isShared && missing.length > 0 ? `, waiting for ${workersText(missing)}` : '';
+  const waits = isShared && missing.length > 0 ? `, waiting for ${awaitedText(restore)}` : '';
   return measured({
     job: restoreId(restore),
     kind: 'restore',
     state: missing.length === 0 ? 'done' : 'unfinished',
-    step: '',
+    step: isByNode(restore) && missing.length > 0 ? stepByNode(restore).step : '',
     done: isShared ? workers - missing.length : 0,
     total: isShared ? workers : 0,
     unit: 'share',

@@ -22,6 +22,10 @@ export function refusedWritesText({ ranges, initialNodes }: StatusView): string 
 
 /** Says whether reads and writes through the viewed node work at their default levels. */
 export function operationsVerdict(view: StatusView): Verdict {
+  if (
+    view.alerts.some(({ code, severity }) => code === 'KV_RESTORE_UNFINISHED' && severity === 'bad')
+  )
+    return { text: 'restoring: reads and writes refused', role: 'bad' };
   const { noQuorum, noQuorumIn, total, readOnly } = view.ranges;
   const defaults = readOnly === 0 ? failingDefaults(view) : '';
   if (noQuorum === 0 && defaults === '') {

@@ -62,7 +62,6 @@ const breaches: readonly Breach[] = [
   ['src/node/backup/a.ts', './io/target.js', 'layer-node'],
   ['src/node/backup/b.ts', '../../host/target.js', 'layer-node'],
   ['src/node/security/io/a.ts', '../../../cli/target.js', 'layer-nodeIo'],
-  ['src/node/io/n.ts', '../../restore/target.js', 'layer-nodeIo'],
   ['src/node/replica/f.ts', '../../server/target.js', 'layer-node'],
   ['src/node/replica/g.ts', '../../store/io/api.js', 'layer-node'],
   ['src/node/coordinator/a.ts', '../replica/target.js', 'node-order'],

@@ -14,7 +14,7 @@ import { startServer, type S3Server, type ServerKind } from './s3-server.js';
 const BUCKET = 's3://backups/prod/kv';
 
 /** Gives every kv process the credentials. */
-class S3Stage extends Stage {
+export class S3Stage extends Stage {
   readonly started: StagedProcess[] = [];
 
   override kv(args: readonly string[]): StagedProcess {
@@ -24,7 +24,7 @@ class S3Stage extends Stage {
   }
 }
 
-async function objectsIn(store: ObjectStore, folder: string): Promise<[string, Buffer][]> {
+export async function objectsIn(store: ObjectStore, folder: string): Promise<[string, Buffer][]> {
   const found: [string, Buffer][] = [];
   for (const { name, isFolder } of await entriesOf(store, folder)) {
     const path = `${folder}/${name}`;

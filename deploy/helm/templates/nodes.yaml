@@ -23,6 +23,10 @@
 
 {{- $settings := dict "name" "$(POD)" "advertise" "$(POD).$(DOMAIN)" "data-dir" "/data/node" "tls-dir" "/etc/kv/tls" }}
 {{- $_ := merge $settings (dict "init" true "initial-nodes" (.Values.initialNodes | default $initial) "join" (include "kv.join" .)) }}
+{{- with .Values.restore }}{{ if or .from .backup }}
+{{- $_ = set $settings "restore" (required "restore.backup needs restore.from" .from) }}
+{{- $_ = set $settings "backup" (required "restore.from needs restore.backup" .backup) }}
+{{- end }}{{ end }}
 {{- if $isShared }}{{ $_ = set $settings "host" "$(MACHINE)" }}{{ end }}
 {{- if $zones.label }}{{ $_ = set $settings "config" "/tmp/zone.toml" }}{{ end }}
 {{- if .Values.redis.enabled }}{{ $_ = set $settings "redis-listen" "[::]:6379" }}{{ end }}

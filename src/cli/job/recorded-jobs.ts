@@ -108,6 +108,14 @@ async function stoppedRun({
   });
 }
 
+/** What a cancellation means in each step of a restore by node. */
+const BY_NODE_CANCELLED: Readonly<Record<string, string>> = {
+  loading:
+    'The cluster will accept clients, but writes and deletes of the parts that are not loaded may be missing.',
+  comparing:
+    'The cluster will accept clients, and serve each range once its owners have compared it.',
+};
+
 export const RESTORE_DRIVER: JobDriver = {
   find,
   // A complete restore keeps its record.
@@ -118,13 +126,15 @@ export const RESTORE_DRIVER: JobDriver = {
     const { client, command, flags, id } = call;
     const found = await find(call);
     if (found.progress.state === 'done') return found;
-    const what = `Cancel the restore of ${found.progress.about}`;
+    const effect = BY_NODE_CANCELLED[found.progress.step];
+    const what = `${effect === undefined ? '' : `${effect} `}Cancel the restore of ${found.progress.about}`;
     await askYes(command, cleanText(what), flags);
     // The restore may have finished during the prompt.
     const { namespaces, epoch } = await client.namespaces();
     const targets = namespaces.filter(({ restore }) => restore && restoreId(restore) === id);
     if ((await abandonRestore(client, targets, epoch)) === undefined) return await find(call);
-    const text = (): string => 'The restored keys stay, and the others remain missing.\n';
+    const text = (): string =>
+      `${effect ?? 'The restored keys stay, and the others remain missing.'}\n`;
     return { ...found, progress: endedAs(found.progress, 'cancelled'), text };
   },
   noPause:

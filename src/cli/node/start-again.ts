@@ -2,7 +2,13 @@ import type { RawSettings } from '../../server/settings/gather-settings.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 
 /** Settings for the first start only. After that, the data directory identifies the cluster. */
-const FIRST_ONLY: ReadonlySet<string> = new Set(['init', 'join', 'cluster-name']);
+const FIRST_ONLY: ReadonlySet<string> = new Set([
+  'init',
+  'join',
+  'cluster-name',
+  'restore',
+  'backup',
+]);
 
 /**
  * Builds the command that restarts a node with the same settings. Environment variables become

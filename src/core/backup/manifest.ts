@@ -63,7 +63,7 @@ export interface BackupSummary {
   readonly namespaces: readonly string[];
   readonly parts: readonly PartSummary[];
   readonly absent: readonly AbsentNode[];
-  /** Every part was sealed under this placement. Users and secrets are left out. */
+  /** Every part was sealed under this placement. It has the users only if it is encrypted or on request. */
   readonly metadata: ClusterMetadata;
 }
 

@@ -1,8 +1,13 @@
 import { shortened } from '../../stdx/nearest.js';
-import { countOf } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import { KvError } from '../errors.js';
-import type { Namespace, NamespaceRestore } from '../metadata/cluster-metadata.js';
-import { parseVersion, type Version } from '../version/version.js';
+import type {
+  ClusterMetadata,
+  Member,
+  Namespace,
+  NamespaceRestore,
+} from '../metadata/cluster-metadata.js';
+import { formatVersion, parseVersion, type Version } from '../version/version.js';
 
 export const WORKERS_MAX = 4096;
 /** The most runs of worker numbers in a message. */
@@ -67,9 +72,57 @@ export function workersText(workers: readonly number[]): string {
 }
 
 /** Words the state of a restore, such as `complete, from backup 20260301-020000-9f3a`. */
-export function restoreText({ backup, workers, missing }: NamespaceRestore): string {
+export function restoreText(restore: NamespaceRestore, members?: readonly Member[]): string {
+  const { backup, workers, missing } = restore;
   if (missing.length === 0) return `complete, from backup ${backup}`;
   const done = `${workers - missing.length} of ${countOf(workers, 'share')} done`;
-  const shares = workers === 1 ? '' : `: ${done}, waiting for ${workersText(missing)}`;
+  const shares = workers === 1 ? '' : `: ${done}, waiting for ${awaitedText(restore, members)}`;
   return `unfinished, from backup ${backup}${shares}`;
+}
+
+/** Marks the version of a restore by node. It writes no record, and only limits the watermarks. */
+const BY_NODE = { logical: 0, writerHi: 0x62792d6e, writerLo: 0x6f646500 };
+
+/**
+ * Returns the first state of a restore by node. Of N members, the one whose `joinedEpoch` is i has
+ * share i for loading its part, and share N + i for comparing its ranges.
+ */
+export function beginByNode(backup: string, members: number, ms: number): NamespaceRestore {
+  const missing = Array.from({ length: 2 * members }, (_, at) => at + 1);
+  return { backup, version: formatVersion({ ms, ...BY_NODE }), workers: missing.length, missing };
+}
+
+export function isByNode({ version }: Pick<NamespaceRestore, 'version'>): boolean {
+  const parsed = parseVersion(version);
+  return parsed?.writerHi === BY_NODE.writerHi && parsed.writerLo === BY_NODE.writerLo;
+}
+
+/** Returns the restore by node for which the cluster still refuses clients, if there is one. */
+export function unfinishedByNode(
+  metadata: Pick<ClusterMetadata, 'namespaces'> | undefined,
+): NamespaceRestore | undefined {
+  return metadata?.namespaces.find(
+    (one) => unfinishedRestore(one) && one.restore && isByNode(one.restore),
+  )?.restore;
+}
+
+/** Returns the current step, the `joinedEpoch` of the members in it, and what their shares add. */
+export function stepByNode({ workers, missing }: NamespaceRestore): {
+  readonly step: 'loading' | 'comparing';
+  readonly nodes: readonly number[];
+  readonly offset: number;
+} {
+  const offset = workers / 2;
+  const loading = missing.filter((share) => share <= offset);
+  if (loading.length > 0) return { step: 'loading', nodes: loading, offset: 0 };
+  return { step: 'comparing', nodes: missing.map((share) => share - offset), offset };
+}
+
+/** Words what an unfinished restore waits for. Without `members`, it only counts nodes. */
+export function awaitedText(restore: NamespaceRestore, members?: readonly Member[]): string {
+  if (!isByNode(restore)) return workersText(restore.missing);
+  const { step, nodes } = stepByNode(restore);
+  const names = members?.filter((one) => nodes.includes(one.joinedEpoch)).map(({ name }) => name);
+  const who = names === undefined ? countOf(nodes.length, 'node') : namesText(names);
+  return `${who} to ${step === 'loading' ? 'load the backup' : 'compare ranges'}`;
 }

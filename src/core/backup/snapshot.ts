@@ -135,6 +135,8 @@ export interface RestoreSource {
    */
   readonly share: Share;
   readonly warnings: readonly string[];
+  /** Whether a restore by node could bring back the same data. */
+  readonly fitsByNode?: boolean;
   /**
    * Creates or finds the temporary files of the restore, and returns their folder.
    * @param target the options that choose where the keys go, in words

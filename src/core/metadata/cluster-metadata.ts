@@ -185,7 +185,7 @@ export interface ClusterMetadata {
 /** An epoch decided by the surviving nodes instead of the previous epoch's voters. */
 export interface LogRecovery {
   readonly epoch: number;
-  /** The entry's id, which distinguishes two histories of one cluster. */
+  /** The entry's id, which distinguishes two histories. For a restore by node, the original cluster's id. */
   readonly id: string;
 }
 

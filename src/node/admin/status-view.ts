@@ -1,3 +1,4 @@
+import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metadata.js';
 import { missingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
@@ -11,6 +12,9 @@ import { formatAddress } from '../../stdx/address.js';
 import { safeSum } from '../../stdx/size.js';
 import type { Steps } from '../../stdx/steps.js';
 import { recordedJobs } from '../../wording/job-progress.js';
+import { alertsOf } from '../alerts/alerts.js';
+import { healingView } from '../alerts/healing-status.js';
+import { lostVoters } from '../alerts/reach-alerts.js';
 import { scheduleView } from '../backup/schedule-status.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { clusterUsage } from '../reports/usage-view.js';
@@ -22,10 +26,7 @@ import {
   unavailableNodes,
   type ViewContext,
 } from '../reports/view-context.js';
-import { alertsOf } from '../alerts/alerts.js';
-import { healingView } from '../alerts/healing-status.js';
 import { levelsView } from '../views/levels-view.js';
-import { lostVoters } from '../alerts/reach-alerts.js';
 import { routersView } from '../views/routers-view.js';
 import { sharesOf, type Shares } from '../views/shares.js';
 
@@ -92,7 +93,7 @@ export function* healthView(
   const alerts = yield* alertsOf(context, nodes, levels);
   const total = metadata.voters.length;
   const voters = { total, alive: total - lostVoters(context, nodes).length };
-  const isWaiting = missingNodes(metadata) > 0;
+  const isWaiting = missingNodes(metadata) > 0 || unfinishedByNode(metadata) !== undefined;
   const health = isWaiting ? 'CRITICAL' : healthOf(ranges, !alerts.every(isInformational));
   return { health, ranges, voters, nodes, alerts };
 }

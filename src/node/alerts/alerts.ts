@@ -1,14 +1,15 @@
-import { restoreText, unfinishedRestore } from '../../core/backup/restore-state.js';
+import {
+  restoreText,
+  unfinishedByNode,
+  unfinishedRestore,
+} from '../../core/backup/restore-state.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre } from '../../core/metadata/replication.js';
-import { listAt } from '../../stdx/maps.js';
-import { changesText } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import { isLate } from '../../core/repair/oldest-repair.js';
-import { lostForGoodText, recoveryText, TRUST_COPY } from '../../wording/recovery-text.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import { securityReports } from '../../core/security/security-summary.js';
 import { clientLimitText } from '../../core/views/client-limit.js';
@@ -22,9 +23,13 @@ import { mapped } from '../../env/incremental.js';
 import type { PeerAddress } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
+import { listAt } from '../../stdx/maps.js';
 import type { Steps } from '../../stdx/steps.js';
 import { countOf, namesText } from '../../stdx/wording.js';
+import { changesText } from '../../wording/plan-text.js';
+import { lostForGoodText, recoveryText, TRUST_COPY } from '../../wording/recovery-text.js';
 import { backupAlerts } from '../backup/schedule-status.js';
+import { recoveredUserAlerts } from '../changes/user-admin.js';
 import { hotKeyAlerts } from '../hot/hot-key-alerts.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import { latencyAlerts } from '../latency/slowness.js';
@@ -35,7 +40,6 @@ import { diskAlerts } from './disk-alerts.js';
 import { healingAlerts } from './healing-status.js';
 import { hintAlerts } from './hint-alerts.js';
 import { reachAlerts, voterAlerts } from './reach-alerts.js';
-import { recoveredUserAlerts } from '../changes/user-admin.js';
 
 /** Returns the active alerts, most severe first. */
 export function* alertsOf(
@@ -161,6 +165,7 @@ function repairAlerts(
  */
 function recoveryAlerts(context: ViewContext, { name, recovery }: NodeReport): AlertView[] {
   if (recovery === undefined) return [];
+  if (recovery.droppedFrame === true && unfinishedByNode(context.view.metadata)) return [];
   // No repair can end the recovery while one of these owners is down.
   const awaited = recovery.awaited.map((nodeId) => nameOf(context, nodeId));
   const waits =
@@ -263,15 +268,21 @@ function rackAlerts({ plan }: ClusterMetadata, nodes: readonly NodeView[]): Aler
 }
 
 /** Alerts once on each unfinished restore. */
-function restoreAlerts({ namespaces }: ClusterMetadata): AlertView[] {
+function restoreAlerts({ namespaces, members }: ClusterMetadata): AlertView[] {
   const byText = new Map<string, string[]>();
   for (const namespace of namespaces) {
     const restore = unfinishedRestore(namespace);
     if (restore === undefined) continue;
-    listAt(byText, restoreText(restore)).push(namespace.name);
+    listAt(byText, restoreText(restore, members)).push(namespace.name);
   }
   return [...byText].map(([text, names]) => {
     const message = `the restore of ${names.join(', ')} is ${text}`;
+    if (unfinishedByNode({ namespaces }))
+      return alert('bad', 'KV_RESTORE_UNFINISHED', {
+        node: undefined,
+        message: `${message}; the cluster rejects clients until then`,
+        hints: ['kv job list', 'kv events'],
+      });
     const hints = ['kv job list', 'kv help restore'];
     return alert('warn', 'KV_RESTORE_UNFINISHED', { node: undefined, message, hints });
   });

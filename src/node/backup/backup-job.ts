@@ -5,7 +5,7 @@ import { KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import type { Retention } from '../../env/backup-files.js';
+import type { BackupFiles, Retention } from '../../env/backup-files.js';
 import { pause } from '../../env/pause.js';
 import { asError } from '../../stdx/as-error.js';
 import { assert } from '../../stdx/assert.js';
@@ -39,6 +39,7 @@ const PRUNE_MS = 600_000;
 
 export interface JobEnv extends ContextParts<'clock' | 'log' | 'events'>, StandingEnv {
   readonly name: string;
+  readonly files: Pick<BackupFiles, 'backsUpUsers'>;
   readonly metadata: Pick<MetadataService, 'current'>;
   /** Decides the open proposals that these nodes hold in a serial namespace. */
   readonly settle: (namespace: Namespace, nodeIds: readonly NodeId[]) => Promise<void>;
@@ -228,7 +229,9 @@ export class BackupJob {
 
   async #seal(view: ClusterView, isScheduled: boolean): Promise<BackupSummary> {
     const { id, spec } = this.#job;
-    const { security, backup, ...metadata } = view.metadata;
+    const { security, backup, ...rest } = view.metadata;
+    const hasUsers = spec.keyId !== undefined || this.#env.files.backsUpUsers === true;
+    const metadata = hasUsers && security !== undefined ? { security, ...rest } : rest;
     this.#view = view;
     await this.#requireEach({ id, step: 'prepare', driver: this.#env.ownId, order: spec });
     await this.#settle();

@@ -11,6 +11,7 @@ import {
 } from '../../core/backup/restore-calls.js';
 import {
   restoreCancelled,
+  unfinishedByNode,
   unfinishedRestore,
   versionOfRestore,
   WORKERS_MAX,
@@ -217,8 +218,10 @@ export class RestoreService implements RestoreCalls {
   }
 
   #metadata(): ClusterMetadata {
-    const refusal = this.#parts.readiness.refusesClients();
+    const { readiness } = this.#parts;
     const metadata = this.#parts.metadata.current()?.metadata;
+    // A restore by node keeps clients away, but one of them may cancel it.
+    const refusal = unfinishedByNode(metadata) ? readiness.notReady() : readiness.refusesClients();
     if (refusal === undefined && metadata !== undefined) return metadata;
     throw refusal ?? notJoined();
   }

@@ -22,7 +22,11 @@ export class RestoreWorkers {
   }
 
   /** @throws KvError KV_USAGE */
-  note({ version, worker, progress }: RestoreChange): void {
+  note({
+    version,
+    worker,
+    progress,
+  }: Pick<RestoreChange, 'version' | 'worker' | 'progress'>): void {
     if (progress === undefined) return;
     const { step, share, movedBytes, leftMs = 0 } = progress;
     const figures = [share, 1 - share, movedBytes, leftMs];

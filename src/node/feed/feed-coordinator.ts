@@ -106,7 +106,12 @@ export class FeedCoordinator {
     const { clock, context, random } = this.#parts;
     const share = shareOf(request);
     const cursor = request.cursor === '' ? undefined : decodeFeedCursor(request.cursor);
-    const identity = feedIdentity(joinedView(this.#parts.metadata).metadata.clusterId, request);
+    const { clusterId, recoveries } = joinedView(this.#parts.metadata).metadata;
+    const identity = feedIdentity(clusterId, request);
+    if (recoveries?.some(({ id }) => feedIdentity(id, request).scope === cursor?.scope) === true)
+      throw changesGap(
+        'the cluster was restored from a backup, and this cursor is of the original',
+      );
     if (cursor !== undefined) await this.#admitCursor(cursor, identity, deadlineMs);
     const first = this.#scopeOf(request.namespace, cursor?.feed);
     const limited = context.limiter.admit(first.namespace, undefined, clock.monotonicMs());

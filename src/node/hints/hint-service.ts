@@ -1,3 +1,4 @@
+import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -237,6 +238,8 @@ export class HintService implements HintSink {
     const { hlc } = this.#parts;
     const settings = this.#settings();
     if (!hlc.isCompared()) return settings.hintWindowMs;
+    // The hints of a backup may have any age, and its restore holds the purge watermarks below them.
+    if (unfinishedByNode(this.#parts.metadata.current()?.metadata)) return settings.hintWindowMs;
     const nowMs = hlc.versionMs();
     // A longer window must not bring back a hint that is older than a purged tombstone.
     if (nowMs - storedMs >= forgottenAgeAt(settings, nowMs)) return 0;

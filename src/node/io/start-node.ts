@@ -10,11 +10,11 @@ import { readKeyFile } from '../../host/objects/key-file.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { collectProcessMetrics } from '../../server/metrics/process-metrics.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
+import { holdStopSignals } from '../../server/process/daemon.js';
 import { notifySystemd } from '../../server/process/notify-systemd.js';
 import type { PinoLogger } from '../../server/process/pino-logger.js';
 import { NodeProcessFacts } from '../../server/process/process-facts.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
-import { holdStopSignals } from '../../server/process/daemon.js';
 import { clearReadyFile, writeReadyFile } from '../../server/process/ready-file.js';
 import { SystemRandom } from '../../server/process/system-random.js';
 import type { RawSettings } from '../../server/settings/gather-settings.js';
@@ -23,7 +23,7 @@ import { Deferred } from '../../stdx/deferred.js';
 import { LogDisk } from '../../store/api/open.js';
 import { Ballast, LevelDisk, PinnedFiles } from '../../store/io/api.js';
 import { DiskBackupFiles } from '../backup/io/disk-backup-files.js';
-import { readIdentity, type Identity } from '../identity/identity-file.js';
+import type { Identity } from '../identity/identity-file.js';
 import { KvNode } from '../node.js';
 import type { PortSecurity } from '../security/io/port-security.js';
 import { keepMetadataPrivate } from '../security/io/private-metadata.js';
@@ -42,6 +42,7 @@ import { closeListeners, openListeners, seedEnv, type Listeners } from './listen
 import { findPeers } from './peer-finder.js';
 import { readyFacts, type ReadyFacts } from './ready-facts.js';
 import { advertisedListener, ListenerGossip } from './redis/listener-gossip.js';
+import { restoredIdentity } from './restore-node.js';
 import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
 import { SystemProbe } from './system-probe.js';
 import { reportWaiting, type WaitingOptions } from './waiting-node.js';
@@ -108,7 +109,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       buggify: () => false,
       fatal: (error) => fatal.resolve(asKvError(error)),
     };
-    const known = await readIdentity(disk);
+    const known = await restoredIdentity(config, { env, tls: listeners.tls, setStartingError });
     node = await KvNode.start({
       env,
       ...configuredOptions(config, known),
@@ -278,7 +279,7 @@ function whenServingPeers({ readiness }: KvNode, then: () => void): void {
  * @throws KvError from `findCluster`, `checkJoin` or `beginOrJoin`
  */
 async function intentOf(
-  { init, join, clusterName: given }: NodeConfig,
+  { init, join, restore, clusterName: given }: NodeConfig,
   parts: {
     readonly env: NodeEnv;
     readonly known: Identity | undefined;
@@ -299,7 +300,8 @@ async function intentOf(
   const others = join.filter((address) => formatAddress(address) !== own);
   if (known !== undefined)
     return { kind: 'join', ...(await checkJoin(others, known.clusterId, env)) };
-  if (!init) return { kind: 'join', ...(await findCluster(join, env)) };
+  // A node that was told to restore never founds an empty cluster.
+  if (!init || restore !== undefined) return { kind: 'join', ...(await findCluster(join, env)) };
   const start = { own, founders: foundersOf(join) };
   parts.setStartingError(waitsToBegin(start));
   const cluster = await beginOrJoin(start, others, env);

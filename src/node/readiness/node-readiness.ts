@@ -31,6 +31,7 @@ export class NodeReadiness implements Readiness {
   #isAnnouncing = false;
   #drained = false;
   #maintained = false;
+  #restoreAwaits: string | undefined;
   #stall: string | undefined;
   #shutOut: string | undefined;
 
@@ -80,6 +81,11 @@ export class NodeReadiness implements Readiness {
 
   refusesClients(): KvError | undefined {
     const notReady = this.notReady();
+    if (notReady === undefined && this.#restoreAwaits !== undefined)
+      return new KvError(
+        'KV_NOT_READY',
+        `the cluster is being restored: waiting for ${this.#restoreAwaits}`,
+      );
     if (notReady !== undefined || !this.isDrained()) return notReady;
     const why = this.#maintained ? 'is in maintenance' : 'is drained';
     const message = `the node ${why}: it rejects clients but still serves as a replica`;
@@ -101,6 +107,19 @@ export class NodeReadiness implements Readiness {
    */
   isDrained(): boolean {
     return this.#drained || this.#maintained;
+  }
+
+  /** Rejects clients while a restore by node waits for something. Undefined ends that. */
+  setRestoring(awaits: string | undefined): void {
+    const hasChanged = (awaits === undefined) !== (this.#restoreAwaits === undefined);
+    this.#restoreAwaits = awaits;
+    if (!hasChanged) return;
+    const message =
+      awaits === undefined
+        ? 'the restore has ended: accepts clients'
+        : 'rejects clients until all nodes are restored';
+    this.#events.emit({ kind: 'node', severity: 'info', message });
+    this.#notify();
   }
 
   /** Rejects clients while the cluster metadata lists this node as in maintenance. */

@@ -171,7 +171,10 @@ export class RangeRepair {
       // release shows its loss only by having no watermarks.
       const isWaiting = (i: number): boolean =>
         lost.includes(i) || begun[i]!.watermarks.some(({ value }) => value === 0);
-      const early = partnerIndexes.filter((i) => isWaiting(i) && this.#unreadable.hasNoneAt(i));
+      // After a restore all owners wait, and each may hold what heals the others' corrupt records.
+      const mayServe = (i: number): boolean =>
+        this.#unreadable.hasNoneAt(i) || (lost.length > 1 && begun[i]!.droppedFrame === true);
+      const early = partnerIndexes.filter((i) => isWaiting(i) && mayServe(i));
       await complete(early, 0);
     }
     await this.#awaitHealing(lost);

@@ -1,10 +1,11 @@
+import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
-import { lostForGoodText } from '../../wording/recovery-text.js';
 import type { RecoveryReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { slotOf, type Token } from '../../core/ring/token.js';
 import { writeWithRetry } from '../../store/api/access.js';
 import { LOSS_KEY } from '../../store/api/format.js';
+import { lostForGoodText } from '../../wording/recovery-text.js';
 import type { ContextParts, LivenessService, MetadataService } from '../services.js';
 import { type RepairGroup, rangesOf } from './repair-groups.js';
 import type { RepairStore } from './repair-store.js';
@@ -122,7 +123,9 @@ export class Recovery {
     await store.droppedFrames.forget();
     if (this.#lossMs === undefined) {
       const message = `recovered from ${from}: all owners are in sync again`;
-      if (shared.length > 0) events.emit({ kind: 'store', severity: 'info', message });
+      const isRestoring = unfinishedByNode(this.#parts.metadata.current()?.metadata) !== undefined;
+      if (shared.length > 0 && !isRestoring)
+        events.emit({ kind: 'store', severity: 'info', message });
       return;
     }
     await writeWithRetry(store, () => [{ type: 'del', key: LOSS_KEY }], clock);

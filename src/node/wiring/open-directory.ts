@@ -9,6 +9,7 @@ import type { PeerAddress } from '../../env/transport.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { CEILING_KEY, checkFormat, STORE_OPTIONS } from '../../store/api/format.js';
 import { refuseUnreadable } from '../../store/api/open.js';
+import { startRestored, type RestoreNote } from '../backup/restore-note.js';
 import { countBoot, type Boot } from '../identity/boot-counter.js';
 import { readIdentity } from '../identity/identity-file.js';
 import { settleIdentity, type StartIntent, type StartPlan } from '../identity/identity.js';
@@ -49,6 +50,8 @@ export interface OpenedDirectory {
   readonly boot: Boot;
   readonly starts: StartLog;
   readonly plan: StartPlan;
+  /** Set if `--restore` filled the directory. */
+  readonly restored: RestoreNote | undefined;
   readonly nodeId: string;
   readonly name: string;
   /** Empty until the node has joined or created a cluster. */
@@ -91,6 +94,7 @@ export async function openDirectory(
     const { acceptRollback = false } = options;
     const starts = await StartLog.open(disk, acceptRollback);
     const isKnown = (await readIdentity(disk)) !== undefined;
+    const restored = await startRestored(disk, isKnown);
     if (isKnown && notice !== undefined)
       env.log.warn(`converting the data directory: ${notice}`, { code: 'KV_NO_WAY_BACK' });
     meta = await openMeta(env, { mustExist: isKnown, checksWriteLog: !acceptRollback });
@@ -113,6 +117,7 @@ export async function openDirectory(
       addresses: await loadAddresses(meta),
       boot,
       starts,
+      restored,
       plan,
       nodeId: known.nodeId,
       name: known.name,

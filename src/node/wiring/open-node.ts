@@ -1,10 +1,10 @@
+import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import { compressedIds } from '../../core/metadata/namespaces.js';
-import type { NodeEnv } from '../../env/env.js';
-import { TaskGroup } from '../../env/task-group.js';
-import { comparingCause } from '../../wording/recovery-text.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { unconfirmedClock } from '../../core/version/hlc.js';
 import { rebuiltText } from '../../core/views/log-views.js';
+import type { NodeEnv } from '../../env/env.js';
+import { TaskGroup } from '../../env/task-group.js';
 import { midSentence } from '../../stdx/wording.js';
 import {
   DiskReserve,
@@ -23,6 +23,7 @@ import {
   stallText,
   StallWatch,
 } from '../../store/api/open.js';
+import { comparingCause } from '../../wording/recovery-text.js';
 import { EventLog } from '../readiness/event-log.js';
 import { NodeReadiness } from '../readiness/node-readiness.js';
 import { LateBindings } from './late-bindings.js';
@@ -94,7 +95,7 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
     const { rebuilt } = store.engine.logFigures();
     if (rebuilt !== undefined) reportRebuilt(events, rebuilt);
     await checkCopy({ options, directory, store, events });
-    if (store.droppedFrames.atMs !== undefined) reportDroppedFrame(events, store.droppedFrames);
+    reportDroppedFrame(events, store.droppedFrames, directory);
     const { hlc, expiry, lead } = clocksOf(env, store, { events, late });
     const close = async (): Promise<void> => {
       stallTasks.abort();
@@ -191,7 +192,12 @@ function reportRebuilt(events: EventLog, why: string): void {
   events.emit({ kind: 'store', severity: 'warn', message: `this node ${rebuiltText(why)}` });
 }
 
-function reportDroppedFrame(events: EventLog, { isCopy }: DroppedFrames): void {
+function reportDroppedFrame(
+  events: EventLog,
+  { atMs, isCopy }: DroppedFrames,
+  { stored }: OpenedDirectory,
+): void {
+  if (atMs === undefined || unfinishedByNode(stored.log.state)) return;
   const message = `this node ${comparingCause(isCopy)}: it compares the affected ranges with their other owners, which serve those keys until then`;
   events.emit({ kind: 'store', severity: 'warn', message });
 }

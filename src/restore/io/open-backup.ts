@@ -13,6 +13,7 @@ import { countOf, namesText } from '../../stdx/wording.js';
 import type { BackupLogs } from '../backup-log.js';
 import { logsAt } from '../backup-moment.js';
 import { BackupOwners } from '../backup-owners.js';
+import { obstacleOf } from '../by-node/restored-cluster.js';
 import { mergeLogs } from '../merge-logs.js';
 import { TaskRunner } from '../task-runner.js';
 import { BackupOutage } from './backup-outage.js';
@@ -119,6 +120,7 @@ async function openBackup(
     namespaces,
     share,
     warnings: [...choiceWarnings(all, found.chosen, request), ...losses],
+    fitsByNode: (atMs ?? request.namespaces[0] ?? obstacleOf(found.chosen.summary)) === undefined,
     prepare: (target) => folder.join([...options, ...target]),
     hold: holding(found, request, keeper),
     read: async ({ nowMs, onProgress, wait }) => {

@@ -7,7 +7,7 @@ import { fileFailure } from '../../host/file-errors.js';
 import { openObject, type ObjectReader } from '../../host/objects/object-reader.js';
 import { OpenFiles } from '../../host/open-files.js';
 import { errorCode } from '../../stdx/as-error.js';
-import { damagedPart, type BackupLog, type SegmentName } from '../backup-log.js';
+import { damagedPart, isDamage, type BackupLog, type SegmentName } from '../backup-log.js';
 import { BackupOutage } from './backup-outage.js';
 import { readExactly } from './read-exactly.js';
 
@@ -62,7 +62,12 @@ export class RestoreFiles {
         this.#stream = { path, reader, position };
       }
       const { reader } = Object.assign(this.#stream, { position });
-      if (reader.bytes >= segment.bytes) return await reader.read(position, length);
+      if (reader.bytes >= segment.bytes)
+        return await reader.read(position, length).catch((error: unknown) => {
+          // A stream that has failed is opened again by the next read.
+          if (this.#stream !== undefined) this.#stream.position = Infinity;
+          throw error;
+        });
       throw new KvError(
         'KV_BACKUP_DAMAGED',
         `${path} has only ${reader.bytes} of its ${segment.bytes} bytes`,
@@ -93,10 +98,6 @@ async function openSegment(
   for (const { store, name } of folders)
     reader ??= await openObject(store, segmentPath(name, segment));
   return reader;
-}
-
-function isDamage(error: unknown): error is KvError {
-  return error instanceof KvError && error.code === 'KV_BACKUP_DAMAGED';
 }
 
 function markOutage(cause: unknown): never {

@@ -54,6 +54,19 @@ export const NODE_SETTINGS = [
     help: 'once removed, wait for a new certificate and join as a new node',
   },
   {
+    name: 'restore',
+    value: 'text',
+    helpValue: 'DIR',
+    help: "fill an empty data directory with this node's part of a backup, from a directory or s3://bucket/prefix",
+  },
+  {
+    name: 'backup',
+    value: 'text',
+    helpValue: 'ID',
+    fallback: 'the only one',
+    help: 'the backup that --restore reads',
+  },
+  {
     name: 'initial-nodes',
     value: 'text',
     helpValue: 'N',
@@ -207,6 +220,11 @@ export const NODE_SETTINGS = [
     helpValue: 'FILE',
     fallback: 'KV_BACKUP_KEY_FILE',
     help: 'encrypt backups with the first key in this file',
+  },
+  {
+    name: 'backup-users',
+    value: 'boolean',
+    help: 'put users and their password hashes into unencrypted backups too',
   },
   {
     name: 'scrub-interval',

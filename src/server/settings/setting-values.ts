@@ -1,3 +1,4 @@
+import { isBackupId } from '../../core/backup/manifest.js';
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { LIMITS } from '../../core/limits.js';
 import { isStrictName } from '../../core/metadata/names.js';
@@ -96,6 +97,10 @@ const PARSERS = {
   init: parseBoolean,
   join: parseAddresses,
   rejoin: parseBoolean,
+  restore: parseBackupDir,
+  backup: (text): string | Wrong =>
+    isBackupId(text) ? text : { wanted: 'use an id that kv backup list shows' },
+  'backup-users': parseBoolean,
   name: parseName,
   'cluster-name': parseName,
   'data-dir': parsePath,
@@ -142,6 +147,11 @@ export function parseSetting<N extends NodeSettingName>(
   // TypeScript infers the union of all parsers, not the one for this setting.
   const parse = PARSERS[name] as Parse<SettingValue<N>>;
   return parse(text);
+}
+
+function parseBackupDir(text: string): string | Wrong {
+  if (!/^\w+:\//.test(text)) return parsePath(text);
+  return /^s3:\/\/[^/]/.test(text) ? text : { wanted: 'use a directory, or s3://bucket/prefix' };
 }
 
 function parseMemory(text: string): number | { readonly share: number } | Wrong {

@@ -19,6 +19,7 @@ export { valueExpiresAtMs } from '../indexes/record-indexes.js';
 export { decodeLeadMark, LEAD_MARK_MS, type LeadMark } from '../lead-mark.js';
 export { plainValue } from '../log/compression.js';
 export {
+  DirectoryCursor,
   FRAME_HEADER,
   frameEntries,
   readFrameHeader,
@@ -35,11 +36,13 @@ export {
 } from '../log/index-entry.js';
 export { LOG_LIMITS, type LogLimits } from '../log/log-limits.js';
 export { decodeSegments, isOwnKey, SEGMENTS_KEY, WHOLE_KEY } from '../log/own-keys.js';
+export { Progress, type ProgressEnv } from '../log/rebuild/progress.js';
 export { isDataKey, isRecordKey, isWholeValue } from '../log/record-keys.js';
 export { SegmentReader } from '../log/segment-reader.js';
 export type { SegmentTable } from '../log/segment-table.js';
 export {
   decodeSegmentHeader,
+  keyFileName,
   SEGMENT_HEADER,
   segmentName,
   type SegmentId,

@@ -1,5 +1,6 @@
 /** Opens a store, and runs and watches its background work. */
 
+export { adoptLog, adoptNothing, type AdoptedLog } from '../adopted-log.js';
 export { ClockLead } from '../clock-lead.js';
 export { Sweeper } from '../expiry-sweeper.js';
 export type { TreeVerdict } from '../hash-tree/tree-verifier.js';

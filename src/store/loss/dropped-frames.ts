@@ -75,6 +75,11 @@ export class DroppedFrames {
     await this.#replace({ slots: 'all', isCopy: true, frameSlots: frameSlotsOf(this.#note) });
   }
 
+  /** Durably notes that all slots come from a backup. Trusting a copy does not undo it. @throws KvError */
+  async noteRestore(): Promise<void> {
+    await this.#replace({ slots: 'all' });
+  }
+
   /** Undoes `noteCopy`. The slots of dropped frames are still compared. @throws KvError */
   async trustCopy(): Promise<void> {
     const slots = frameSlotsOf(this.#note);

@@ -169,7 +169,7 @@ async function readLoss(disk: Pick<Disk, 'readFile'>): Promise<LossNote> {
 }
 
 /** Resolves when the note is durable. */
-async function noteLoss(
+export async function noteLoss(
   disk: Pick<Disk, 'replaceFile'>,
   { state, count }: LossNote,
 ): Promise<void> {

@@ -82,6 +82,11 @@ export async function resetAfterDataLoss(
   await storage.write(operations, { sync: true });
 }
 
+/** Returns how often a store with this batch number has been reset. */
+export function lossesBefore(sequence: number): number {
+  return Math.floor(sequence / LEAP);
+}
+
 /** Whether a store with this batch number has ever been reset. */
 export function hasLostData(sequence: number): boolean {
   return sequence >= LEAP;

@@ -12,6 +12,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'docs/backup.md#s3': 'needs an S3 server',
   'docs/backup.md#encryption': 'needs nodes with the key',
   'docs/backup.md#live-disks': 'needs a spare disk',
+  'docs/backup.md#restore-a-whole-cluster': 'restore-by-node.test.ts runs it',
   'docs/cli.md': 'has the examples of the help texts, which form no sequence',
   'docs/data.md#batches': 'needs jq',
   'docs/data-centres.md#add-a-data-centre': 'data-centres.test.ts runs it',

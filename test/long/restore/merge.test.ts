@@ -1,7 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
-import { addNamespace, BackupDir, loggedCluster, nowOf } from '../../support/restore/backup-dir.js';
+import {
+  addNamespace,
+  BackupDir,
+  loggedCluster,
+  nowOf,
+  type Content,
+} from '../../support/restore/backup-dir.js';
+import { contentByNode } from '../../support/restore/by-node.js';
 import { A, B, C, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 
 const GRACE_MS = 16_000;
@@ -13,6 +20,14 @@ async function churn(cluster: ChangingCluster, each = (): unknown => undefined):
     await cluster.scheduler.advance(200);
     await each();
   }
+}
+
+/** Takes a backup, and returns what the merge finds. A restore by node must agree, a year later. */
+async function restoredBothWays(backups: BackupDir): Promise<Content> {
+  const id = backups.take();
+  const merged = await backups.content();
+  expect(await contentByNode(backups, id, 365 * 86_400_000)).toEqual(merged);
+  return merged;
 }
 
 describe('a deleted key whose tombstone was purged', () => {
@@ -35,8 +50,7 @@ describe('a deleted key whose tombstone was purged', () => {
         () => ['n1', 'n3'].every((name) => cluster.keysOn(name).join() === 'kept'),
         120_000,
       );
-      backups.take();
-      expect(await backups.content()).toEqual({ 'app/kept': 'old' });
+      expect(await restoredBothWays(backups)).toEqual({ 'app/kept': 'old' });
     },
   );
 
@@ -54,8 +68,7 @@ describe('a deleted key whose tombstone was purged', () => {
     await pin('second');
     await churn(cluster);
     await churn(cluster);
-    backups.take();
-    expect(await backups.content()).toEqual({
+    expect(await restoredBothWays(backups)).toEqual({
       'default/back': 'new',
       'default/first': 'pin',
       'default/second': 'pin',
@@ -79,8 +92,7 @@ describe('a deleted key whose tombstone was purged', () => {
     await cluster.planEnds();
     await cluster.execute('n1', { kind: 'delete', key });
     await cluster.until(() => cluster.keysOn('n1').length === 0, 120_000);
-    backups.take();
-    expect(await backups.content()).toEqual({});
+    expect(await restoredBothWays(backups)).toEqual({});
   });
 });
 
@@ -102,8 +114,7 @@ describe('a write that only a hint holds', () => {
     await cluster.start('n3');
     await cluster.until(() => cluster.keysOn('n3').length === 1);
     await cluster.scheduler.advance(500);
-    backups.take();
-    expect(await backups.content()).toEqual({ [`app/${key}`]: 'hinted' });
+    expect(await restoredBothWays(backups)).toEqual({ [`app/${key}`]: 'hinted' });
   });
 });
 
@@ -140,8 +151,7 @@ describe('a serial partition', () => {
       return !(result instanceof Error);
     };
     const restored = async (): Promise<readonly string[]> => {
-      backups.take();
-      return Object.entries(await backups.content()).map(
+      return Object.entries(await restoredBothWays(backups)).map(
         ([key, value]) => `${key.slice(-1)}=${value}`,
       );
     };

@@ -42,7 +42,7 @@ describe('a backup of three nodes', () => {
     expect(cluster.view('n1').metadata.minFormat, 'a downgrade stays possible').toBe(minFormat);
   });
 
-  it('holds no secret of the metadata', async () => {
+  it('holds no secret of the metadata, unless the nodes are told to', async () => {
     const audit = { data: 'writes', keys: 'hashed', secret: 'ab'.repeat(32) } as const;
     await cluster.run(
       cluster
@@ -55,6 +55,9 @@ describe('a backup of three nodes', () => {
     );
     expect((await backUp(cluster, 'n1')).state).toBe('done');
     expect(JSON.stringify([...mount.finished])).not.toContain(audit.secret);
+    mount.backsUpUsers = true;
+    await backUp(cluster, 'n1');
+    expect(JSON.stringify([...mount.finished])).toContain(audit.secret);
   });
 
   it('goes on without one node, but not without a quorum', async () => {

@@ -45,6 +45,7 @@ export class MemoryMount implements BackupFiles {
   onCopy: ((node: string, segment: BackupSegment, transfer: Transfer) => Promise<void>) | undefined;
   /** The key that the nodes encrypt with. */
   keyId: string | undefined;
+  backsUpUsers = false;
   #ids = 0;
 
   newId(): string {

@@ -67,6 +67,7 @@ const SEGMENTS_PER_TURN = 1024;
 
 interface DiskParts extends BackupAccess, Pick<NodeEnv, 'clock' | 'random'> {
   readonly dataDir: string;
+  readonly backsUpUsers?: boolean;
   /** The free space below which the node rejects writes. */
   readonly diskReserveBytes: number;
 }
@@ -82,6 +83,10 @@ export class DiskBackupFiles implements BackupFiles {
 
   constructor(parts: DiskParts) {
     this.#parts = parts;
+  }
+
+  get backsUpUsers(): boolean {
+    return this.#parts.backsUpUsers === true;
   }
 
   newId(wallMs: number): string {

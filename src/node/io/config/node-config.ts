@@ -22,6 +22,10 @@ import { IDENTITY_FILE } from '../../identity/identity-file.js';
 export interface NodeConfig extends ServerConfig, BackupAccess {
   readonly init: boolean;
   readonly rejoin: boolean;
+  /** The directory or bucket that fills an empty data directory, and the id of the backup in it. */
+  readonly restore: string | undefined;
+  readonly backup: string | undefined;
+  readonly backsUpUsers: boolean;
   /** If undefined, a cluster keeps the number that it has, and a new one waits for no node. */
   readonly initialNodes: number | undefined;
   /** If undefined, the name stored in the data directory is used. */
@@ -73,8 +77,13 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
   const rejoin = raw.rejoin?.value ?? false;
   if (rejoin && (raw.join?.value[0] === undefined || raw['tls-dir'] === undefined))
     throw invalid('--rejoin needs --join, and a --tls-dir outside the data directory');
+  if (raw.backup !== undefined && raw.restore === undefined)
+    throw invalid('--backup needs --restore with the directory or bucket of that backup');
   return {
     rejoin,
+    restore: raw.restore?.value,
+    backup: raw.backup?.value,
+    backsUpUsers: raw['backup-users']?.value ?? false,
     init: raw.init?.value ?? false,
     join: raw.join?.value ?? [],
     initialNodes: raw['initial-nodes']?.value,

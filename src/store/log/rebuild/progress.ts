@@ -9,7 +9,7 @@ export interface ProgressEnv extends Pick<NodeEnv, 'clock' | 'log'> {
   readonly setStartingError?: ((error: KvError) => void) | undefined;
 }
 
-/** Logs the progress of a rebuild step, with an estimate of the time left. */
+/** Logs the progress of a rebuild step or of other work at startup, with an estimate of the time left. */
 export class Progress {
   readonly #env: ProgressEnv;
   readonly #step: string;
@@ -17,9 +17,9 @@ export class Progress {
   #start: { readonly ms: number; readonly share: number } | undefined;
   #loggedMs: number;
 
-  constructor(env: ProgressEnv, step: 1 | 2) {
+  constructor(env: ProgressEnv, step: 1 | 2 | string) {
     this.#env = env;
-    this.#step = `step ${step} of 2`;
+    this.#step = typeof step === 'string' ? step : `rebuilding the index, step ${step} of 2`;
     this.#loggedMs = env.clock.monotonicMs();
   }
 
@@ -30,7 +30,7 @@ export class Progress {
     if (nowMs - this.#loggedMs < PROGRESS_MS || share <= start.share) return;
     this.#loggedMs = nowMs;
     const left = formatDuration(((nowMs - start.ms) * (1 - share)) / (share - start.share));
-    const line = `rebuilding the index, ${this.#step}: ${Math.floor(share * 100)} %, ${left} left`;
+    const line = `${this.#step}: ${Math.floor(share * 100)} %, ${left} left`;
     this.#env.log.info(line);
     this.#env.setStartingError?.(new KvError('KV_NOT_READY', `the node is ${line}`));
   }

@@ -1,0 +1,96 @@
+/**
+ * Measures `kv node start --restore` on three nodes, from their start until all accept clients.
+ * `--dir` keeps the backup for further runs, and `--merge` measures `kv restore` on it too.
+ */
+import { existsSync, mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { equalBytes } from '../src/stdx/bytes.js';
+import { formatSize } from '../src/stdx/size.js';
+import { RealCluster } from '../test/support/processes/real-cluster.js';
+import { endpointOf, spawnNode } from '../test/support/processes/real-node.js';
+import { Stage } from '../test/support/processes/stage.js';
+import { unusedAddress } from '../test/support/processes/unused-address.js';
+import { DataSet } from './data-set.js';
+import { positiveOf, sizeOf } from './flags.js';
+import { printReport } from './report.js';
+import { kv, measureRestore, withCluster } from './restore-cost.js';
+import { bytesUnder, cpuSeconds, memoryBytes } from './usage.js';
+
+const { values: flags } = parseArgs({
+  options: {
+    keys: { type: 'string', default: '100000' },
+    value: { type: 'string', default: '10000' },
+    dir: { type: 'string' },
+    merge: { type: 'boolean', default: false },
+    json: { type: 'boolean', default: false },
+  },
+});
+
+const data = new DataSet('user', positiveOf('--keys', flags.keys), sizeOf('--value', flags.value));
+const stage = new Stage(undefined, {
+  dir: mkdtempSync(join(tmpdir(), 'kv-bench-')),
+  env: process.env,
+});
+const dir = resolve(flags.dir ?? join(stage.dir, 'backup'));
+process.once('exit', () => void stage.stop('SIGKILL'));
+
+async function measure(): Promise<object> {
+  const seed = await unusedAddress();
+  const startMs = performance.now();
+  const nodes = ['n1', 'n2', 'n3'].map((name, at) => ({
+    name,
+    process: spawnNode(stage, name, [
+      '--restore',
+      dir,
+      at === 0 ? '--listen' : '--join',
+      seed,
+      ...['--peer-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'],
+    ]),
+  }));
+  const pids = nodes.map(({ process }) => process.pid);
+  let peakBytes = 0;
+  while (
+    !nodes.every(({ process }) => (process.stdout + process.stderr).includes('restore has ended'))
+  ) {
+    const ended = nodes.find(({ process }) => !process.running);
+    if (ended !== undefined) throw new Error(ended.process.stderr);
+    peakBytes = Math.max(peakBytes, ...pids.map(memoryBytes));
+    await sleep(100);
+  }
+  const [seconds, cpu] = [(performance.now() - startMs) / 1000, cpuSeconds(pids)];
+  const client = new RealCluster(stage).client([endpointOf(seed)]);
+  for (let n = 0; n < data.keys; n += Math.ceil(data.keys / 300)) {
+    const { value } = await client.get(data.key(n), { level: 'all' });
+    if (value === undefined || !equalBytes(value, data.value(n)))
+      throw new Error(`key ${n} is wrong`);
+  }
+  await client.close();
+  await stage.stop('SIGTERM');
+  const gb = bytesUnder(dir) / 1e9;
+  return {
+    'stored GB': gb.toFixed(2),
+    seconds: seconds.toFixed(1),
+    'CPU s': cpu.toFixed(1),
+    'CPU s/GB': (cpu / gb).toFixed(1),
+    'keys/s': Math.round(data.keys / seconds),
+    'all µs': Math.round((cpu * 1e6) / data.keys),
+    'node memory': formatSize(peakBytes),
+  };
+}
+
+try {
+  if (!existsSync(dir))
+    await withCluster(async (cluster) => {
+      const client = cluster.client();
+      await data.load(client).finally(() => client.close());
+      await kv(cluster, ['backup', 'create', dir]);
+    });
+  const rows = [{ way: 'by node', ...(await measure()) }];
+  if (flags.merge) rows.push({ way: 'kv restore', ...(await measureRestore(dir, data, {})).row });
+  printReport('a restore by node', rows, flags);
+} finally {
+  await stage.clear();
+}

@@ -1,0 +1,111 @@
+import { stepByNode, unfinishedByNode } from '../../core/backup/restore-state.js';
+import { expected } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { MetadataChange, NamespaceRestore } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { memberOf } from '../../core/metadata/member-of.js';
+import type { RecoveryReport } from '../../core/repair/repair-views.js';
+import { namesText } from '../../stdx/wording.js';
+import type { HintService } from '../hints/hint-service.js';
+import { joinedView } from '../joined-view.js';
+import type { ContextParts } from '../services.js';
+import { coverageProblem } from './coverage.js';
+import type { RestoreWorkers } from './restore-workers.js';
+
+interface RestoreStepsParts extends ContextParts<
+  'ownId' | 'clock' | 'log' | 'metadata' | 'liveness' | 'events' | 'tasks'
+> {
+  /** Whether the node has no part of the backup. */
+  readonly isEmpty: boolean;
+  readonly hints: Pick<HintService, 'recovered' | 'report'>;
+  readonly recovery: () => RecoveryReport | undefined;
+  readonly workers: RestoreWorkers;
+}
+
+const POLL_MS = 500;
+/** Other nodes may still be delivering their hints. */
+const WARN_AFTER_MS = 30_000;
+
+/** Records this node's two steps of a restore by node. See src/restore/by-node/BY-NODE.md. */
+export class RestoreSteps {
+  readonly #parts: RestoreStepsParts;
+  #comparing: { readonly sinceMs: number; readonly share: number } | undefined;
+  #warnAtMs: number | undefined;
+
+  constructor(parts: RestoreStepsParts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves when the restore has ended, or the node stops. */
+  async run(): Promise<void> {
+    const { metadata, tasks, log } = this.#parts;
+    while (!tasks.isStopping() && unfinishedByNode(joinedView(metadata).metadata)) {
+      if (this.#decide(joinedView(metadata)) !== undefined)
+        await metadata
+          .change((view) => this.#decide(view), LIMITS.requestMs)
+          .catch((error: unknown) => {
+            log.debug('could not record a step of the restore', { error: expected(error) });
+          });
+      await tasks.pause(POLL_MS);
+    }
+  }
+
+  #decide(view: ClusterView): MetadataChange | undefined {
+    const { members, namespaces } = view.metadata;
+    const restore = unfinishedByNode(view.metadata);
+    if (restore === undefined) return undefined;
+    const present = members.filter(({ state }) => state !== 'removed');
+    const ids = new Map(present.map(({ joinedEpoch, nodeId }) => [joinedEpoch, nodeId]));
+    const { step, nodes, offset } = stepByNode(restore);
+    const isOwnDone = (node: number): boolean =>
+      step === 'loading' ? this.#isLoaded(view, nodes) : this.#hasCompared(restore, node + offset);
+    const done = nodes.filter(
+      (node) => !ids.has(node) || (ids.get(node) === this.#parts.ownId && isOwnDone(node)),
+    );
+    if (done.length === 0) return undefined;
+    const missing = restore.missing.filter((share) => !done.includes(share - offset));
+    const targets = namespaces.filter((one) => one.restore?.version === restore.version);
+    const namespaceIds = targets.map(({ id }) => id);
+    return { kind: 'set-restore', namespaceIds, restore: { ...restore, missing } };
+  }
+
+  /**
+   * A node with a part must deliver the hints in it, whose targets are members of the original. A
+   * node without one waits until the loaded parts hold every quorum write, because any of the nodes
+   * that are still loading may lack its part too.
+   */
+  #isLoaded(view: ClusterView, loading: readonly number[]): boolean {
+    const { isEmpty, hints, liveness, clock, events } = this.#parts;
+    const { members, namespaces } = view.metadata;
+    if (!isEmpty)
+      return hints.recovered && hints.report().every((one) => memberOf(view.metadata, one.target));
+    const absent = members
+      .filter(({ joinedEpoch }) => loading.includes(joinedEpoch))
+      .map(({ nodeId, name }) => ({ nodeId, name, reason: name }));
+    if (coverageProblem(view, namespaces, absent) === undefined) return true;
+    if (absent.some(({ nodeId }) => liveness.stateOf(nodeId) !== 'up')) return false;
+    if (clock.monotonicMs() < (this.#warnAtMs ??= clock.monotonicMs() + WARN_AFTER_MS))
+      return false;
+    this.#warnAtMs = Infinity;
+    const message = `the restore cannot finish without the parts of ${namesText(absent.map(({ name }) => name))}: if they are damaged, restore another backup, or cancel the job to accept that writes and deletes may be missing`;
+    events.emit({ kind: 'store', severity: 'bad', message });
+    return false;
+  }
+
+  #hasCompared({ version }: NamespaceRestore, worker: number): boolean {
+    const { recovery, clock, workers } = this.#parts;
+    const report = recovery();
+    if (report === undefined) return true;
+    const [nowMs, share] = [clock.monotonicMs(), report.back / Math.max(1, report.ranges)];
+    const start = (this.#comparing ??= { sinceMs: nowMs, share });
+    const gained = share - start.share;
+    const leftMs =
+      gained > 0 ? Math.round(((nowMs - start.sinceMs) * (1 - share)) / gained) : undefined;
+    workers.note({
+      version,
+      worker,
+      progress: { step: 'comparing', share, movedBytes: 0, leftMs },
+    });
+    return false;
+  }
+}

@@ -1,0 +1,127 @@
+import type { BackupSummary } from '../../core/backup/manifest.js';
+import { beginByNode, unfinishedRestore } from '../../core/backup/restore-state.js';
+import { KvError } from '../../core/errors.js';
+import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
+import { targetVoters } from '../../core/metadata/voters.js';
+import { withLeaving } from '../../core/rebalance/plan-entries.js';
+import { isUrgent } from '../../core/rebalance/topology-plan.js';
+import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
+import { securityOf } from '../../core/security/security-state.js';
+import { hex32, utf8Encode } from '../../stdx/bytes.js';
+import { hash64 } from '../../stdx/hash64.js';
+import { namesText } from '../../stdx/wording.js';
+import type { BackupLogs } from '../backup-log.js';
+
+/** What the nodes of one restore must agree on, apart from the backup. */
+export interface NewClusterChoice {
+  readonly clusterName: string | undefined;
+  readonly hasCertificate: boolean;
+}
+
+/** The address of a member until it has started. Nothing can listen on port 0. */
+export const NOWHERE = { host: '127.0.0.1', clientPort: 0, peerPort: 0, httpPort: 0 } as const;
+
+/** A log may hold namespaces and plans that are newer than the backup's metadata. Their ids are epochs. */
+const EPOCH_LEAP = 1000;
+/** The first metadata format that records restores. */
+const RESTORES_SINCE = 7;
+
+/** Says why only the merge can restore a backup, if that is so. The text follows the backup's name. */
+export function obstacleOf({ metadata, namespaces }: BackupSummary): string | undefined {
+  const { plan, members } = metadata;
+  if (userNamespaces(metadata.namespaces).some(({ name }) => !namespaces.includes(name)))
+    return `is limited to ${namesText(namespaces)}`;
+  if (metadata.namespaces.some((one) => unfinishedRestore(one) !== undefined))
+    return 'was taken during an unfinished restore';
+  const isForgetting = members.some((one) => one.isForgotten === true && one.state !== 'removed');
+  if (isForgetting || plan?.step === 'read-new' || (plan?.isFinal ?? plan?.origin) !== undefined)
+    return 'was taken during a ring change that cannot be undone';
+  return joinsOf(metadata).some(isUrgent) ? 'was taken while a node was being replaced' : undefined;
+}
+
+export function needsMerge(id: string, obstacle: string): KvError {
+  return new KvError(
+    'KV_RESTORE_REFUSED',
+    `backup ${id} ${obstacle}: choose another backup, or start an empty cluster and use kv restore`,
+    { hints: ['kv help restore'] },
+  );
+}
+
+function joinsOf({ plan, staged = [] }: ClusterMetadata) {
+  return [...(plan?.changes ?? []), ...staged].filter((one) => one.kind === 'join');
+}
+
+/**
+ * Returns the original's metadata as if its plan had been cancelled, which leaves the old owners
+ * with every write. Joining nodes stay staged, because they may hold hints.
+ */
+export function withoutPlan(metadata: ClusterMetadata): ClusterMetadata {
+  const { plan, staged, ...rest } = metadata;
+  const members = withLeaving(rest.members, []).filter(({ state }) => state !== 'removed');
+  const joins = joinsOf(metadata);
+  return { ...rest, members, ...(joins.length > 0 && { staged: joins }) };
+}
+
+/** Whether a cluster was restored by node from this backup. It needs no access to the backup. */
+export function isRestoredFrom(clusterId: string, backupId: string): boolean {
+  return clusterId.startsWith(idOf(backupId).slice(0, 8));
+}
+
+/**
+ * Computes the first metadata of the new cluster. Every node gets the same result without asking
+ * another. Nodes that were given different choices get different cluster ids, and never mix.
+ */
+export function restoredCluster(summary: BackupSummary, choice: NewClusterChoice): ClusterMetadata {
+  const { backup, maintenance, ended, initialNodes, ...old } = withoutPlan(summary.metadata);
+  const { clusterName = old.clusterName, hasCertificate } = choice;
+  const security =
+    old.security ??
+    (hasCertificate ? { ...securityOf(undefined), stage: 'required' as const } : undefined);
+  const own = idOf(`${old.clusterId} ${clusterName} ${security?.stage ?? ''}`);
+  const clusterId = idOf(summary.id).slice(0, 8) + own.slice(0, 8);
+  // A backup's folders are named by node id, so the new cluster cannot prune the original's.
+  const renamed = (nodeId: NodeId): NodeId => idOf(`${clusterId} ${nodeId}`);
+  const members = old.members.map((member, at) => ({
+    ...member,
+    nodeId: renamed(member.nodeId),
+    addresses: NOWHERE,
+    joinedEpoch: at + 1,
+  }));
+  const epoch = old.epoch + EPOCH_LEAP;
+  const restore = beginByNode(summary.id, members.length, staleHintMs(summary));
+  const feed = { id: epoch, layouts: [], handovers: [], cancelled: [] };
+  const staged = joinsOf(old).map((join) => ({ ...join, nodeId: renamed(join.nodeId) }));
+  return {
+    ...old,
+    clusterId,
+    clusterName,
+    epoch,
+    placementEpoch: epoch,
+    minFormat: Math.max(old.minFormat, RESTORES_SINCE),
+    opened: true,
+    members,
+    voters: targetVoters(members),
+    namespaces: userNamespaces(old.namespaces).map((one) => ({
+      ...one,
+      restore,
+      ...(one.feed && { feed }),
+    })),
+    // The feed recognises the original's cursors by this id.
+    recoveries: [...(old.recoveries ?? []), { epoch, id: old.clusterId }],
+    ...(old.staged && { staged }),
+    ...(security && { security }),
+    // A machine that is still copying looks dead.
+    ...(old.healing && { healing: { ...old.healing, spared: members.map((one) => one.nodeId) } }),
+  };
+}
+
+/** A hint up to this version may be older than a tombstone that was purged. */
+export function staleHintMs({ upToMs, metadata }: Pick<BackupLogs, 'upToMs' | 'metadata'>): number {
+  return Math.max(0, Math.floor(upToMs - forgottenAgeAt(metadata.settings, upToMs)));
+}
+
+function idOf(text: string): string {
+  const { hi, lo } = hash64(utf8Encode(text), { hi: 0, lo: 0 });
+  return hex32(hi) + hex32(lo);
+}

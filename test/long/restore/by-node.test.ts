@@ -1,0 +1,169 @@
+import { rmSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { SLOT_COUNT } from '../../../src/core/ring/token.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { LOG_FOLDER } from '../../../src/store/format.js';
+import { defined } from '../../support/defined.js';
+import { addNamespace, BackupDir, loggedCluster } from '../../support/restore/backup-dir.js';
+import { contentByNode, RestoredCluster } from '../../support/restore/by-node.js';
+import { A, B, SerialCluster, via, X } from '../../support/serial/serial-cluster.js';
+
+const YEAR_MS = 365 * 86_400_000;
+
+/** Three nodes with small and large values in several segments. */
+async function backedUp() {
+  const cluster = await loggedCluster(3);
+  const { client } = cluster.client('c1');
+  for (let i = 0; i < 20; i++)
+    await cluster.run(client.put(`k${i}`, `value-${i}.`.padEnd((i % 2) * 3_000), { level: 'all' }));
+  const backups = new BackupDir(cluster);
+  const id = await backups.sealAndTake();
+  return { cluster, client, backups, id, expected: await backups.content() };
+}
+
+describe('a restore by node', () => {
+  it('keeps the ring, versions and expiries under new ids, and reports a gap to old cursors', async () => {
+    const { cluster, client, backups } = await backedUp();
+    await addNamespace(cluster, 'app', { changesMs: 86_400_000, compression: 'snappy' });
+    const options = { namespace: 'app' };
+    await cluster.run(client.put('long', 'v'.repeat(2_000), { ttlMs: 3_600_000, ...options }));
+    await cluster.run(client.put('short', 'v', { ttlMs: 30_000, ...options }));
+    const before = await cluster.run(client.get('long', options));
+    const { metadata: old } = cluster.view('n1');
+    const request = {
+      namespace: 'app',
+      prefix: new Uint8Array(0),
+      worker: 1,
+      workers: 1,
+      start: 'now',
+      follow: false,
+      continues: false,
+    } as const;
+    const { cursor } = await cluster.run(
+      cluster.at('n1').node.changes({ cursor: '', ...request }, 5_000),
+    );
+
+    const restored = await RestoredCluster.before(backups, await backups.sealAndTake());
+    expect(await restored.content()).not.toHaveProperty('app/short');
+    const after = await restored.run(restored.client('c2').client.get('long', options));
+    expect([after.version, after.expiresAtMs]).toEqual([before.version, before.expiresAtMs]);
+    const rootIn = (one: typeof cluster) =>
+      one.run(one.at('n1').node.hashTree.root(1, [{ from: 0, to: SLOT_COUNT }]));
+    expect(await rootIn(restored)).toEqual(await rootIn(cluster));
+    const { clusterId, members } = restored.view('n1').metadata;
+    expect(members.map(({ tokens }) => tokens)).toEqual(old.members.map(({ tokens }) => tokens));
+    const ids = [...members, ...old.members].map(({ nodeId }) => nodeId);
+    expect(new Set([clusterId, old.clusterId, ...ids]).size).toBe(8);
+    expect(await restored.machine('n1').disk.readFile('FORMAT')).toEqual(utf8Encode('kv-data 3\n'));
+    const gap = await restored.failure(
+      restored.at('n1').node.changes({ cursor, ...request }, 5_000),
+    );
+    expect(gap.code).toBe('KV_CHANGES_GAP');
+  });
+
+  it('refuses clients until the last node is there, which may hold the only delete', async () => {
+    const { cluster, backups } = await backedUp();
+    backups.sealEarly('n1', 'n2');
+    await cluster.execute('n3', { kind: 'delete', key: 'k0', level: 'all' });
+    const restored = await RestoredCluster.before(backups, backups.take(), YEAR_MS);
+    await restored.bringUp(['n1', 'n2']);
+    await restored.scheduler.advance(20_000);
+    await expect(restored.heldBy('n1', 'k0')).rejects.toMatchObject({ code: 'KV_NOT_READY' });
+    expect(await restored.content()).toEqual(await backups.content());
+    expect(await restored.heldBy('n1', 'k0')).toBeUndefined();
+  });
+
+  it('resumes after a power cut at any point, and never starts half restored', async () => {
+    const { backups, id, expected } = await backedUp();
+    const restored = await RestoredCluster.before(backups, id);
+    await restored.fill('n1', 40);
+    const init = { kind: 'init', clusterName: 'other', settings: restored.settings } as const;
+    await expect(restored.start('n1', init)).rejects.toMatchObject({ code: 'KV_CONFIG_INVALID' });
+    for (const name of restored.names)
+      for (let steps = 1; !(await restored.fill(name, steps));) steps += 1;
+    expect(await restored.content()).toEqual(expected);
+  });
+
+  it('finishes an acknowledged transaction that no replica had committed long before the backup', async () => {
+    const stage = await SerialCluster.open();
+    stage.silenceOwners();
+    stage.steer(X, via(A, B));
+    await stage.execute(X, {
+      kind: 'put',
+      namespace: 'serial',
+      level: '',
+      key: stage.partition,
+      value: 'open',
+    });
+    await stage.scheduler.advance(25_000);
+    const backups = new BackupDir(stage);
+    expect(await contentByNode(backups, backups.take(), YEAR_MS)).toEqual({
+      [`serial/${stage.partition}`]: 'open',
+    });
+  });
+
+  it('refuses a backup that was taken during a restore', async () => {
+    const { backups, id } = await backedUp();
+    const restored = await RestoredCluster.before(backups, id);
+    await restored.bringUp();
+    const early = new BackupDir(restored);
+    const again = await RestoredCluster.before(early, early.take());
+    await expect(again.fill('n1')).rejects.toMatchObject({
+      code: 'KV_RESTORE_REFUSED',
+      hints: ['kv help restore'],
+    });
+  });
+
+  it('never overwrites a directory that holds data', async () => {
+    const { backups, id } = await backedUp();
+    const restored = await RestoredCluster.before(backups, id);
+    const files = await restored.machine('n1').disk.openLog(LOG_FOLDER);
+    await files.create('1.seg', utf8Encode('precious'));
+    await files.close();
+    await expect(restored.fill('n1')).rejects.toMatchObject({ code: 'KV_DATA_DIR_UNUSABLE' });
+  });
+
+  it.each<[string, (backups: BackupDir) => void]>([
+    ['a missing part', (backups) => rmSync(backups.folderOf('n2'), { recursive: true })],
+    ['a missing segment', (backups) => rmSync(backups.filesOf('n2')[0]!)],
+    ['a damaged frame', (backups) => backups.damage('n2', 'k12')],
+    [
+      'corrupt values on one node',
+      (backups) => [2, 3].forEach((i) => backups.damage('n2', `value-${i}.`)),
+    ],
+    [
+      'corrupt values on all nodes',
+      (backups) =>
+        [...Array(18).keys()].forEach((i) => backups.damage(`n${(i % 3) + 1}`, `value-${i}.`)),
+    ],
+  ])('makes up for %s from the other replicas', async (_, harm) => {
+    const { backups, id, expected } = await backedUp();
+    harm(backups);
+    const restored = await RestoredCluster.before(backups, id, YEAR_MS);
+    expect(await restored.content()).toEqual(expected);
+    expect(restored.keysOn('n2')).toHaveLength(20);
+  });
+
+  it('serves nothing if two replicas are unusable, even if each knows only its own damage', async () => {
+    const { backups, id } = await backedUp();
+    for (const name of ['n2', 'n3']) backups.damage(name, 'k12');
+    const restored = await RestoredCluster.before(backups, id);
+    await restored.bringUp();
+    await restored.scheduler.advance(60_000);
+    await expect(restored.heldBy('n1', 'k0')).rejects.toMatchObject({ code: 'KV_NOT_READY' });
+    const { id: namespace, restore } = restored.view('n1').metadata.namespaces[0]!;
+    const cancel = {
+      step: 'abandon',
+      namespaceIds: [namespace],
+      worker: 1,
+      epoch: 0,
+      ...defined(restore),
+    };
+    await restored.run(restored.at('n1').node.restore.change(cancel, 5_000));
+    expect(await restored.heldBy('n1', 'k0')).toBe('value-0.');
+
+    rmSync(backups.folderOf('n3'), { recursive: true });
+    const again = await RestoredCluster.before(backups, id);
+    await expect(again.fill('n2')).rejects.toMatchObject({ code: 'KV_BACKUP_DAMAGED' });
+  });
+});
