@@ -3,7 +3,7 @@ import { ClientCommand, whileRead } from '../cli/client-command.js';
 import { WatchText } from '../cli/cluster/watch-text.js';
 import { FailoverClient } from '../cli/failover-client.js';
 import { durationFlag } from '../cli/flags.js';
-import { fetchLatency } from '../cli/latency/fetch-latency.js';
+import { clusterLatency } from '../cli/latency/fetch-latency.js';
 import { latencyFacts, renderLatency } from '../cli/latency/render-latency.js';
 import { fetchSlow, renderSlow, slowFacts } from '../cli/latency/slow-list.js';
 import { repeatPoll } from '../cli/poll.js';
@@ -65,7 +65,7 @@ Nodes keep their measurements for an hour, or until they restart.`;
         });
         return;
       }
-      const view = await fetchLatency(() => client.askAny((node, ms) => node.latency(query, ms)));
+      const view = await clusterLatency(client, query);
       await this.print({
         ...latencyFacts(view),
         text: (options) => place(renderLatency(view, options)),

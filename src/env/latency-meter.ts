@@ -37,6 +37,7 @@ export interface Stall {
 export interface ReplyTotals {
   replies: number;
   totalMs: number;
+  fastestMs: number;
 }
 
 const STALLS_KEPT = 32;
@@ -89,10 +90,12 @@ export class LatencyMeter {
 
   replied(nodeId: string, tookMs: number): void {
     const peer = this.peers.get(nodeId);
-    if (peer === undefined) this.peers.set(nodeId, { replies: 1, totalMs: tookMs });
+    if (peer === undefined)
+      this.peers.set(nodeId, { replies: 1, totalMs: tookMs, fastestMs: tookMs });
     else {
       peer.replies += 1;
       peer.totalMs += tookMs;
+      peer.fastestMs = Math.min(peer.fastestMs, tookMs);
     }
   }
 

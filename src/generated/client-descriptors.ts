@@ -1183,6 +1183,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"node","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"node"},
             {"name":"replies","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"replies"},
             {"name":"mean_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"meanMs"},
+            {"name":"fastest_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"fastestMs"},
           ],
         },
         {

@@ -1,4 +1,4 @@
-import type { Evidence, Suspect } from '../core/latency/diagnosis.js';
+import { SHORTAGE_SHARE, type Evidence, type Suspect } from '../core/latency/diagnosis.js';
 import type {
   LatencyCause,
   LatencyFigures,
@@ -63,10 +63,13 @@ const REASONS: Readonly<Record<SlowCause, (one: LatencyFigures, phrase: Phrase) 
   'slow-disk': diskReason,
   'disk-reads': (one, { names, say }) =>
     `${names} ${say('reads', 'read', 'read')} from disk, at ${formatDuration(one.slowMissMs)} for ${percentText(one.slowMisses / one.cacheMisses)} of the cache misses (cache hits: ${percentText(one.cacheHitShare ?? 0)})`,
-  background: ({ background: [{ kind, share } = { kind: '', share: 0 }] }, { names, say }) =>
-    `${names} ${say('spends', 'spend', 'spent')} ${ofTime(share)} on ${WORK_NAMES[kind] ?? kind}`,
+  background: (
+    { background: [{ kind, share } = { kind: '', share: 0 }], cpuWaitShare },
+    { names, say },
+  ) =>
+    `${names} ${say('spends', 'spend', 'spent')} ${ofTime(share)} on ${WORK_NAMES[kind] ?? kind}${cpuWaitShare < SHORTAGE_SHARE ? '' : `, and ${percentText(cpuWaitShare)} waiting for a core`}`,
   'slow-link': (_, { names, say, suspect: { link } }) =>
-    `the network link ${link?.others.length === 1 ? `between ${names} and ${link.others.join()}` : `of ${names}`} ${say('is', 'is', 'was')} slow, at ${formatDuration(link?.replyMs ?? 0)} for a reply`,
+    `the network link of ${names}${link?.others.length === 1 ? ` to ${link.others.join()}` : ''} ${say('is', 'is', 'was')} slow, at ${formatDuration(link?.replyMs ?? 0)} for a reply`,
   'slow-peer': (_, phrase) => unmeasuredReason(phrase),
   distance: (one, { names, say }) =>
     `${names} ${say('waits', 'wait', 'waited')} ${formatDuration(one.remoteReplyMs)} for replies over the link to another data centre`,

@@ -1,5 +1,12 @@
 import { listAt } from '../../stdx/maps.js';
-import type { LatencyFigures, NodeLatency, PeerFigures, SlowCause } from './latency-views.js';
+import { medianOf } from '../../stdx/median.js';
+import {
+  LATENCY_LIMITS,
+  type LatencyFigures,
+  type NodeLatency,
+  type PeerFigures,
+  type SlowCause,
+} from './latency-views.js';
 
 interface MeasuredNode {
   readonly node: string;
@@ -32,6 +39,7 @@ interface Context {
   readonly p99Ms: number;
   /** How long the median node waits for a core, for each unit of time that it runs. */
   readonly usualWait: number;
+  readonly usualCpu: number;
 }
 
 interface Rule {
@@ -51,6 +59,10 @@ const WEAK_FROM = 2;
 /** Fewer slow events than this are chance. */
 const EVENTS_MIN = 3;
 const REPLIES_MIN = 10;
+/** A node lacks CPU if it waits for a core for this share of its time. */
+export const SHORTAGE_SHARE = 0.25;
+/** These cost more than their measured steps: in messages, in other threads and in the compiler. */
+const COSTLY_WORK = ['backup', 'restore', 'repair', 'streaming', 'scans', 'feeds'];
 /** A node is named beside the worst one if it has this part of its strength. */
 const NAMED_SHARE = 0.4;
 
@@ -68,7 +80,9 @@ function partOf(count: number, one: LatencyFigures, share: number): number {
 
 function slowDisk(one: LatencyFigures, { targetMs }: Context): number {
   if (one.diskStalled) return 2 * CLEAR;
-  const timeShare = (one.slowSyncs * one.slowSyncMs) / Math.max(1, one.spanMs);
+  // Every disk has a hiccup now and then, which must not dominate a short time.
+  const timeShare =
+    (one.slowSyncs * one.slowSyncMs) / Math.max(LATENCY_LIMITS.periodMs, one.spanMs);
   const isMost = one.slowSyncs >= Math.max(EVENTS_MIN, 0.7 * one.syncs);
   // Disks that differ tenfold may both be too slow, so the strength has a ceiling.
   return Math.min(
@@ -91,6 +105,12 @@ function collecting({ gcShare, cpuShare, cpuWaitShare, pausedShare }: LatencyFig
 
 function starved(one: LatencyFigures, { usualWait }: Context): number {
   return given(waitOf(one) > Math.max(1.5, 2 * usualWait), one.cpuWaitShare / 0.1);
+}
+
+/** On cores that are short anyway, a full thread is one that runs far more than the others. */
+function threadFull(one: LatencyFigures, { usualCpu }: Context): number {
+  const isOwnWork = one.cpuShare > Math.min(1.2 * one.cpuWaitShare, 1.5 * usualCpu);
+  return given(isOwnWork, Math.max(given(isFull(one), 2 * CLEAR), one.longTurnShare / 0.08));
 }
 
 /** A step that waits for a core takes longer without doing more. */
@@ -140,15 +160,7 @@ const OWN_RULES: readonly Rule[] = [
 const LOAD_RULES: readonly Rule[] = [
   { cause: 'hot-key', from: 1, strength: (one) => partOf(one.hotOperations, one, 0.4) },
   { cause: 'background', from: 1, strength: (one) => backgroundOf(one, false) },
-  {
-    cause: 'thread-full',
-    from: 'fault',
-    strength: ({ cpuShare, cpuWaitShare, longTurnShare }) =>
-      given(
-        cpuShare > 1.2 * cpuWaitShare,
-        Math.max(given(cpuShare + cpuWaitShare > 0.85, 4 * cpuShare), longTurnShare / 0.08),
-      ),
-  },
+  { cause: 'thread-full', from: 'fault', strength: threadFull },
   {
     cause: 'distance',
     from: 1,
@@ -158,7 +170,16 @@ const LOAD_RULES: readonly Rule[] = [
         one.remoteReplyMs / Math.max(targetMs, p99Ms / 4, 4 * one.lagMs),
       ),
   },
-  { cause: 'cpu-shortage', from: 2, strength: (one) => one.cpuWaitShare / 0.25 },
+  {
+    cause: 'background',
+    from: 1.5,
+    strength: ({ background: [first], cpuWaitShare }) =>
+      given(
+        COSTLY_WORK.includes(first?.kind ?? ''),
+        ((first?.share ?? 0) * (1 - cpuWaitShare)) / 0.025,
+      ),
+  },
+  { cause: 'cpu-shortage', from: 2, strength: (one) => one.cpuWaitShare / SHORTAGE_SHARE },
 ];
 
 /** Returns the causes that the evidence supports, the likeliest first. None means that it does not know. */
@@ -168,7 +189,8 @@ export function diagnose(evidence: Evidence): readonly Suspect[] {
   // A node without requests delays nobody, however slow its disk is.
   const working = nodes.filter(({ figures }) => isServing(figures));
   const usualWait = lowerMedian(working.map(({ figures }) => waitOf(figures)));
-  const context = { targetMs, p99Ms, usualWait };
+  const usualCpu = medianOf(working.map(({ figures }) => figures.cpuShare));
+  const context = { targetMs, p99Ms, usualWait, usualCpu };
   const suspects: Suspect[] = [];
   const blamed = new Set<string>();
   const add = (suspect: Suspect | undefined): void => {
@@ -225,6 +247,20 @@ function explainedMs(one: LatencyFigures): number {
   return 3 * one.lagMs + 2 * one.syncMeanMs + queueMs + missMs;
 }
 
+/**
+ * A delay on the link shows in the fastest replies, which a busy machine hardly affects. Lost packets
+ * show only in the mean, which counts if neither end lacks CPU.
+ */
+function isUnexplained(
+  { fastestMs, meanMs }: PeerFigures,
+  [from, to]: readonly [LatencyFigures, LatencyFigures],
+  targetMs: number,
+): boolean {
+  if (fastestMs > targetMs / 2 + 2 * (to.syncMeanMs + from.lagMs + to.lagMs)) return true;
+  const isCalm = Math.max(from.cpuWaitShare, to.cpuWaitShare) < SHORTAGE_SHARE;
+  return isCalm && meanMs > targetMs + 2 * (3 * from.lagMs + explainedMs(to));
+}
+
 /** Finds replies whose time neither end explains, and blames the node that most of them share. */
 function slowLink({ nodes, targetMs }: Evidence, blamed: ReadonlySet<string>): Suspect | undefined {
   const figuresOf = new Map(nodes.map(({ node, figures }) => [node, figures]));
@@ -232,8 +268,7 @@ function slowLink({ nodes, targetMs }: Evidence, blamed: ReadonlySet<string>): S
   for (const { node, figures } of nodes)
     for (const peer of blamed.has(node) ? [] : figures.peers) {
       if (peer.node === node || blamed.has(peer.node) || peer.replies < REPLIES_MIN) continue;
-      const knownMs = 3 * figures.lagMs + explainedMs(figuresOf.get(peer.node) ?? figures);
-      if (peer.meanMs < knownMs + targetMs / 2) continue;
+      if (!isUnexplained(peer, [figures, figuresOf.get(peer.node) ?? figures], targetMs)) continue;
       listAt(links, peer.node).push({ ...peer, node, isTarget: true });
       listAt(links, node).push({ isTarget: false, ...peer });
     }

@@ -42,6 +42,8 @@ export interface PeerFigures {
   readonly node: string;
   readonly replies: number;
   readonly meanMs: number;
+  /** The fastest reply of each second, on average. */
+  readonly fastestMs: number;
 }
 
 /** What one node measured in some time. proto/kv/v1/latency.proto explains each field. */

@@ -45,9 +45,11 @@ class Slot {
 
   add(other: Slot): this {
     for (let at = 0; at < TOTALS; at++) this.totals[at]! += other.totals[at]!;
-    for (const [name, { replies, totalMs }] of other.peers) {
-      const sum = this.peers.get(name) ?? { replies: 0, totalMs: 0 };
-      this.peers.set(name, { replies: sum.replies + replies, totalMs: sum.totalMs + totalMs });
+    for (const [name, one] of other.peers) {
+      const sum = this.peers.get(name) ?? { replies: 0, totalMs: 0, fastestMs: 0 };
+      const replies = sum.replies + one.replies;
+      const fastestMs = (sum.fastestMs * sum.replies + one.fastestMs * one.replies) / replies;
+      this.peers.set(name, { replies, totalMs: sum.totalMs + one.totalMs, fastestMs });
     }
     if ((other.stall?.lengthMs ?? 0) > (this.stall?.lengthMs ?? 0)) this.stall = other.stall;
     this.spanMs += other.spanMs;
@@ -202,10 +204,11 @@ function operationFigures(slot: Slot, targetMs: number) {
     contendedOperations: slot.sum('contended'),
     largeOperations: slot.sum('large'),
     largeBytes: slot.sum('largeBytes'),
-    peers: [...slot.peers].map(([node, { replies, totalMs }]) => ({
+    peers: [...slot.peers].map(([node, { replies, totalMs, fastestMs }]) => ({
       node,
       replies,
       meanMs: totalMs / replies,
+      fastestMs,
     })),
     remoteReplyMs: slot.sum('remoteMs') / Math.max(1, slot.sum('remoteReplies')),
   };

@@ -19,6 +19,7 @@ it('finds one starved node among 1,200, beside a dead and an older one', async (
     node: `n${1000 + at}`,
     replies: 50,
     meanMs: 2,
+    fastestMs: 1,
   }));
   const measured = (cpuWaitShare: number) => {
     const figures = { ...HEALTHY_FIGURES, cpuWaitShare, peers };

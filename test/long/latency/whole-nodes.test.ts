@@ -58,7 +58,7 @@ describe('the latency of whole nodes', () => {
     });
 
     cluster.diskDelayMs = (name) => (name === 'n1' ? 0 : 40);
-    await load(20, () => cluster.scheduler.advance(90));
+    await load(25, () => cluster.scheduler.advance(1));
     expect((await finding())?.nodes).toEqual(['n2', 'n3']);
     const { health, alerts } = await status();
     expect([health, alerts.at(-1)?.code]).toEqual(['HEALTHY', 'KV_LATENCY_HIGH']);

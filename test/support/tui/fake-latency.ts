@@ -7,7 +7,7 @@ const WELL = {
   ...{ cpuShare: 0.45, clientShare: 0.31, gcShare: 0.04, cpuWaitShare: 0.05 },
   ...{ backgroundShare: 0.24, background: [{ kind: 'backup', share: 0.24 }] },
   ...{ longestStallMs: 9, longestStallCause: 'full collection' },
-  peers: [{ node: 'n4', replies: 100, meanMs: 1.4 }],
+  peers: [{ node: 'n4', replies: 100, meanMs: 1.4, fastestMs: 1 }],
 };
 const PAUSED = {
   ...WELL,

@@ -133,6 +133,8 @@ export interface PeerFigures {
   readonly node: string;
   readonly replies: number;
   readonly meanMs: number;
+  /** The fastest reply of each second, on average. */
+  readonly fastestMs: number;
 }
 
 /** The lasting slowness that one node sees. */
@@ -1045,7 +1047,7 @@ export const WorkShare: MessageFns<WorkShare> = {
 };
 
 function createBasePeerFigures(): PeerFigures {
-  return { node: "", replies: 0, meanMs: 0 };
+  return { node: "", replies: 0, meanMs: 0, fastestMs: 0 };
 }
 
 export const PeerFigures: MessageFns<PeerFigures> = {
@@ -1058,6 +1060,9 @@ export const PeerFigures: MessageFns<PeerFigures> = {
     }
     if (message.meanMs !== 0) {
       writer.uint32(25).double(message.meanMs);
+    }
+    if (message.fastestMs !== 0) {
+      writer.uint32(33).double(message.fastestMs);
     }
     return writer;
   },
@@ -1097,6 +1102,14 @@ export const PeerFigures: MessageFns<PeerFigures> = {
             }
 
             message.meanMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.fastestMs = reader.double();
             continue;
           }
         }

@@ -25,7 +25,7 @@ function blamed(p99Ms: number, ...signs: Signs[]): readonly string[] {
 }
 
 const hears = (...nodes: string[]): Signs => ({
-  peers: nodes.map((node) => ({ node, replies: 300, meanMs: 40 })),
+  peers: nodes.map((node) => ({ node, replies: 300, meanMs: 40, fastestMs: 35 })),
 });
 const BACKUP = { background: [{ kind: 'backup', share: 0.4 }] };
 const DISK = { syncs: 240, slowSyncs: 240, slowSyncMs: 41, syncMeanMs: 41 };
@@ -43,6 +43,7 @@ describe('the diagnosis', () => {
     ['slow-disk', { slowSyncs: 20, slowSyncMs: 200 }],
     ['slow-disk', { diskStalled: true }],
     ['disk-reads', { slowMisses: 200, slowMissMs: 20 }],
+    ['thread-full', { cpuShare: 0.45, cpuWaitShare: 0.54 }],
     ['thread-full', { cpuShare: 0.9, cpuWaitShare: 0.08 }],
     ['background', { background: [{ kind: 'scripts', share: 0.9 }] }],
   ])('names %s instead of its effects, even if clients do not notice', (cause, signs) => {
@@ -64,6 +65,13 @@ describe('the diagnosis', () => {
   it('names several faulty nodes, also if none is healthy', () => {
     expect(blamed(80, DISK, DISK, DISK)).toEqual(['slow-disk n1 n2 n3']);
     expect(blamed(80, DISK, { pausedShare: 0.5 })).toEqual(['paused n2', 'slow-disk n1']);
+  });
+
+  it('blames a link for replies that are only sometimes slow, unless the cores are short', () => {
+    const lossy = { peers: [{ node: 'n2', replies: 300, meanMs: 50, fastestMs: 1 }] };
+    const short = { cpuWaitShare: 0.4 };
+    expect(blamed(80, lossy)).toEqual(['slow-link n2']);
+    expect(blamed(80, { ...lossy, ...short }, short, short)).toEqual(['cpu-shortage n1 n2 n3']);
   });
 
   it('blames the node that the slow links share', () => {
