@@ -7,7 +7,10 @@ process.on('SIGUSR2', () => {
   const [work, amount] = readFileSync(process.env.BUSY_THREAD_FILE, 'utf8').split(' ');
   const kept = [];
   const spin = () => {
-    for (const endNs = process.hrtime.bigint() + BigInt(amount * 1e6); process.hrtime.bigint() < endNs; )
+    for (
+      const endNs = process.hrtime.bigint() + BigInt(amount * 1e6);
+      process.hrtime.bigint() < endNs;
+    )
       for (let i = 0; i < 1e5; i++);
   };
   // The objects live just long enough to reach the old generation.

@@ -110,7 +110,8 @@ export class LatencyMeter {
   missed(startMs: number, hasBlocked: boolean): void {
     const tookMs = this.#clock.monotonicMs() - startMs;
     this.totals[AT.misses + bucketOf(tookMs)]! += 1;
-    if (hasBlocked) this.lifetime.blockedMs += tookMs;
+    // A faster read came from the page cache, and is ordinary work.
+    if (hasBlocked && tookMs >= 1) this.lifetime.blockedMs += tookMs;
   }
 
   /** Counts a step of background work that ends now. Steps of one kind that overlap count once. */
@@ -120,10 +121,12 @@ export class LatencyMeter {
     this.#workedUntilMs.set(kind, nowMs);
   }
 
-  /** Runs a step of background work, and counts it however it ends. */
-  work<T>(kind: WorkKind, step: () => Promise<T>): Promise<T> {
+  /** Runs a step of background work, and counts it however it ends, if it took `minMs`. */
+  work<T>(kind: WorkKind, step: () => Promise<T>, minMs = 0): Promise<T> {
     const startMs = this.#clock.monotonicMs();
-    const count = (): void => this.worked(kind, startMs);
+    const count = (): void => {
+      if (this.#clock.monotonicMs() - startMs >= minMs) this.worked(kind, startMs);
+    };
     const result = step();
     result.then(count, count);
     return result;

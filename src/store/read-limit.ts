@@ -63,7 +63,8 @@ export class ReadLimit {
       startMs = this.#clock.monotonicMs();
       return await work(cost);
     } finally {
-      meterOf(this.#clock).worked('repair', startMs);
+      // Only the reads for a repair have a deadline.
+      meterOf(this.#clock).worked(deadlineMs === Infinity ? 'upkeep' : 'repair', startMs);
       this.total.entries += cost.entries;
       this.total.bytes += cost.bytes;
       const owed = Math.max(paid, cost.bytes, cost.entries * ENTRY_BYTES) - paid;

@@ -8,7 +8,7 @@ import { observerGroups, type GossipView } from '../../core/views/gossip-views.j
 import { livenessAt } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
-import { fetchLatency } from '../latency/fetch-latency.js';
+import { clusterLatency } from '../latency/fetch-latency.js';
 import { endpointOf } from '../member-caller.js';
 import type { MissingPart } from '../output/envelope.js';
 import { redactedJson } from './redacted-json.js';
@@ -26,9 +26,11 @@ const CLUSTER_FILES: Readonly<Record<string, Query>> = {
   'plans.json': (node, ms) => node.topology(ms),
   'namespaces.json': (node, ms) => node.namespaces(ms),
   'hot.json': (node, ms) => node.hot({}, ms),
-  'latency.json': (node, ms) => fetchLatency(() => node.latency({}, ms)),
-  'latency-hour.json': (node, ms) =>
-    fetchLatency(() => node.latency({ sinceMs: LATENCY_LIMITS.historyMs }, ms)),
+};
+
+const LATENCY_FILES = {
+  'latency.json': LATENCY_LIMITS.defaultMs,
+  'latency-hour.json': LATENCY_LIMITS.historyMs,
 };
 
 interface CollectorParts {
@@ -59,6 +61,9 @@ export class BundleCollector {
     const [status] = await Promise.all([
       save('status.json', (node, ms) => node.status(ms)),
       ...Object.entries(CLUSTER_FILES).map(([file, query]) => save(file, query)),
+      ...Object.entries(LATENCY_FILES).map(([file, sinceMs]) =>
+        this.#save(described.name, file, () => clusterLatency(client, { sinceMs })),
+      ),
     ]);
     const heard = new Set(status?.nodes.flatMap(({ report }) => report?.nodeId ?? []));
     // Silent nodes come last, so that they cannot use up the time of the others.

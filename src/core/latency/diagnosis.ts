@@ -96,7 +96,8 @@ function slowDisk(one: LatencyFigures, { targetMs }: Context): number {
 
 function diskReads(one: LatencyFigures): number {
   const strength = (one.slowMisses / one.cacheMisses - excusedOf(one)) / 0.05;
-  return given(one.slowMisses >= EVENTS_MIN, Math.min(2 * CLEAR, strength));
+  const ofAllReads = (one.slowMisses / one.cacheMisses) * (1 - (one.cacheHitShare ?? 0));
+  return given(one.slowMisses >= EVENTS_MIN && ofAllReads >= 0.005, Math.min(2 * CLEAR, strength));
 }
 
 function collecting({ gcShare, cpuShare, cpuWaitShare, pausedShare }: LatencyFigures): number {
@@ -166,7 +167,9 @@ const LOAD_RULES: readonly Rule[] = [
     from: 1,
     strength: (one, { targetMs, p99Ms }) =>
       given(
-        one.slowOperations > 0 && one.remoteReplyMs < 1.5 * p99Ms,
+        // Local levels replicate there too. A level that waits for it makes every operation slow.
+        one.slowOperations > Math.min(one.reads || Infinity, one.writes || Infinity) / 2 &&
+          one.remoteReplyMs < 1.5 * p99Ms,
         one.remoteReplyMs / Math.max(targetMs, p99Ms / 4, 4 * one.lagMs),
       ),
   },
@@ -221,7 +224,11 @@ export function diagnose(evidence: Evidence): readonly Suspect[] {
   for (const rule of LOAD_RULES) apply(rule, rule.from === 'fault' ? CLEAR : 1);
   if (suspects.length === 0 && p99Ms > WEAK_FROM * targetMs)
     for (const rule of [...OWN_RULES, ...LOAD_RULES]) apply(rule, 1);
-  return suspects;
+  // Hints are the effect of another node's fault, and their replay waits for that node.
+  return suspects.filter(
+    ({ cause, figures }, at) =>
+      at === 0 || cause !== 'background' || figures?.background[0]?.kind !== 'hints',
+  );
 }
 
 /** One node of 1,200 hardly moves the cluster's percentiles, and a full thread hides its queue. */

@@ -37,8 +37,11 @@ export class SystemProbe implements ThreadProbe {
       longestMs = Math.max(longestMs, totalMs - (before.get(group) ?? totalMs));
     }
     this.#throttledMs += longestMs;
-    const ticks = /^cpu +(?:\d+ ){7}(\d+)/.exec(this.#read('/proc/stat'))?.[1];
-    if (ticks !== undefined) this.#stolenMs = Number(ticks) * MS_PER_TICK;
+    const stat = this.#read('/proc/stat');
+    const ticks = /^cpu +(?:\d+ ){7}(\d+)/.exec(stat)?.[1];
+    // Only busy cores lose time, and half of them are taken to be busy.
+    const cores = Math.max(1, (stat.match(/^cpu\d/gm)?.length ?? 0) / 2);
+    if (ticks !== undefined) this.#stolenMs = (Number(ticks) * MS_PER_TICK) / cores;
     return { throttledMs: this.#throttledMs, stolenMs: this.#stolenMs };
   }
 

@@ -61,7 +61,7 @@ interface Collected {
 export class ClusterLatency {
   readonly #parts: ClusterLatencyParts;
   /** Callers share a running round, and in a large cluster a recent one. */
-  readonly #rounds = new Map<number, { readonly result: Promise<Collected>; untilMs: number }>();
+  readonly #rounds = new Map<string, { readonly result: Promise<Collected>; untilMs: number }>();
   readonly #late = new Map<NodeId, { readonly recent: MeasuredWindow; readonly untilMs: number }>();
 
   constructor(parts: ClusterLatencyParts) {
@@ -83,7 +83,7 @@ export class ClusterLatency {
         members.map(({ name }) => name),
       );
     const targetMs = settingOf(view.metadata.settings, 'latency-target');
-    const collected = await this.#shared(members, sinceMs);
+    const collected = await this.#shared(members, sinceMs, sinceMs > DEFAULT_MS ? only : undefined);
     const findings = await inTurns(clock, findingsOf(collected, { sinceMs, targetMs, only }));
     const shown = collected.replies.filter(({ member }) => member.name === (only ?? member.name));
     const evidence = evidenceOf(shown, 0, targetMs);
@@ -107,23 +107,25 @@ export class ClusterLatency {
     };
   }
 
-  async #shared(members: readonly Member[], sinceMs: number): Promise<Collected> {
+  async #shared(members: readonly Member[], sinceMs: number, about?: string): Promise<Collected> {
     const { clock } = this.#parts;
     forgetExpired(this.#rounds, clock.monotonicMs());
     forgetExpired(this.#late, clock.monotonicMs());
-    const shared = this.#rounds.get(sinceMs);
+    const id = `${sinceMs} ${about ?? ''}`;
+    const shared = this.#rounds.get(id);
     if (shared !== undefined) return await shared.result;
     if (this.#rounds.size >= QUERIES_AT_ONCE)
       throw new KvError('KV_OVERLOADED', 'the node is collecting too many views of the latency');
-    const round = { result: this.#collect(members, sinceMs), untilMs: Infinity };
-    this.#rounds.set(sinceMs, round);
+    const round = { result: this.#collect(members, sinceMs, about), untilMs: Infinity };
+    this.#rounds.set(id, round);
     const keptMs = (1000 * members.length) / VIEW_LIMITS.watchReportsPerSecond;
     return await round.result.finally(() => {
       round.untilMs = clock.monotonicMs() + (isLargeCluster(members) ? keptMs : 0);
     });
   }
 
-  async #collect(members: readonly Member[], sinceMs: number): Promise<Collected> {
+  /** With `about`, the worst period is that node's. */
+  async #collect(members: readonly Member[], sinceMs: number, about?: string): Promise<Collected> {
     const { clock } = this.#parts;
     const startMs = clock.monotonicMs();
     const ask = (asked: readonly Member[], windows: readonly LatencyWindow[], ms: number) =>
@@ -137,6 +139,7 @@ export class ClusterLatency {
     const latest = ages.map((fromAgeMs) => ({ fromAgeMs, toAgeMs: 0 }));
     const replies: readonly Reply[] = await ask(members, latest, TIMEOUT_MS.first);
     const [peak] = replies
+      .filter(({ member }) => member.name === (about ?? member.name))
       .flatMap(({ windows }) => windows[0] ?? [])
       .sort((a, b) => b.worstLostMs - a.worstLostMs);
     if (sinceMs <= PERIOD_MS || peak === undefined || peak.worstLostMs === 0)

@@ -86,7 +86,9 @@ function slowNodes(name: string, figures: LatencyFigures, targetMs: number): Map
     const others = peers.filter((one) => one.node !== node).map((one) => one.meanMs);
     // If this node's own link is slow, all peers look slow. Its own replica needs no link.
     const usualMs = node === name && others.length > 0 ? Math.min(...others) : medianOf(others);
-    if (meanMs > Math.max(targetMs, TIMES * usualMs))
+    // A peer that gets only writes has a higher mean than one that also gets the reads.
+    const writeMs = node === name ? 0 : figures.syncMeanMs;
+    if (meanMs > Math.max(targetMs, TIMES * usualMs, TIMES * writeMs))
       slow.set(
         node,
         `it replies in ${formatDuration(meanMs)}, and its peers in ${formatDuration(usualMs)}`,

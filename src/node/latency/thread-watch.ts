@@ -29,6 +29,7 @@ export class ThreadWatch {
   #dueMs = 0;
   #last = { atMs: 0, cpuMs: 0, waitMs: 0, blockedMs: 0 };
   #withheld: ReturnType<ThreadProbe['withheld']> | undefined;
+  #withheldAgeMs = 0;
   #processMs = 0;
   #usualCpuShare = 0;
   #collection: Stall | undefined;
@@ -88,13 +89,17 @@ export class ThreadWatch {
     this.#usualCpuShare = Math.min(1, cpuMs / Math.max(1, spanMs));
     const before = this.#withheld;
     const isLosing = waitMs + pausedMs >= LOST_SHARE * spanMs;
+    this.#withheldAgeMs += spanMs;
     if (before !== undefined && !isLosing) return;
+    // The totals have also risen in the healthy time since they were last read.
+    const part = spanMs / Math.max(1, this.#withheldAgeMs);
+    this.#withheldAgeMs = 0;
     const now = (this.#withheld = this.#probe.withheld());
     if (before === undefined) return;
     // Kernels differ in whether a throttled thread counts as waiting. Stolen time looks like a pause.
-    const throttledMs = Math.min(now.throttledMs - before.throttledMs, waitMs + pausedMs);
+    const throttledMs = Math.min(part * (now.throttledMs - before.throttledMs), waitMs + pausedMs);
     const unpausedMs = Math.min(throttledMs, pausedMs);
-    const stolenMs = Math.min(now.stolenMs - before.stolenMs, pausedMs - unpausedMs);
+    const stolenMs = Math.min(part * (now.stolenMs - before.stolenMs), pausedMs - unpausedMs);
     meter.add('throttledMs', throttledMs);
     meter.add('waitMs', unpausedMs - throttledMs);
     meter.add('stolenMs', stolenMs);

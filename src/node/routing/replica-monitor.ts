@@ -18,6 +18,8 @@ interface SentRequest {
   readonly kind: RequestKind;
   /** Monotonic time. */
   readonly sentMs: number;
+  /** The peer coordinates a whole operation, so the time says little about it or its link. */
+  readonly isDelegated?: boolean;
   readonly key?: Uint8Array;
 }
 
@@ -81,7 +83,7 @@ export class ReplicaMonitor {
   }
 
   /** Starts timing a request. Returns the callback to use in place of `done`. */
-  timed({ nodeId, kind, sentMs, key }: SentRequest, done: Done): Done {
+  timed({ nodeId, kind, sentMs, key, isDelegated }: SentRequest, done: Done): Done {
     const observed = this.#of(nodeId);
     if (observed === undefined) return done;
     const times = observed[kind];
@@ -90,7 +92,8 @@ export class ReplicaMonitor {
     return (reply) => {
       const nowMs = this.#clock.monotonicMs();
       times.pending -= 1;
-      if (reply.kind !== 'failed') this.#meter.replied(nodeId, nowMs - sentMs);
+      if (reply.kind !== 'failed' && isDelegated !== true)
+        this.#meter.replied(nodeId, nowMs - sentMs);
       if (key !== undefined && kind !== 'page' && reply.kind !== 'failed')
         this.waits.note(key, { kind, node: nodeId, startMs: sentMs, endMs: nowMs });
       if (observed.read.pending + observed.write.pending === 0) observed.silentSinceMs = Infinity;

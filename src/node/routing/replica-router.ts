@@ -161,9 +161,10 @@ export class ReplicaRouter {
   timed(nodeId: NodeId, { request, nowMs }: Envelope, done: Done): Done {
     const kind = kindOf(request);
     const sentMs = nowMs ?? this.#parts.clock.monotonicMs();
+    const isDelegated = request.kind === 'serial' && request.body.kind === 'forward';
     return kind === undefined
       ? done
-      : this.monitor.timed({ nodeId, kind, sentMs, key: request.key }, done);
+      : this.monitor.timed({ nodeId, kind, sentMs, key: request.key, isDelegated }, done);
   }
 
   /**

@@ -10,6 +10,9 @@ import { Scripts, type ScriptsParts } from '../scripts/scripts.js';
 import type { LuaRequest, LuaResponse } from './lua-worker.js';
 import { packJob } from './packed-job.js';
 
+/** Shorter runs keep nobody waiting, however many there are. */
+const COUNTED_MS = 5;
+
 type ThreadParts = Pick<ScriptsParts, 'clock' | 'log'>;
 
 interface Pending {
@@ -49,7 +52,11 @@ class LuaThreads implements ScriptRunner {
     const client = this.#clients.get(job.client) ?? ++this.#clientCount;
     this.#clients.set(job.client, client);
     this.#meter.requested();
-    const outcome = await this.#meter.work('scripts', () => this.#fast.run(job, client));
+    const outcome = await this.#meter.work(
+      'scripts',
+      () => this.#fast.run(job, client),
+      COUNTED_MS,
+    );
     const isSlow = outcome.kind === 'stopped' && outcome.reason === 'time';
     return isSlow ? await this.#meter.work('scripts', () => this.#slow.run(job, client)) : outcome;
   }

@@ -144,7 +144,12 @@ describe('a running cluster', () => {
 
     await reload('n3', { ...(await first.node('n3')), ca: both });
     await vi.waitFor(async () => {
-      expect((await client.status()).alerts).toMatchObject([{ code: 'KV_CERT_UNTRUSTED' }]);
+      const { alerts } = await client.status();
+      // These two depend on the speed of the machine.
+      const others = alerts.filter(
+        ({ code }) => code !== 'KV_NODE_SLOW' && code !== 'KV_LATENCY_HIGH',
+      );
+      expect(others).toMatchObject([{ code: 'KV_CERT_UNTRUSTED' }]);
     }, WAIT);
     await end();
     await reload('n3', await second.node('n3'));

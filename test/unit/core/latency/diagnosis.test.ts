@@ -56,10 +56,15 @@ describe('the diagnosis', () => {
     ['hot-key', { hotOperations: 600 }],
     ['large-values', { largeOperations: 50, largeBytes: 5e7 }],
     ['contention', { contendedOperations: 400 }],
-    ['distance', { remoteReplyMs: 70 }],
+    ['distance', { remoteReplyMs: 70, slowOperations: 330 }],
   ])('names %s only if operations are slow', (cause, signs) => {
     expect(blamed(80, signs)).toEqual([`${cause} n1`]);
     expect(blamed(5, signs)).toEqual([]);
+  });
+
+  it('blames neither rare slow reads nor replication that no client awaits', () => {
+    expect(blamed(5, { cacheHitShare: 0.9998, cacheMisses: 20, slowMisses: 9 })).toEqual([]);
+    expect(blamed(25, { remoteReplyMs: 30 })).toEqual([]);
   });
 
   it('names several faulty nodes, also if none is healthy', () => {
