@@ -226,7 +226,7 @@ export class LevelStorage implements Storage {
     await this.#whenUnlocked();
     try {
       const stats = this.#level.getProperty('leveldb.stats');
-      const tables = this.#level.getProperty('leveldb.sstables');
+      const tables = (): string => this.#level.getProperty('leveldb.sstables');
       let memoryBytes = Number(this.#level.getProperty('leveldb.approximate-memory-usage'));
       for (const { sizeBytes } of [this.#cache, ...this.#memtables]) memoryBytes += sizeBytes;
       return { levels: readLevels(stats, tables), memoryBytes };
