@@ -117,6 +117,8 @@ function nextState(state: ClusterMetadata | undefined, entry: MetadataEntry): Cl
   if (state === undefined)
     throw new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
   const minFormat = Math.max(state.minFormat, formatOfEntry(entry));
+  if (change.kind === 'set-settings')
+    return { ...state, settings: change.settings, epoch, minFormat };
   if (change.kind === 'recover')
     return { ...recoverVoters(state, change, entry), epoch, minFormat };
   const changed = isSecurityChange(change)
@@ -128,7 +130,7 @@ function nextState(state: ClusterMetadata | undefined, entry: MetadataEntry): Cl
 
 function applyChange(
   state: ClusterMetadata,
-  change: Exclude<MetadataChange, { kind: 'init' | 'recover' } | SecurityChange>,
+  change: Exclude<MetadataChange, { kind: 'init' | 'recover' | 'set-settings' } | SecurityChange>,
 ): ClusterMetadata {
   switch (change.kind) {
     case 'join':
@@ -143,8 +145,6 @@ function applyChange(
       return awaitNodes(state, change.count);
     case 'open':
       return openCluster(state);
-    case 'set-settings':
-      return { ...state, settings: change.settings };
     case 'create-namespace':
     case 'alter-namespace':
     case 'drop-namespace':

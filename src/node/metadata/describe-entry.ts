@@ -89,14 +89,14 @@ export function describeChange(
   before: ClusterMetadata = state,
 ): string {
   if (isSecurityChange(change)) return describeSecurity(change);
+  if (change.kind === 'set-settings') return describeSettings(before.settings, change.settings);
   const { nameOf, namespaceOf } = namesIn(state);
   switch (change.kind) {
     case 'init':
       return `cluster ${change.clusterName} is created by ${change.member.name}`;
     case 'join':
-      return `${change.member.name} joins with ${change.tokens.length} vnodes`;
     case 'update':
-      return describeUpdate(change);
+      return describeMember(change);
     case 'remove':
       return `${namesIn(before).nameOf(change.nodeId)} is removed`;
     case 'voters':
@@ -105,8 +105,6 @@ export function describeChange(
       return `the cluster accepts writes once it has ${countOf(change.count, 'node')}`;
     case 'open':
       return 'the cluster is open for data: ring changes now require a plan';
-    case 'set-settings':
-      return describeSettings(before.settings, change.settings);
     case 'create-namespace':
       return `namespace ${change.namespace.name} is created`;
     case 'alter-namespace':
@@ -166,7 +164,9 @@ function namesIn({ members, namespaces }: ClusterMetadata): {
   };
 }
 
-function describeUpdate({ member: { name, addresses, release } }: ChangeOf<'update'>): string {
+function describeMember(change: ChangeOf<'join' | 'update'>): string {
+  const { name, addresses, release } = change.member;
+  if (change.kind === 'join') return `${name} joins with ${change.tokens.length} vnodes`;
   return `${name} is at ${formatAddress({ host: addresses.host, port: addresses.clientPort })}, release ${release}`;
 }
 

@@ -13,7 +13,8 @@ describe('docs/cli.md', () => {
   });
 
   it('describes each flag once', () => {
-    const rows = page.replace(/ +/g, ' ').match(/^\| `-.*/gm)!;
+    const rows: string[] = page.replace(/ +/g, ' ').match(/^\| `-.*/gm) ?? [];
+    expect(rows.length).toBeGreaterThan(100);
     expect(rows.filter((row, at) => rows.indexOf(row) < at)).toEqual([]);
   });
 
