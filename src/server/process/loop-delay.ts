@@ -8,6 +8,7 @@ export const NANOSECONDS_PER_MS = 1e6;
 /** A process has work while it uses more than this share of a core, judged over `WINDOW_MS`. */
 const IDLE_SHARE = 0.06;
 const WINDOW_MS = 800;
+const STALL_MS = 50;
 
 /** Each sample is `SAMPLE_MS` plus a delay, in nanoseconds, as with `monitorEventLoopDelay`. */
 export type LoopDelays = Histogram & { disable(): void };
@@ -45,6 +46,8 @@ function startSampling(): void {
       const share = (cpuMs - window.cpuMs) / (nowMs - fromMs);
       window = { fromMs: nowMs, cpuMs, hadWork: share > IDLE_SHARE };
     }
+    // A starved process uses little CPU too, and its delays matter most.
+    if (nowMs - dueMs > STALL_MS) window.hadWork = true;
     const delayMs = window.hadWork ? SAMPLE_MS : clock.sharedDelayMs(BEAT_MS);
     dueMs = nowMs + delayMs;
     timer = hadWork && window.hadWork ? timer?.refresh() : setTimeout(sample, delayMs).unref();
