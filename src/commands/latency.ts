@@ -10,6 +10,7 @@ import { repeatPoll } from '../cli/poll.js';
 import type { KvClient } from '../client/client.js';
 import { LATENCY_LIMITS, latencyQueryRefusal } from '../core/latency/latency-views.js';
 import { SLOW_LIMITS } from '../core/views/slow-views.js';
+import { VIEW_LIMITS } from '../core/views/view-limits.js';
 
 const INTERVAL_MS = 2000;
 
@@ -54,11 +55,14 @@ Nodes keep their measurements for an hour, or until they restart.`;
     if (refusal !== undefined) throw refusal;
     const screen = new WatchText(process.stdout);
     const place = (text: string): string => (flags.watch ? screen.next(text) : text);
+    let intervalMs = flags.interval ?? INTERVAL_MS;
     const show = async (client: KvClient): Promise<void> => {
       if (flags.slow) {
         const { since: sinceMs = LATENCY_LIMITS.defaultMs, limit = SLOW_LIMITS.defaultRows } =
           flags;
         const list = await fetchSlow(client, { sinceMs, limit, node: flags.node });
+        // Each refresh asks every node.
+        intervalMs = Math.max(intervalMs, (1000 * list.nodes) / VIEW_LIMITS.watchReportsPerSecond);
         await this.print({
           ...slowFacts(list),
           text: (options) => place(renderSlow(list, options)),
@@ -80,7 +84,7 @@ Nodes keep their measurements for an hour, or until they restart.`;
       await client.query(show);
       const poll = (): Promise<void> => client.use(show);
       const lost = ({ message }: Error): Promise<void> => this.note(`${message}; retrying`);
-      await repeatPoll({ intervalMs: flags.interval ?? INTERVAL_MS, poll, lost }, signal);
+      await repeatPoll({ intervalMs, poll, lost }, signal);
     }).finally(() => client.close());
   }
 }

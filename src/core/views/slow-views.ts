@@ -74,6 +74,24 @@ export function slowest<T extends Pick<SlowRequest, 'tookMs'>>(
   return all.toSorted((a, b) => b.tookMs - a.tookMs).slice(0, limit);
 }
 
+interface Viewer {
+  readonly user: string | undefined;
+  /** Both rights are those in the request's namespace. */
+  readonly mayRead: boolean;
+  readonly mayOperate: boolean;
+}
+
+/** Only readers see a key. A tenant of other namespaces does not see who sent the request either. */
+export function visibleTo(
+  { user, mayRead, mayOperate }: Viewer,
+  request: SlowRequest,
+): SlowRequest {
+  if (mayRead) return request;
+  const keyless = { ...request, key: undefined };
+  if (mayOperate || user === request.user) return keyless;
+  return { ...keyless, client: '(hidden)', clientName: undefined, user: undefined };
+}
+
 export function profileRefusal(durationMs: number): KvError | undefined {
   const { min, max } = PROFILE_MS;
   if (durationMs >= min && durationMs <= max) return undefined;

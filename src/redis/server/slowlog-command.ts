@@ -1,4 +1,4 @@
-import type { SlowRequest } from '../../core/views/slow-views.js';
+import { visibleTo, type SlowRequest } from '../../core/views/slow-views.js';
 import { concatBytes, utf8Encode } from '../../stdx/bytes.js';
 import { arityError, type Args } from '../data/command.js';
 import { errorReply, OK, type Reply } from '../reply.js';
@@ -36,21 +36,23 @@ function getEntries({ args, listener, client }: Call): Reply {
   if (count === undefined || count < -1)
     return errorReply('ERR count should be greater than or equal to -1');
   const entries = listener.slow?.latest(client.user) ?? [];
-  return entries
-    .slice(0, count === -1 ? undefined : count)
-    .map(({ id, request }) => [
+  return entries.slice(0, count === -1 ? undefined : count).map(({ id, request }) => {
+    const mayRead = client.access.mayRead(request.namespace);
+    const shown = visibleTo({ user: client.user, mayRead, mayOperate: false }, request);
+    return [
       id,
       Math.floor(request.atMs / 1000),
       Math.round(request.tookMs * 1000),
-      wordsOf(request, client.access.mayRead(request.namespace)),
-      utf8Encode(request.client),
-      utf8Encode(request.clientName ?? ''),
-    ]);
+      wordsOf(shown),
+      utf8Encode(shown.client),
+      utf8Encode(shown.clientName ?? ''),
+    ];
+  });
 }
 
-function wordsOf({ operation, key, keyBytes }: SlowRequest, mayRead: boolean): Uint8Array[] {
+function wordsOf({ operation, key, keyBytes }: SlowRequest): Uint8Array[] {
   const words = [utf8Encode(operation.toUpperCase())];
-  if (key === undefined) return words;
+  if (key === undefined) return keyBytes > 0 ? [...words, utf8Encode('(hidden)')] : words;
   const rest = keyBytes > key.length ? `... (${keyBytes - key.length} more bytes)` : '';
-  return [...words, mayRead ? concatBytes(key, utf8Encode(rest)) : utf8Encode('(hidden)')];
+  return [...words, concatBytes(key, utf8Encode(rest))];
 }

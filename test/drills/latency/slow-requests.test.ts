@@ -54,6 +54,7 @@ beforeAll(async () => {
   [admin, operator] = [await authority.user('admin'), await authority.user('ops')];
   writeTlsDir(stage.dir, admin, 'admin');
   writeTlsDir(stage.dir, operator, 'ops');
+  writeTlsDir(stage.dir, await authority.user('guest'), 'guest');
   cluster = new RealCluster(stage, REDIS, { tls: admin });
   const tlsOf = async (name: string) => [
     '--tls-dir',
@@ -175,6 +176,14 @@ describe('when requests by every way in meet a frozen node', () => {
     );
   });
 
+  it('an operator sees who sent a request, but a tenant of another namespace does not', async () => {
+    await output('user create guest --no-password');
+    expect(await output('latency --slow --node n1', 'ops')).toMatch(/127\.0\.0\.1:\d+ +admin/);
+    const stdout = await output('latency --slow --node n1', 'guest');
+    expect(stdout).toContain('(hidden)');
+    expect(stdout).not.toMatch(/admin|secret/);
+  });
+
   it.each([
     ['a node', () => cluster.node('n1'), 'secret-redis'],
     ['each worker of a router', () => router, 'secret-routed'],
@@ -183,7 +192,7 @@ describe('when requests by every way in meet a frozen node', () => {
       await (await SocketClient.open(server().ready.redis, user)).call(command);
     const hidden = JSON.stringify(await call('SLOWLOG GET -1', operator));
     expect(hidden).toContain('["SET","(hidden)"]');
-    expect(hidden).not.toMatch(/secret|private/);
+    expect(hidden).not.toMatch(/secret|private|shop/);
     expect(await call('SLOWLOG RESET', operator)).toBe('+OK');
     await expect
       .poll(async () => JSON.stringify(await call('SLOWLOG GET -1', operator)))
