@@ -12,6 +12,7 @@ import type { AuditPage } from '../../../src/core/security/audit-views.js';
 import type { StorageView, TombstonesView } from '../../../src/core/views/storage-views.js';
 import { inBatches } from '../../../src/env/incremental.js';
 import { groupsInScope, planOf } from '../../../src/node/repair/repair-scope.js';
+import { fakeLatency } from '../../support/tui/fake-latency.js';
 
 const AT_MS = 1_800_000_000_000;
 
@@ -45,6 +46,7 @@ export function typicalCalls(
         ...(called().name === 'n700' ? { differing: 1, slots: [7] } : { differing: 0, slots: [] }),
       },
     }),
+    latency: async () => fakeLatency(nodes.length),
     slow: async () => {
       const request = {
         ...{ atMs: AT_MS, tookMs: 10 + Number(called().name.slice(1)), protocol: 'redis' },

@@ -41,9 +41,9 @@ describe('another command', () => {
   );
 
   it('leaves an unknown subcommand to oclif, which suggests another', async () => {
-    const { stderr } = await runKv(['repair', 'lst']);
+    const { stderr } = await runKv(['repair', 'stats']);
 
-    expect(stderr).toContain('kv repair list');
+    expect(stderr).toContain('kv repair status');
   });
 });
 

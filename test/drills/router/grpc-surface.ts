@@ -43,6 +43,8 @@ const EMPTY_REQUESTS: readonly (readonly [method: string, node: string, router?:
   ...['Node', 'Repair', 'Hints', 'StorageJob', 'ChangeNamespace', 'ChangeTopology', 'Backup'].map(
     (name) => [`Admin/${name}`, 'KV_USAGE'] as const,
   ),
+  ['Admin/Slow', 'OK'],
+  ['Admin/Profile', 'KV_USAGE', ONLY_NODES],
   ['Admin/Drain', 'OK', ONLY_NODES],
   ['Admin/Audit', 'OK', ONLY_NODES],
   ['Admin/ReportRouter', 'KV_USAGE', 'KV_FORBIDDEN'],

@@ -4,7 +4,7 @@ import { RELEASES } from '../../support/processes/earlier-build.js';
 import type { CommandEnd } from '../../support/processes/stage.js';
 import { WarmStage } from '../../support/processes/warm-stage.js';
 import { testAuthority, writeTlsDir } from '../../support/security/certificates.js';
-import { formats, RollingUpgrade } from './rolling-upgrade.js';
+import { CURRENT_FORMATS, formats, RollingUpgrade } from './rolling-upgrade.js';
 
 /** The first release: metadata format 4 and data format 1. */
 const FIRST = RELEASES['0.1.0'];
@@ -55,7 +55,7 @@ describe('a rolling upgrade from the first release under load', () => {
     await upgrade.stop('n1');
     await upgrade.start('n1');
     for (const view of await Promise.all([upgrade.progress('n1'), upgrade.progress('n2')])) {
-      expect(formats(view)).toEqual(['9/2', '4/1', '4/1']);
+      expect(formats(view)).toEqual([CURRENT_FORMATS, '4/1', '4/1']);
       const waits = view.features.map(({ waitsFor }) => waitsFor.join());
       expect(new Set(waits)).toEqual(new Set(['n2,n3']));
       // The list also has the build of metadata format 5, which was not released.
@@ -99,14 +99,14 @@ describe('a rolling upgrade from the first release under load', () => {
     await upgrade.stop('n2');
     const view = await upgrade.progress('n3');
     await upgrade.start('n2');
-    expect(formats(view)).toEqual(['9/2', '?/?', '4/1']);
+    expect(formats(view)).toEqual([CURRENT_FORMATS, '?/?', '4/1']);
     expect(view.features[0]).toMatchObject({ waitsFor: ['n3'], unconfirmed: ['n2'] });
   });
 
   it('lets a node go back to metadata format 5 while no newer entry exists', async () => {
     await upgrade.stop('n2');
     await upgrade.start('n2', PREVIOUS);
-    expect(formats(await upgrade.progress('n2'))).toEqual(['9/2', '5/2', '4/1']);
+    expect(formats(await upgrade.progress('n2'))).toEqual([CURRENT_FORMATS, '5/2', '4/1']);
     await upgrade.stop('n2');
     await upgrade.start('n2');
   });

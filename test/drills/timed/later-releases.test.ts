@@ -4,7 +4,7 @@ import { FeedCopy } from '../../../bench/availability/feed-copy.js';
 import { EARLIER_RELEASES } from '../../../src/core/releases.js';
 import { RELEASES } from '../../support/processes/earlier-build.js';
 import { WarmStage } from '../../support/processes/warm-stage.js';
-import { formats, RollingUpgrade } from './rolling-upgrade.js';
+import { CURRENT_FORMATS, formats, RollingUpgrade } from './rolling-upgrade.js';
 
 /** Each release after the first, and the metadata and data formats of its nodes. */
 const FORMATS = EARLIER_RELEASES.slice(0, -1).map(
@@ -58,7 +58,7 @@ describe.each(FORMATS)('a rolling upgrade from release %s under load', (release,
   it('shows the same progress through a new and an old node', async () => {
     await restart('n1');
     for (const view of await Promise.all([upgrade.progress('n1'), upgrade.progress('n2')])) {
-      expect(formats(view)).toEqual(['9/2', format, format]);
+      expect(formats(view)).toEqual([CURRENT_FORMATS, format, format]);
       expect(view.nodes.map((node) => node.upgrade === 'done')).toEqual([true, false, false]);
       expect(view.code).toBe(5);
     }

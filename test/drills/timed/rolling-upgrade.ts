@@ -1,6 +1,7 @@
 import { expect } from 'vitest';
 import type { UpgradeView } from '../../../src/cli/cluster/upgrade-view.js';
 import type { KvClient } from '../../../src/client/client.js';
+import { METADATA_FORMAT } from '../../../src/core/metadata/cluster-metadata.js';
 import { QuorumLoad } from '../../support/processes/quorum-load.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { whenReady } from '../../support/processes/real-node.js';
@@ -95,6 +96,9 @@ export class RollingUpgrade {
     await Promise.all(writes);
   }
 }
+
+/** What `formats` lists for a node of this build. */
+export const CURRENT_FORMATS = `${METADATA_FORMAT}/2`;
 
 /** Lists each node's metadata and data format, such as `7/2`. */
 export function formats({ nodes }: UpgradeView): readonly string[] {
