@@ -1,6 +1,6 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { forgottenAgeMs } from '../core/repair/forgotten-age.js';
+import { forgottenAgeAt } from '../core/repair/forgotten-age.js';
 import type { ClusterSettings } from '../core/settings.js';
 import {
   Hlc,
@@ -28,7 +28,10 @@ export interface HlcParts {
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly store: CeilingStore;
-  readonly settings: () => Pick<ClusterSettings, 'clockSkewMaxMs' | 'graceMs' | 'hintWindowMs'>;
+  readonly settings: () => Pick<
+    ClusterSettings,
+    'clockSkewMaxMs' | 'graceMs' | 'hintWindowMs' | 'graceChange'
+  >;
   /**
    * Offset of the local clock from the peers', positive when ahead. Undefined until the clock of
    * such a peer as `hasPeers` counts is sampled.
@@ -142,7 +145,9 @@ export class DurableHlc implements HlcService {
     const { clock, mayCount, settings } = this.#parts;
     if (this.isCompared() || !this.#started || mayCount?.() !== true) return false;
     const lagMs = clock.wallMs() - this.#countedMs();
-    return lagMs >= -settings().clockSkewMaxMs && lagMs < forgottenAgeMs(settings()) / 2;
+    return (
+      lagMs >= -settings().clockSkewMaxMs && lagMs < forgottenAgeAt(settings(), clock.wallMs()) / 2
+    );
   }
 
   read(): Stamp {

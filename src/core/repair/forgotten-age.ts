@@ -23,7 +23,10 @@ export const GRACE_CHANGE_MS = 60_000;
  * none back, so after a change this age grows only as fast as time passes. Whatever admits old
  * versions must go by this age.
  */
-export function forgottenAgeAt(settings: ClusterSettings, nowMs: number): number {
+export function forgottenAgeAt(
+  settings: Pick<ClusterSettings, 'graceMs' | 'hintWindowMs' | 'clockSkewMaxMs' | 'graceChange'>,
+  nowMs: number,
+): number {
   const ageMs = forgottenAgeMs(settings);
   if (settings.graceChange === undefined) return ageMs;
   const { atMs, formerAgeMs } = settings.graceChange;
