@@ -7,6 +7,7 @@ import type { ScanOptions } from '../../client/scan.js';
 import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { KvError } from '../../core/errors.js';
+import { isMissingMethod } from '../../core/features.js';
 import type { HotQuery, HotView } from '../../core/hot/hot-views.js';
 import type { LatencyQuery, LatencyView } from '../../core/latency/latency-views.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
@@ -35,7 +36,7 @@ import type {
 import { nodeJobs } from '../../wording/job-progress.js';
 import { fetchHot } from '../hot/fetch-hot.js';
 import { jobsOfNode } from '../job/job-list.js';
-import { fetchLatency } from '../latency/fetch-latency.js';
+import { clusterLatency } from '../latency/fetch-latency.js';
 import { fetchOwners } from '../ring/fetch-owners.js';
 import { requireOperator, runEmbedded } from './embedded-command.js';
 import { FollowedFeed } from './followed-feed.js';
@@ -180,7 +181,12 @@ export class DashboardSource implements TickSource {
   }
 
   async latency(query: LatencyQuery, node: SourceNode | undefined): Promise<LatencyView> {
-    return await fetchLatency(() => this.#query(node, (one, ms) => one.latency(query, ms)));
+    try {
+      return await this.#query(node, (one, ms) => one.latency(query, ms));
+    } catch (error) {
+      if (!isMissingMethod(error)) throw error;
+      return await clusterLatency(this.#client(), query);
+    }
   }
 
   async storage(node: SourceNode): Promise<StorageView> {

@@ -27,7 +27,7 @@ export function clusterLatency(client: KvClient, query: LatencyQuery): Promise<L
 }
 
 /** Runs a request for the latency, and explains the failure of a node that is too old for it. */
-export async function fetchLatency(request: () => Promise<LatencyView>): Promise<LatencyView> {
+async function fetchLatency(request: () => Promise<LatencyView>): Promise<LatencyView> {
   try {
     return await request();
   } catch (cause) {
