@@ -112,7 +112,7 @@ const nodeOrder = [
   ...['services', 'joined-view', 'readiness', 'metadata', 'membership', 'identity'],
   ...['admission', 'routing', 'pages', 'serial', 'coordinator', 'replica'],
   ...['hints', 'repair', 'scan', 'feed', 'cleanup', 'reports', 'rebalance'],
-  ...['backup', 'hot', 'security'],
+  ...['backup', 'hot', 'latency', 'security'],
   ...['views', 'changes', 'alerts', 'admin', 'login'],
   ...['wiring', 'node', 'node-admin-calls'],
 ];

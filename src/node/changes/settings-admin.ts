@@ -188,6 +188,8 @@ function notesOn(before: ClusterSettings, after: ClusterSettings): readonly stri
   return [
     after.valueBytesMax < before.valueBytesMax &&
       'Larger values stay readable, but clients cannot write them again.',
+    after.valueBytesMax > before.valueBytesMax &&
+      'The limits of a Redis hash, and of all siblings of a key together, stay as they are.',
     after.graceMs < before.graceMs && 'Repairs begin to purge younger tombstones after a minute.',
     after.graceMs > before.graceMs && 'Tombstones that are already purged do not come back.',
     settingOf(after, 'hint-space') !== settingOf(before, 'hint-space') &&
