@@ -158,7 +158,7 @@ To bring back a whole cluster in its old shape, start its nodes with --restore i
       (options.as ?? options.replication) === undefined
     )
       await this.note(
-        'to bring back the whole cluster in its old shape, kv node start --restore is much faster',
+        'to bring back the whole cluster in its old shape, it is much faster to start empty nodes with --restore\ntry: kv node start --help',
       );
     const at = new Date(source.atMs).toISOString();
     const startMs = performance.now();

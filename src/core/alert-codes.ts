@@ -124,12 +124,12 @@ export const ALERTS = {
   KV_NODE_SLOW: {
     means:
       'A node has been much slower than its peers for 20 seconds, even if other replicas hide that from clients.',
-    next: 'Find the cause with kv latency, and fix it before a second replica becomes slow.',
+    next: 'Find the cause, and fix it before a second replica becomes slow.',
   },
   KV_LATENCY_HIGH: {
     means:
       "The p99 of a node's reads or writes has been above the latency target for a minute, or far above it for 20 seconds.",
-    next: 'Find the cause with kv latency, or raise the target with kv cluster settings.',
+    next: 'Find the cause, or raise the latency target in the cluster settings.',
   },
   KV_REPAIR_LATE: {
     means:

@@ -58,7 +58,7 @@ export const ERRORS = {
   KV_VALUE_TOO_LARGE: row(
     [2, 'INVALID_ARGUMENT', false],
     'A value is longer than the cluster setting allows (1 MiB by default).',
-    'Split the value over several keys, or raise the limit with kv cluster settings.',
+    'Split the value over several keys, or raise the value limit in the cluster settings.',
   ),
   KV_LEVEL_UNKNOWN: row(
     [2, 'INVALID_ARGUMENT', false],

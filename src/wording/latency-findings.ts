@@ -180,7 +180,11 @@ export function blamelessFinding(evidence: Evidence, isPartial: boolean): Latenc
   });
   const kinds = slowKinds(evidence);
   if (evidence.nodes.length === 0)
-    return finding('unknown', 'kv does not know, because it has no measurements', 'kv status');
+    return finding(
+      'unknown',
+      'the cause is unknown, because there are no measurements',
+      'kv status',
+    );
   if (kinds !== '') {
     const message = `${kinds} miss the target, and kv does not know why: no node or cause stands out`;
     return finding('unknown', message, 'kv latency --slow');

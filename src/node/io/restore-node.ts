@@ -74,6 +74,7 @@ export async function restoredIdentity(
 function otherCluster({ cluster, clusterId }: DescribeView, id: string): KvError {
   return new KvError(
     'KV_CLUSTER_MISMATCH',
-    `--join leads to cluster ${cluster} (${clusterId}), which is not this restore of backup ${id}: list only new machines with the same --backup, --cluster-name and use of TLS, or use kv restore to write into a running cluster`,
+    `--join leads to cluster ${cluster} (${clusterId}), which is not this restore of backup ${id}: list only new machines with the same --backup, --cluster-name and use of TLS, or restore into the running cluster`,
+    { hints: ['kv restore --help'] },
   );
 }

@@ -101,16 +101,23 @@ export class LatencyMonitor {
 
 function countersOf(metrics: Metrics): ReadonlyMap<SumName, Counter> {
   const counters = new Map<SumName, Counter>();
-  const thread = {
-    name: 'kv_thread_seconds_total',
-    help: 'Time of the main thread while the node has requests. Collecting overlaps the other states.',
-  };
   for (const [state, sum] of Object.entries(THREAD_STATES))
-    counters.set(sum, metrics.counter({ labels: { state }, ...thread }));
-  const work = {
-    name: 'kv_background_seconds_total',
-    help: 'Time in which a step of each kind of background work was in progress.',
-  };
-  for (const kind of WORK_KINDS) counters.set(kind, metrics.counter({ labels: { kind }, ...work }));
+    counters.set(
+      sum,
+      metrics.counter({
+        name: 'kv_thread_seconds_total',
+        help: 'Time of the main thread while the node has requests. Collecting overlaps the other states.',
+        labels: { state },
+      }),
+    );
+  for (const kind of WORK_KINDS)
+    counters.set(
+      kind,
+      metrics.counter({
+        name: 'kv_background_seconds_total',
+        help: 'Time in which a step of each kind of background work was in progress.',
+        labels: { kind },
+      }),
+    );
   return counters;
 }

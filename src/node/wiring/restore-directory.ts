@@ -55,7 +55,8 @@ export async function restoreDirectory(parts: DirectoryRestore): Promise<void> {
   if (nodeId === undefined)
     throw new KvError(
       'KV_CONFIG_INVALID',
-      `backup ${summary.id} has no node ${name}: set --name to one of ${namesText(members.map((one) => one.name))}, or use kv restore for a cluster of another shape`,
+      `backup ${summary.id} has no node ${name}: set --name to one of ${namesText(members.map((one) => one.name))}, or restore into a running cluster of another shape`,
+      { hints: ['kv restore --help'] },
     );
   await disk.lock();
   try {
@@ -183,7 +184,7 @@ function checkCoverage(backup: BackupLogs): void {
   const [nodes, names] = [absent, gaps].map((list) => namesText(list.map(({ name }) => name)));
   throw new KvError(
     'KV_BACKUP_DAMAGED',
-    `backup ${id} has no usable part of ${nodes}, so acknowledged writes and deletes may be missing in ${names}: gather the folders of all nodes, choose another backup, or use kv restore with --accept-loss`,
-    { hints: ['kv help restore'] },
+    `backup ${id} has no usable part of ${nodes}, so acknowledged writes and deletes may be missing in ${names}: gather the folders of all nodes, choose another backup, or restore into a running cluster with --accept-loss`,
+    { hints: ['kv restore --help'] },
   );
 }

@@ -43,8 +43,8 @@ export function obstacleOf({ metadata, namespaces }: BackupSummary): string | un
 export function needsMerge(id: string, obstacle: string): KvError {
   return new KvError(
     'KV_RESTORE_REFUSED',
-    `backup ${id} ${obstacle}: choose another backup, or start an empty cluster and use kv restore`,
-    { hints: ['kv help restore'] },
+    `backup ${id} ${obstacle}: choose another backup, or start an empty cluster and restore into it`,
+    { hints: ['kv restore --help'] },
   );
 }
 

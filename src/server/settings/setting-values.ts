@@ -99,7 +99,7 @@ const PARSERS = {
   rejoin: parseBoolean,
   restore: parseBackupDir,
   backup: (text): string | Wrong =>
-    isBackupId(text) ? text : { wanted: 'use an id that kv backup list shows' },
+    isBackupId(text) ? text : { wanted: 'use an id from the list of backups' },
   'backup-users': parseBoolean,
   name: parseName,
   'cluster-name': parseName,
