@@ -5,6 +5,7 @@ import { KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { securityOf } from '../../core/security/security-state.js';
 import type { BackupFiles, Retention } from '../../env/backup-files.js';
 import { pause } from '../../env/pause.js';
 import { asError } from '../../stdx/as-error.js';
@@ -229,9 +230,12 @@ export class BackupJob {
 
   async #seal(view: ClusterView, isScheduled: boolean): Promise<BackupSummary> {
     const { id, spec } = this.#job;
-    const { security, backup, ...rest } = view.metadata;
+    const { backup, ...rest } = view.metadata;
     const hasUsers = spec.keyId !== undefined || this.#env.files.backsUpUsers === true;
-    const metadata = hasUsers && security !== undefined ? { security, ...rest } : rest;
+    // An open cluster records its stage too, so that a restore can tell it from an unknown one.
+    const { stage, revocations } = securityOf(rest);
+    const security = hasUsers ? securityOf(rest) : { ...securityOf(undefined), stage, revocations };
+    const metadata = { ...rest, security };
     this.#view = view;
     await this.#requireEach({ id, step: 'prepare', driver: this.#env.ownId, order: spec });
     await this.#settle();

@@ -4,6 +4,8 @@ import { LIMITS } from '../../core/limits.js';
 import type { MetadataChange, NamespaceRestore } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
+import { ownerQuorums } from '../../core/rebalance/owner-quorums.js';
 import type { RecoveryReport } from '../../core/repair/repair-views.js';
 import { namesText } from '../../stdx/wording.js';
 import type { HintService } from '../hints/hint-service.js';
@@ -57,11 +59,12 @@ export class RestoreSteps {
     const present = members.filter(({ state }) => state !== 'removed');
     const ids = new Map(present.map(({ joinedEpoch, nodeId }) => [joinedEpoch, nodeId]));
     const { step, nodes, offset } = stepByNode(restore);
-    const isOwnDone = (node: number): boolean =>
-      step === 'loading' ? this.#isLoaded(view, nodes) : this.#hasCompared(restore, node + offset);
-    const done = nodes.filter(
-      (node) => !ids.has(node) || (ids.get(node) === this.#parts.ownId && isOwnDone(node)),
-    );
+    const done = nodes.filter((node) => {
+      const isGone = !ids.has(node);
+      if (!isGone && ids.get(node) !== this.#parts.ownId) return false;
+      if (step === 'comparing') return isGone || this.#hasCompared(restore, node + offset);
+      return isGone || this.#parts.isEmpty ? this.#isCovered(view, restore) : this.#isLoaded(view);
+    });
     if (done.length === 0) return undefined;
     const missing = restore.missing.filter((share) => !done.includes(share - offset));
     const targets = namespaces.filter((one) => one.restore?.version === restore.version);
@@ -69,21 +72,32 @@ export class RestoreSteps {
     return { kind: 'set-restore', namespaceIds, restore: { ...restore, missing } };
   }
 
+  /** A node with a part must deliver the hints in it, whose targets are members of the original. */
+  #isLoaded({ metadata }: ClusterView): boolean {
+    const { hints } = this.#parts;
+    return hints.recovered && hints.report().every((one) => memberOf(metadata, one.target));
+  }
+
   /**
-   * A node with a part must deliver the hints in it, whose targets are members of the original. A
-   * node without one waits until the loaded parts hold every quorum write, because any of the nodes
-   * that are still loading may lack its part too.
+   * The share of a node that has no part, or was removed, waits until the loaded parts hold every
+   * quorum write, because any of the nodes that are still loading may lack its part too.
    */
-  #isLoaded(view: ClusterView, loading: readonly number[]): boolean {
-    const { isEmpty, hints, liveness, clock, events } = this.#parts;
+  #isCovered(view: ClusterView, restore: NamespaceRestore): boolean {
+    const { liveness, clock, events } = this.#parts;
     const { members, namespaces } = view.metadata;
-    if (!isEmpty)
-      return hints.recovered && hints.report().every((one) => memberOf(view.metadata, one.target));
+    const loading = stepByNode(restore).nodes;
     const absent = members
       .filter(({ joinedEpoch }) => loading.includes(joinedEpoch))
-      .map(({ nodeId, name }) => ({ nodeId, name, reason: name }));
-    if (coverageProblem(view, namespaces, absent) === undefined) return true;
-    if (absent.some(({ nodeId }) => liveness.stateOf(nodeId) !== 'up')) return false;
+      .map(({ nodeId, name, state }) => ({ nodeId, name, state, reason: name }));
+    // A changed ring no longer tells which nodes shared a range, so any of them may have.
+    const isCovered = hasFirstRing(view, restore)
+      ? coverageProblem(view, namespaces, absent) === undefined
+      : loading.length < smallestQuorum(view);
+    if (isCovered) return true;
+    if (
+      absent.some(({ nodeId, state }) => state !== 'removed' && liveness.stateOf(nodeId) !== 'up')
+    )
+      return false;
     if (clock.monotonicMs() < (this.#warnAtMs ??= clock.monotonicMs() + WARN_AFTER_MS))
       return false;
     this.#warnAtMs = Infinity;
@@ -108,4 +122,23 @@ export class RestoreSteps {
     });
     return false;
   }
+}
+
+function hasFirstRing({ metadata }: ClusterView, { workers }: NamespaceRestore): boolean {
+  const first = metadata.members.filter(({ joinedEpoch }) => joinedEpoch <= workers / 2);
+  const later = metadata.members.filter(({ joinedEpoch }) => joinedEpoch > workers / 2);
+  return (
+    metadata.plan === undefined &&
+    first.filter(({ state }) => state !== 'removed').length === workers / 2 &&
+    later.every(({ state }) => state === 'joining')
+  );
+}
+
+/** All ranges of a namespace have quorums of the same sizes. */
+function smallestQuorum(view: ClusterView): number {
+  const quorumsOf = ownerQuorums(view.metadata);
+  const quorums = userNamespaces(view.metadata.namespaces).flatMap((one) =>
+    quorumsOf(one, view.ownersOf(one, 0)),
+  );
+  return Math.min(...quorums.map(({ needed }) => needed));
 }

@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NodeEnv } from '../../env/env.js';
+import { pause } from '../../env/pause.js';
 import {
   isRestoredFrom,
   NOWHERE,
@@ -14,7 +15,9 @@ import { restoreDirectory } from '../wiring/restore-directory.js';
 import type { NodeConfig } from './config/node-config.js';
 import type { NodeSizes } from './config/node-sizes.js';
 import { seedEnv } from './listeners.js';
-import { querySeeds, viewsIn } from './seeds.js';
+import { failuresIn, isRevocation, querySeeds, viewsIn, type SeedResponse } from './seeds.js';
+
+const SILENT_SEEDS = { waitMs: 15_000, retryMs: 1_000 };
 
 interface RestoreNodeParts {
   readonly env: NodeEnv;
@@ -42,15 +45,11 @@ export async function restoredIdentity(
     return known;
   }
   setStartingError(new KvError('KV_NOT_READY', `the node is restoring ${name} from a backup`));
+  const ask = () => seedViews(() => querySeeds(config.join, seedEnv(env, tls)), env);
+  const views = await ask();
   const id = config.backup ?? note?.backup ?? (await findBackup(dir, undefined, config)).id;
-  const views = viewsIn(await querySeeds(config.join, seedEnv(env, tls)));
   for (const view of views) if (!isRestoredFrom(view.clusterId, id)) throw otherCluster(view, id);
-  const expects = ({ nodes }: DescribeView): boolean =>
-    nodes.some(
-      (one) =>
-        one.name === name && one.membership !== 'removed' && one.peerPort === NOWHERE.peerPort,
-    );
-  if (note === undefined && !views.every(expects)) {
+  if (note === undefined && !views.every((view) => expects(view, name))) {
     env.log.warn(
       `--restore is ignored: the restored cluster does not wait for ${name}, so it joins`,
     );
@@ -62,13 +61,57 @@ export async function restoredIdentity(
   const clusterName = config.clusterName ?? certified;
   const choice = { clusterName, hasCertificate: certified !== undefined };
   const { clusterId } = restoredCluster(summary, choice);
-  for (const view of views) if (view.clusterId !== clusterId) throw otherCluster(view, id);
+  const check = (seen: readonly DescribeView[]): void => {
+    for (const view of seen) if (view.clusterId !== clusterId) throw otherCluster(view, id);
+    if (note?.hasStarted !== true && !seen.every((view) => expects(view, name)))
+      throw new KvError(
+        'KV_RESTORE_REFUSED',
+        `the restored cluster does not wait for ${name}, so backup ${id} is out of date for it: empty the data directory and start again to join`,
+      );
+  };
+  check(views);
+  const confirm = async (): Promise<void> => check(await ask());
   if (config.backupKeyFile !== undefined && backup.parts.some(({ folder }) => !folder.keyId))
     env.log.warn(`backup ${id} is not encrypted, so the key file does not vouch for it`);
   const parts = { env: { setStartingError, ...env }, options: config.storage, name, summary };
-  await withParts(backup, (lanes) => restoreDirectory({ lanes, ...parts, ...choice }));
+  await withParts(backup, (lanes) => restoreDirectory({ lanes, confirm, ...parts, ...choice }));
   setStartingError(new KvError('KV_NOT_READY', 'the node is starting'));
   return await readIdentity(env.disk);
+}
+
+/**
+ * Returns what the running seeds know. It waits only briefly for silent ones, because the first
+ * node of a restore has no seed that runs.
+ * @throws KvError if a seed refuses this node
+ */
+export async function seedViews(
+  query: () => Promise<readonly SeedResponse[]>,
+  { clock, log }: Pick<NodeEnv, 'clock' | 'log'>,
+): Promise<readonly DescribeView[]> {
+  const deadlineMs = clock.monotonicMs() + SILENT_SEEDS.waitMs;
+  for (;;) {
+    const responses = await query();
+    const [views, failures] = [viewsIn(responses), failuresIn(responses)];
+    const refusal = failures.find(
+      (error) => isRevocation(error) || error.reason === 'tls-required',
+    );
+    if (refusal !== undefined) throw refusal;
+    const silent = failures.find(({ code }) => code !== 'KV_NOT_READY');
+    if (views.length > 0 || silent === undefined) return views;
+    if (clock.monotonicMs() >= deadlineMs) {
+      log.warn(
+        `--join leads to no running node, so this one restores as the first: ${silent.message}`,
+      );
+      return views;
+    }
+    await pause(clock, SILENT_SEEDS.retryMs);
+  }
+}
+
+function expects({ nodes }: DescribeView, name: string): boolean {
+  return nodes.some(
+    (one) => one.name === name && one.membership !== 'removed' && one.peerPort === NOWHERE.peerPort,
+  );
 }
 
 function otherCluster({ cluster, clusterId }: DescribeView, id: string): KvError {

@@ -15,6 +15,7 @@ import {
   needsMerge,
   obstacleOf,
   restoredCluster,
+  securityWarning,
   withoutPlan,
   type NewClusterChoice,
 } from '../../restore/by-node/restored-cluster.js';
@@ -39,6 +40,8 @@ interface DirectoryRestore extends NewClusterChoice {
   readonly summary: BackupSummary;
   /** The parts that are there, once for each segment that is copied at a time. */
   readonly lanes: readonly (readonly BackupLog[])[];
+  /** Runs after the copy, and throws if the node must not take its identity after all. */
+  readonly confirm: () => Promise<void>;
 }
 
 /**
@@ -70,8 +73,11 @@ export async function restoreDirectory(parts: DirectoryRestore): Promise<void> {
     if (found !== undefined && (found.clusterId !== clusterId || found.name !== name))
       throw unfinishedDirectory(found);
     env.log.info(`restoring ${name} from backup ${summary.id}, into the new cluster ${clusterId}`);
+    const warning = securityWarning(summary, parts);
+    if (warning !== undefined) env.log.warn(warning);
     const note = { backup: summary.id, clusterId, name, hasStarted: false };
     await fillStore(parts, found?.stage, (stage) => writeRestoreNote(disk, { stage, ...note }));
+    await parts.confirm();
     const batch = changesBetween(
       { log: EMPTY_LOG, acceptor: FRESH_ACCEPTOR },
       { log: logFromSnapshot(state), acceptor: FRESH_ACCEPTOR },
@@ -154,6 +160,12 @@ async function fillStore(
     await adoptLog(parts, (store) => inFlight.correct(store));
     return;
   }
+  // The directory may hold the last copy of the part.
+  if (stage === 'copied')
+    throw new KvError(
+      'KV_BACKUP_DAMAGED',
+      `the part of ${name} is copied, but backup ${summary.id} no longer has it intact: put it back and start again, or empty the data directory to go on without it`,
+    );
   env.log.warn(
     `backup ${summary.id} has no usable part of ${name}, so the other replicas will refill it: writes that were acknowledged below quorum may be missing`,
   );
@@ -169,7 +181,7 @@ async function copyPart({ env, lanes: all }: DirectoryRestore, own: BackupLog): 
   const corrupt = await copyLog({ env, files, lanes, segments }).finally(() => files.close());
   if (corrupt > 0)
     env.log.warn(
-      `the part has ${countOf(corrupt, 'corrupt value')}, which reads and the scrub heal from the other replicas`,
+      `the part has ${countOf(corrupt, 'corrupt value')}, which reads and the scrub heal from the other replicas: if another replica's copy is lost too, a key may get an older value`,
     );
 }
 

@@ -12,6 +12,7 @@ import {
   decodeReceipt,
   decodeStateKey,
   encodeHead,
+  encodeReceipt,
   isReceiptKey,
   STATE_KIND,
   STATE_PREFIX,
@@ -217,7 +218,7 @@ export class InFlight {
     for (const { key } of late.values()) await undo(key);
   }
 
-  /** Writes the records of each last decision that this node has not committed. */
+  /** Writes the records and receipts of each last decision that this node has not committed. */
   async #completeProposals(store: AdoptedLog): Promise<void> {
     const wanted: (Located & Pick<ActivePartition, 'address'> & { source: number })[] = [];
     for (const { address, votes, cut } of this.#partitions.values()) {
@@ -274,9 +275,16 @@ function nameOf({ namespace, partition }: PartitionAddress): string {
 
 async function commit(
   store: AdoptedLog,
-  { namespace, token }: PartitionAddress,
-  { records }: Proposal,
+  address: PartitionAddress,
+  { records, receipts }: Proposal,
 ): Promise<void> {
+  const { namespace, token } = address;
+  for (const receipt of receipts) {
+    const key = copyBytes(stateKey(STATE_KIND.receipt, address, receipt.id));
+    const before = decodeReceipt(key, (await store.get(key)) ?? NO_BYTES);
+    if (isAbove(receipt.version, before?.version))
+      await store.set(key, encodeReceipt(key, receipt));
+  }
   for (const { key, value } of records) {
     const dataKey = encodeDataKey({ namespace, token, key });
     const held = await store.get(dataKey);

@@ -7,7 +7,7 @@ import { targetVoters } from '../../core/metadata/voters.js';
 import { withLeaving } from '../../core/rebalance/plan-entries.js';
 import { isUrgent } from '../../core/rebalance/topology-plan.js';
 import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
-import { securityOf } from '../../core/security/security-state.js';
+import { securityOf, stageOf } from '../../core/security/security-state.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { hash64 } from '../../stdx/hash64.js';
 import { namesText } from '../../stdx/wording.js';
@@ -38,6 +38,19 @@ export function obstacleOf({ metadata, namespaces }: BackupSummary): string | un
   if (isForgetting || plan?.step === 'read-new' || (plan?.isFinal ?? plan?.origin) !== undefined)
     return 'was taken during a ring change that cannot be undone';
   return joinsOf(metadata).some(isUrgent) ? 'was taken while a node was being replaced' : undefined;
+}
+
+/** Says which of the original's protections the restored cluster may lack. */
+export function securityWarning(
+  { id, metadata }: BackupSummary,
+  { hasCertificate }: NewClusterChoice,
+): string | undefined {
+  if (metadata.security === undefined)
+    return hasCertificate
+      ? `backup ${id} records no revocations, so revoked certificates work again: use a new authority, or revoke them again`
+      : `backup ${id} does not record whether its cluster was secured, and this one will be open to anyone: to secure it, restore into empty directories with --tls-dir`;
+  if (stageOf(metadata) === 'off') return undefined;
+  return `access that was taken away after backup ${id} works again: repeat those revocations, and check the users and the audit settings`;
 }
 
 export function needsMerge(id: string, obstacle: string): KvError {
@@ -76,8 +89,9 @@ export function restoredCluster(summary: BackupSummary, choice: NewClusterChoice
   const { backup, maintenance, ended, initialNodes, ...old } = withoutPlan(summary.metadata);
   const { clusterName = old.clusterName, hasCertificate } = choice;
   const security =
-    old.security ??
-    (hasCertificate ? { ...securityOf(undefined), stage: 'required' as const } : undefined);
+    hasCertificate && stageOf(old) === 'off'
+      ? { ...securityOf(old), stage: 'required' as const }
+      : old.security;
   const own = idOf(`${old.clusterId} ${clusterName} ${security?.stage ?? ''}`);
   const clusterId = idOf(summary.id).slice(0, 8) + own.slice(0, 8);
   // A backup's folders are named by node id, so the new cluster cannot prune the original's.

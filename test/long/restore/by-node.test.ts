@@ -1,6 +1,9 @@
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
 import { SLOT_COUNT } from '../../../src/core/ring/token.js';
+import { readRestoreNote } from '../../../src/node/backup/restore-note.js';
+import { readIdentity } from '../../../src/node/identity/identity-file.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { LOG_FOLDER } from '../../../src/store/format.js';
 import { defined } from '../../support/defined.js';
@@ -101,6 +104,60 @@ describe('a restore by node', () => {
       [`serial/${stage.partition}`]: 'open',
     });
   });
+
+  it('recognises the id of a transaction that no part has committed', async () => {
+    const stage = await SerialCluster.open();
+    stage.silenceOwners();
+    stage.steer(X, via(A, B));
+    const request = stage.requestOf({ id: 'once', changes: [{ cell: 'note', add: 1 }] });
+    await stage.run(stage.send(X, request));
+    const backups = new BackupDir(stage);
+    const restored = await RestoredCluster.before(backups, backups.take(), 1_000);
+    const before = await restored.content();
+    expect(before).not.toEqual({});
+    const retry = new Promise((done) => {
+      restored.at(A).node.execute(request, 2_000, done);
+    });
+    expect(await restored.run(retry)).not.toBeInstanceOf(KvError);
+    expect(await restored.content()).toEqual(before);
+  });
+
+  it('warns of unknown security, and takes no identity that the seeds deny after the copy', async () => {
+    const { backups, id } = await backedUp();
+    const restored = await RestoredCluster.before(backups, id);
+    restored.confirm = () => Promise.reject(new KvError('KV_RESTORE_REFUSED', 'not awaited'));
+    await expect(restored.fill('n1')).rejects.toMatchObject({ code: 'KV_RESTORE_REFUSED' });
+    expect(await readIdentity(restored.machine('n1').disk)).toBeUndefined();
+    expect(JSON.stringify(restored.machine('n1').log.lines)).toContain('open to anyone');
+  });
+
+  it('keeps a checked copy whose part has left the backup', async () => {
+    const { backups, id, expected } = await backedUp();
+    const restored = await RestoredCluster.before(backups, id);
+    const { disk } = restored.machine('n1');
+    for (let steps = 1; (await readRestoreNote(disk))?.stage !== 'copied'; steps++)
+      await restored.fill('n1', steps);
+    const { logs } = restored;
+    restored.logs = logs.filter(({ name }) => name !== 'n1');
+    await expect(restored.fill('n1')).rejects.toMatchObject({ code: 'KV_BACKUP_DAMAGED' });
+    restored.logs = logs;
+    await restored.fill('n1');
+    expect(restored.keysOn('n1')).toHaveLength(Object.keys(expected).length);
+  });
+
+  it.each([true, false])(
+    'goes on without a removed node only if the others have parts (%s)',
+    async (hasPart) => {
+      const { backups, id } = await backedUp();
+      if (!hasPart) rmSync(backups.folderOf('n2'), { recursive: true });
+      const restored = await RestoredCluster.before(backups, id);
+      await restored.bringUp(['n1', 'n2']);
+      await restored.scheduler.advance(5_000);
+      await restored.remove('n1', 'n3');
+      await restored.scheduler.advance(60_000);
+      expect(restored.serves()).toBe(hasPart);
+    },
+  );
 
   it('refuses a backup that was taken during a restore', async () => {
     const { backups, id } = await backedUp();

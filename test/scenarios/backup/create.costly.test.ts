@@ -1,5 +1,6 @@
 import { describe, beforeEach, expect, it } from 'vitest';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
+import { restoredCluster } from '../../../src/restore/by-node/restored-cluster.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
@@ -11,6 +12,7 @@ import {
   MemoryMount,
   SPEC,
 } from '../../support/backup/backup-cluster.js';
+import { defined } from '../../support/defined.js';
 import { olderNodes } from '../../support/cluster/older-node.js';
 import { addNamespace } from '../../support/restore/backup-dir.js';
 import { A, B, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
@@ -58,6 +60,26 @@ describe('a backup of three nodes', () => {
     mount.backsUpUsers = true;
     await backUp(cluster, 'n1');
     expect(JSON.stringify([...mount.finished])).toContain(audit.secret);
+  });
+
+  it('holds the stage and the revocations, which a restore by node keeps', async () => {
+    const restored = async (hasCertificate: boolean) => {
+      await backUp(cluster, 'n1');
+      const { summary } = defined([...mount.finished.values()].at(-1));
+      return restoredCluster(summary, { clusterName: undefined, hasCertificate }).security;
+    };
+    expect(await restored(false)).toMatchObject({ stage: 'off' });
+    const revoked = { name: 'admin', certsSince: 5 };
+    const change = { kind: 'revoke-certs', holder: 'user', ...revoked } as const;
+    await cluster.run(
+      cluster
+        .at('n1')
+        .node.metadata.change(({ metadata }) => (metadata.security ? undefined : change), 5_000),
+    );
+    expect(await restored(true)).toMatchObject({
+      stage: 'required',
+      revocations: { user: [revoked] },
+    });
   });
 
   it('goes on without one node, but not without a quorum', async () => {

@@ -33,12 +33,13 @@ async function logOf(part: StoredPart): Promise<BackupLog> {
 export class RestoredCluster extends ChangingCluster {
   readonly names: readonly string[];
   readonly #summary: BackupSummary;
-  readonly #logs: readonly BackupLog[];
+  logs: readonly BackupLog[];
+  confirm = (): Promise<void> => Promise.resolve();
 
   private constructor(summary: BackupSummary, logs: readonly BackupLog[]) {
     super(new Scheduler(eachTurn), summary.upToMs % 1000);
     this.#summary = summary;
-    this.#logs = logs;
+    this.logs = logs;
     this.names = summary.metadata.members.flatMap((one) =>
       one.state === 'removed' ? [] : one.name,
     );
@@ -71,7 +72,8 @@ export class RestoredCluster extends ChangingCluster {
       options: STORE_OPTIONS,
       name,
       summary: this.#summary,
-      lanes: [this.#logs, this.#logs],
+      lanes: [this.logs, this.logs],
+      confirm: this.confirm,
       clusterName: undefined,
       hasCertificate: false,
     });
