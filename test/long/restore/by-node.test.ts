@@ -167,7 +167,7 @@ describe('a restore by node', () => {
     const again = await RestoredCluster.before(early, early.take());
     await expect(again.fill('n1')).rejects.toMatchObject({
       code: 'KV_RESTORE_REFUSED',
-      hints: ['kv help restore'],
+      hints: ['kv restore --help'],
     });
   });
 
