@@ -10,7 +10,7 @@ const SOAK = /^test\/slow\//;
 /** These run beside the checks of earlier releases, so each share needs an equal part of them. */
 const BESIDE = /^test\/(?:drills\/dev|redis|s3|deploy)\//;
 /** The time that a run spends on tests of the changed features outside its share. */
-export const CHANGES_SECONDS = 180;
+export const CHANGES_SECONDS = 60;
 /** The estimate for a file that `.ci/seconds.tsv` does not list yet. */
 export const UNKNOWN_SECONDS = 15;
 
