@@ -18,7 +18,7 @@ import { SteadyLoad } from './steady-load.js';
  * docs/internals/benchmarking.md describes the trials.
  *
  *     npm run bench -- latency [--runs 10] [--faults sync,pause] [--rate 200] [--warm-up 20]
- *       [--whole-minute] [--views FILE] [--json]
+ *       [--hold 0] [--whole-minute] [--views FILE] [--json]
  */
 const { values: options } = parseArgs({
   options: {
@@ -27,6 +27,7 @@ const { values: options } = parseArgs({
     rate: { type: 'string', default: '200' },
     'warm-up': { type: 'string', default: '20' },
     'whole-minute': { type: 'boolean', default: false },
+    hold: { type: 'string', default: '0' },
     views: { type: 'string' },
     json: { type: 'boolean', default: false },
   },
@@ -87,6 +88,7 @@ async function runOnOneCluster(faults: readonly string[]): Promise<void> {
     const [fault, target] = [FAULTS[name]!, targets[randomInt(targets.length)]!];
     const startMs = performance.now();
     undo = fault.start(target);
+    await sleep(1000 * numberOf('--hold', options.hold));
     let streak = 0;
     while (streak < 2 && performance.now() - startMs < LIMIT_MS - POLL_MS) {
       await sleep(POLL_MS);

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { openSync, readFileSync, readvSync } from 'node:fs';
 import { posix } from 'node:path';
 import { constants, performance, PerformanceObserver } from 'node:perf_hooks';
 import type { ThreadProbe } from '../../env/thread-probe.js';
@@ -8,6 +8,10 @@ const MS_PER_TICK = 10;
 /** Reads Linux's accounts of the main thread. Elsewhere it knows only when the event loop is busy. */
 export class SystemProbe implements ThreadProbe {
   readonly #root: string;
+  readonly #text = Buffer.alloc(64);
+  /** With two parts the call is `preadv`, so a tracer of the store's `pread` does not delay it. */
+  readonly #parts = [this.#text.subarray(0, 32), this.#text.subarray(32)];
+  #descriptor: number | undefined;
   #thread: ReturnType<ThreadProbe['thread']> | undefined;
   #throttledByGroup = new Map<string, number>();
   #throttledMs = 0;
@@ -57,7 +61,14 @@ export class SystemProbe implements ThreadProbe {
   }
 
   #readThread(): ReturnType<ThreadProbe['thread']> | undefined {
-    const [cpu, wait] = this.#read('/proc/self/schedstat').split(' ');
+    let length = 0;
+    try {
+      this.#descriptor ??= openSync(`${this.#root}/proc/self/schedstat`, 'r');
+      length = readvSync(this.#descriptor, this.#parts, 0);
+    } catch {
+      // Only Linux has the file, and a sandbox may hide it.
+    }
+    const [cpu, wait] = this.#text.toString('latin1', 0, length).split(' ');
     return Number(cpu) > 0 ? { cpuMs: Number(cpu) / 1e6, waitMs: Number(wait) / 1e6 } : undefined;
   }
 
