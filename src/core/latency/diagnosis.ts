@@ -182,7 +182,8 @@ const LOAD_RULES: readonly Rule[] = [
         ((first?.share ?? 0) * (1 - cpuWaitShare)) / 0.025,
       ),
   },
-  { cause: 'cpu-shortage', from: 2, strength: (one) => one.cpuWaitShare / SHORTAGE_SHARE },
+  // Three fresh nodes on two cores wait for a quarter of their time, and that is no fault.
+  { cause: 'cpu-shortage', from: 2, strength: (one) => one.cpuWaitShare / 0.3 },
 ];
 
 /** Returns the causes that the evidence supports, the likeliest first. None means that it does not know. */
