@@ -2,6 +2,7 @@ import { randomInt } from 'node:crypto';
 import { appendFileSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import type { KvClient } from '../src/client/client.js';
 import { expected, KvError } from '../src/core/errors.js';
 import type { LatencyFinding } from '../src/core/latency/latency-views.js';
 import { listAt } from '../src/stdx/maps.js';
@@ -61,6 +62,15 @@ function isRight({ cause, nodes, ongoing }: LatencyFinding, fault: Fault, node: 
   return ongoing && cause === fault.cause && isNamed;
 }
 
+/** A cluster that still replays the hints of the last fault is not healthy yet. */
+async function recovered(client: KvClient): Promise<void> {
+  for (let waitedMs = 0; waitedMs < LIMIT_MS; waitedMs += RECOVERY_MS) {
+    const { nodes } = await client.status();
+    await sleep(RECOVERY_MS);
+    if (nodes.every(({ report }) => report?.hints.every(({ count }) => count === 0))) return;
+  }
+}
+
 async function runOnOneCluster(faults: readonly string[]): Promise<void> {
   const stage = new Stage();
   process.once('exit', () => {
@@ -104,7 +114,7 @@ async function runOnOneCluster(faults: readonly string[]): Promise<void> {
     const undone = undo();
     undo = undefined;
     await undone;
-    await sleep(RECOVERY_MS);
+    await recovered(client);
   }
   await load.stop();
   for (const one of [client, ...targets.map(({ pinned }) => pinned)]) one.close();
