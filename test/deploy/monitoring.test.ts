@@ -144,7 +144,7 @@ describe('a Prometheus that scrapes a secured cluster', () => {
     const known = new Set([...Object.keys(metadata), ...rules.map(({ name }) => name)]);
     const queries = [...rules.map(({ query }) => query), ...PANEL_QUERIES.map(({ expr }) => expr)];
     const named = queries.join(' ').match(/\b(?:\w+:)?(?:kv|process|nodejs)_[\w:]+/g) ?? [];
-    expect(named.filter((name) => !known.has(name.replace(/_bucket$/, '')))).toEqual([]);
+    expect(named.filter((name) => !known.has(name.replace(/_(?:bucket|sum)$/, '')))).toEqual([]);
     expect(rules.filter(({ health }) => health !== 'ok')).toEqual([]);
     expect(await prometheus.query('kv_gossip_phi')).toEqual([]);
   });
