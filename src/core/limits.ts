@@ -64,28 +64,19 @@ export const LIMITS = {
   /** Concurrent admin calls that a node forwards to other nodes. */
   adminForwards: 64,
   /**
-   * Requests per second at which a node counts as serving clients, sampled every `clientSampleMs`.
-   * Clients count as delayed when event-loop delay exceeds both `clientLateMs` and twice the
-   * baseline. The baseline is capped at `clientMaxLateMs`.
+   * Requests per second at which a node counts as serving clients. A node that warms up samples
+   * them every `clientSampleMs`, and one without background work every `clientQuietMs`.
    */
   clientRequests: 10,
   clientSampleMs: 1_000,
-  clientLateMs: 2,
-  clientMaxLateMs: 10,
-  /**
-   * The baseline delay is measured over this long a period without background work. During
-   * background work it can rise to the minimum of the last `clientBaselineSamples` samples.
-   */
   clientQuietMs: 10_000,
-  clientBaselineSamples: 30,
   /**
-   * Background work starts to yield when clients take `from` of a node's time, and yields fully at
-   * `to`. A request counts as at most `clientRequestMs`, and as one more per `clientRequestBytes`.
+   * The pressure that a node reports rises from 0 to 1 while clients take between `from` and `to` of
+   * its time. A request counts as at most `clientRequestMs`, and as one more per `clientRequestBytes`.
    */
   clientBusyShare: { from: 0.05, to: 0.35 },
   clientRequestMs: 0.5,
   clientRequestBytes: 32 * 1024,
-  clientPressureMs: 250,
   /** Maximum age of the reported store size. */
   loadRefreshMs: 10_000,
 
@@ -98,8 +89,6 @@ export const LIMITS = {
   /** Allowed range of that rate limit. */
   planMinBytesPerSecond: 64 * 1024,
   planMaxBytesPerSecond: 16 * 1024 ** 3,
-  /** Beside busy clients, this replaces that default when a node that lost its data is refilled. */
-  refillBytesPerSecond: 64 * 1024 * 1024,
   /** Range groups that a node moves concurrently, each from its own sources. */
   planGroupsAtOnce: 16,
   /** Streams that a node lists in its report. It counts the others. */

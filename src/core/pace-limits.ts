@@ -1,129 +1,112 @@
-import type { WorkKind } from './latency/latency-views.js';
-
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** How fast one kind of background work runs. */
+/** The classes of background work: their weights in the budget, and their least shares of the time. */
+export const WORK = {
+  streaming: { weight: 4, least: 0.04 },
+  repair: { weight: 2, least: 0.04 },
+  hints: { weight: 4, least: 0.04 },
+  restore: { weight: 4, least: 0.1 },
+  scans: { weight: 4, least: 0.1 },
+  feeds: { weight: 8, least: 0.1 },
+  backup: { weight: 2, least: 0.1 },
+  compaction: { weight: 2, least: 0.02 },
+  cleanup: { weight: 1, least: 0.02 },
+  expiry: { weight: 1, least: 0.02 },
+  upkeep: { weight: 1, least: 0.02 },
+  scrub: { weight: 1, least: 0.01 },
+} as const;
+
+export type WorkClass = keyof typeof WORK;
+
+/** The time that background work gets beside clients. */
+export const BUDGET = {
+  turnMs: 1,
+  /** What each turn costs beyond its measured time: a wake-up, and the messages around it. */
+  overheadMs: 0.25,
+  /** A class owes at most this, because a paused process makes a step seem long. */
+  debtMs: 50,
+  /** The least share of a class at full urgency. */
+  urgentShare: 0.5,
+  /** The budget's bounds by the setting `favour`. `max` is a share of the time that clients leave. */
+  favour: {
+    clients: { min: 0.02, max: 0.1, leastFactor: 0.5 },
+    balanced: { min: 0.05, max: 0.5, leastFactor: 1 },
+    work: { min: 0.5, max: 1, leastFactor: 1 },
+  },
+  /** After each sample, the budget halves if clients were late, and otherwise rises by `rise`. */
+  sampleMs: 500,
+  rise: 0.02,
+  /** Clients are late if a delay exceeds its usual value by both this factor and this time. */
+  late: { factor: 1.5, ms: 1 },
+  /** The time over which the usual delays are averaged. */
+  usualMs: 30_000,
+} as const;
+
+/** How one kind of background work takes its turns, and the ceiling on its rate. */
 export interface Pace {
-  /** What `kv latency` calls the work. The default is `upkeep`. */
-  readonly kind?: WorkKind;
+  /** Without a class, only the rate applies. */
+  readonly work?: WorkClass;
+  /** From 0 to 1. */
+  readonly urgency?: number;
   readonly bytesPerSecond?: number;
-  /** The pause after each step, as a multiple of its duration. A busy disk thus lengthens it. */
-  readonly idleRatio?: number;
-  /**
-   * Unused rate is saved up for `burstMs`. Work that has fallen behind may make up a further
-   * `catchUpMs`, which shrinks to 0 as client pressure rises.
-   */
+  /** Unused rate is saved up for `burstMs`. Work that has fallen behind may make up `catchUpMs` more. */
   readonly burstMs?: number;
   readonly catchUpMs?: number;
-  /**
-   * While clients are active, a step is `smaller` times smaller, and the pause after it is at least
-   * `busyIdleRatio` times its duration.
-   */
+  /** Beside clients, a step is this many times smaller. */
   readonly smaller?: number;
-  readonly busyIdleRatio?: number;
-  /** How many times slower the work runs under full pressure, by the state of the clients. */
-  readonly slower?: { readonly none?: number; readonly served?: number; readonly late: number };
+  /** The work takes full steps and waits for no turn. Its time still counts. */
   readonly ignoresClients?: boolean;
 }
 
-/** The rates of all background work. `min`, `max`, `first` and `step` are in bytes per second. */
+/** The paces of all background work. `min`, `max`, `first` and `step` are in bytes per second. */
 export const PACE = {
+  /** A backup takes its rate from `--rate`. */
+  backup: { work: 'backup', catchUpMs: 2000, smaller: 2 },
   /**
-   * `busyIdleRatio` applies in full from the client pressure `busyPressure`. Under any pressure,
-   * work saves up unused rate for at most `burstMs`.
+   * The log's garbage collector works for at most the share of the time that equals the garbage
+   * pressure, or `duty`, because a segment that waits has less to move. From the garbage pressure
+   * `urgent`, it no longer yields to clients.
    */
-  clients: { busyPressure: 0.1, burstMs: 2 },
-  /**
-   * A backup takes its rate from `--rate`. While clients are active, the pause after a step that
-   * writes to the data disk is `dataDiskWeight` times as long.
-   */
-  backup: {
-    kind: 'backup',
-    catchUpMs: 2000,
-    smaller: 2,
-    busyIdleRatio: 1,
-    slower: { late: 8 },
-    dataDiskWeight: 6,
-  },
-  /**
-   * The log's garbage collector works for a share of the time that equals the garbage pressure, and
-   * at least `duty.min`, or `duty.reclaim` during a reclaim. From the garbage pressure `urgent`, it
-   * no longer yields to clients.
-   */
-  collector: { smaller: 4, urgent: 0.75, duty: { min: 0.05, reclaim: 0.5 } },
-  /** The reads of a change feed's consumers that are behind. A longer pause would risk a gap. */
-  feed: { smaller: 4, busyIdleRatio: 2 },
+  collector: { work: 'compaction', smaller: 4, urgent: 0.75, duty: { min: 0.05, reclaim: 0.5 } },
+  /** A consumer is fully urgent when it is `urgentMs` or half of the retention behind. */
+  feed: { work: 'feeds', smaller: 16, urgentMs: 600_000 },
   /** A leaving node's handover of its notes. */
-  noteHandover: { kind: 'feeds', smaller: 16, busyIdleRatio: 2 },
+  noteHandover: { work: 'feeds', smaller: 16 },
   /** Replay to one target. Senders converge on sharing its capacity without coordinating. */
-  hints: {
-    kind: 'hints',
-    smaller: 4,
-    busyIdleRatio: 2,
-    batch: { perSecond: 8, min: 4 * KIB, max: 256 * KIB },
-  },
+  hints: { work: 'hints', smaller: 4, batch: { perSecond: 8, min: 4 * KIB, max: 256 * KIB } },
   hintRate: { first: 256 * KIB, min: 16 * KIB, max: 32 * MIB, step: 128 * KIB },
-  /**
-   * The rate at which repairs send to one node. When clients load the node, the rate drops towards
-   * `first`. Each raise doubles it on an idle node, and adds `1 / rise` of it under full pressure.
-   */
-  repair: { min: 256 * KIB, first: 512 * KIB, max: 8 * MIB, rise: 8, busyPageBytes: 64 * KIB },
+  /** The rate at which a repair sends records. */
+  repair: { max: 8 * MIB },
   /** What a node reads for all repairs together, and for splitting slots. */
   repairRead: {
+    work: 'repair',
     bytesPerSecond: 32 * MIB,
     entriesPerSecond: 50_000,
     burstMs: 250,
-    slower: { served: 2, late: 8 },
-    /**
-     * While clients are active, a read is charged for at least `min` entries, and gives up the
-     * event loop after every `turn` entries.
-     */
-    busyEntries: { min: 250, turn: 128 },
+    turnEntries: 128,
   },
-  /**
-   * `min` and `max` bound a plan's stream from one peer. Throttling leaves a receiver `receiverMin`
-   * for all its streams together, or `joinerMin` if it is joining and so serves no reads.
-   */
-  stream: { min: 2 * MIB, max: 256 * MIB, receiverMin: 8 * MIB, joinerMin: 32 * MIB, burstMs: 20 },
-  /**
-   * How long a node waits before it raises the number of range groups that it moves at once, by the
-   * state of its clients.
-   */
-  groupGapMs: { none: 0, served: 1_000, late: 4_000 },
   /** What a source serves to all receivers together. */
-  source: { bytesPerSecond: 256 * MIB, burstMs: 20, slower: { none: 16, served: 16, late: 16 } },
-  /** A page of a copy takes a share of a second, so that clients do not wait behind it. */
-  pages: { perSecond: 32, receiverPerSecond: 128, minBytes: 16 * KIB },
-  /** The least that a record counts for when throttled. Small records cost CPU by their number. */
-  recordBytes: { repair: 256, stream: KIB },
-  /** The scrub. A large store may exceed this rate, up to twice the rate that its cycle needs. */
-  scrub: { bytesPerSecond: 8 * MIB, idleRatio: 9, lateIdleRatio: 1 / 4, smaller: 4 },
+  source: { bytesPerSecond: 256 * MIB, burstMs: 20 },
+  serialState: { bytesPerSecond: 8 * MIB },
+  /** The rate for a node of release 0.5.0 or earlier under full pressure, by its clients' state. */
+  unscheduled: { none: Infinity, served: 4 * MIB, late: 2 * MIB },
   /**
-   * The sweep of expired values. It is slow, because millions may expire in one second and their
-   * space is not urgent.
+   * A page of a copy holds a share of a second's bytes. Beside clients it holds `turnBytes`, and a
+   * record counts for at least `recordBytes`, because small records cost CPU by their number.
    */
-  expiry: { bytesPerSecond: 16 * MIB, idleRatio: 12, lateIdleRatio: 1 },
-  cleanup: { kind: 'cleanup', bytesPerSecond: 16 * MIB, idleRatio: 3, slower: { late: 8 } },
-  indexing: { bytesPerSecond: 16 * MIB, idleRatio: 3 },
-  purge: { kind: 'repair', bytesPerSecond: 4 * MIB, idleRatio: 1 },
-  receipts: { bytesPerSecond: 16 * MIB, idleRatio: 1 },
-  serialHeads: { bytesPerSecond: 16 * MIB, idleRatio: 9 },
-  migration: { bytesPerSecond: 64 * MIB, idleRatio: 2 },
-  tombstoneCount: { bytesPerSecond: 32 * MIB, idleRatio: 1 },
-  keyCount: { idleRatio: 9 },
+  pages: { perSecond: 32, minBytes: 16 * KIB, turnBytes: 64 * KIB, recordBytes: KIB },
+  /** A large store may exceed this rate, up to twice the rate that its cycle needs. */
+  scrub: { work: 'scrub', bytesPerSecond: 8 * MIB, smaller: 4 },
+  expiry: { work: 'expiry', bytesPerSecond: 16 * MIB },
+  receipts: { work: 'expiry', bytesPerSecond: 16 * MIB },
+  serialHeads: { work: 'cleanup', bytesPerSecond: 16 * MIB },
+  cleanup: { work: 'cleanup', bytesPerSecond: 16 * MIB, smaller: 4 },
+  purge: { work: 'repair', bytesPerSecond: 4 * MIB, smaller: 16 },
+  indexing: { work: 'upkeep', bytesPerSecond: 16 * MIB, smaller: 2 },
+  keyCount: { work: 'upkeep', smaller: 8 },
+  /** Repairs wait for a hash tree, and an operator for a count of tombstones. */
+  hashTree: { work: 'upkeep', urgency: 0.5, smaller: 20 },
+  tombstoneCount: { work: 'scans', urgency: 0.5, bytesPerSecond: 32 * MIB, smaller: 4 },
+  migration: { work: 'compaction', bytesPerSecond: 64 * MIB, smaller: 4 },
 } as const;
-
-/** Returns how many times slower work runs under `pressure`: from 1 up to `max`. */
-export function slowdown(pressure: number, max: number): number {
-  return 1 + (max - 1) * pressure;
-}
-
-/** Returns an idle ratio that falls to `lateIdleRatio` as `lateness` grows from 0 to 1. */
-export function idleRatioWhenLate(
-  { idleRatio, lateIdleRatio }: { readonly idleRatio: number; readonly lateIdleRatio: number },
-  lateness: number,
-): number {
-  const slack = 1 - Math.max(0, Math.min(1, lateness));
-  return lateIdleRatio + (idleRatio - lateIdleRatio) * slack * slack * slack;
-}

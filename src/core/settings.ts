@@ -95,6 +95,12 @@ export const SETTINGS = {
   },
   'hint-space': { summary: "each node's disk space for hints", ...HINT_SPACE },
   'hint-peer-space': { summary: "each node's space for one peer's hints", ...HINT_SPACE },
+  favour: {
+    summary: 'who comes first: clients or background work',
+    kind: 'choice',
+    choices: ['clients', 'balanced', 'work'],
+    byDefault: 'balanced',
+  },
 } as const satisfies Record<string, Setting>;
 
 export type SettingName = keyof typeof SETTINGS;

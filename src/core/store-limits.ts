@@ -97,7 +97,7 @@ export const STORE_LIMITS = {
   treeDeltaBytes: 16 * 1024 * 1024,
   /** Retry delay after failing to compute part of the hash tree from its records. */
   treeAgainMs: 5_000,
-  /** How long computing or verifying the hash tree works before it pauses for as long. */
+  /** How long computing or verifying the hash tree works at a time on a node without clients. */
   treeWorkMs: 20,
   /**
    * A slot with more than `slotRecords` records is divided into spans of at most `spanRecords`. A

@@ -15,8 +15,12 @@ export interface Transfer {
   /** Whether a hard link will do instead of a copy. */
   readonly mayLink: boolean;
   readonly signal: AbortSignal;
-  /** Runs one read or write and then pauses, `weight` times as long beside clients. */
-  readonly paced: (sizeBytes: number, step: () => Promise<void>, weight?: number) => Promise<void>;
+  /** Runs one read or write and then waits for its turn. `usesDisk` marks a write to the data disk. */
+  readonly paced: (
+    sizeBytes: number,
+    step: () => Promise<void>,
+    usesDisk?: boolean,
+  ) => Promise<void>;
   readonly pacer?: Pick<Pacer, 'step' | 'isYielding'>;
   /** Also shows that the transfer is alive, so `bytes` may be 0. */
   readonly count: (how: keyof PartProgress, bytes: number) => void;

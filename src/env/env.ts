@@ -1,4 +1,3 @@
-import type { ClientLoad } from '../core/repair/repair-messages.js';
 import type { AuditSink } from './audit.js';
 import type { Buggify } from './buggify.js';
 import type { Clock } from './clock.js';
@@ -10,6 +9,7 @@ import type { Disk, RecordDisk } from './storage.js';
 import type { ThreadProbe } from './thread-probe.js';
 import type { NodeTls } from './tls.js';
 import type { Transport } from './transport.js';
+import type { WorkScheduler } from './work-scheduler.js';
 
 /** All of a node's external dependencies. A node can be constructed from these alone. */
 export interface NodeEnv {
@@ -26,8 +26,8 @@ export interface NodeEnv {
   readonly facts: ProcessFacts;
   /** Without it, as in the simulator, the node keeps no history of its latency and raises no alert on it. */
   readonly probe?: ThreadProbe | undefined;
-  /** The load that background work yields to. The node supplies it, once it has services. */
-  readonly clients?: (() => ClientLoad | undefined) | undefined;
+  /** Gives background work its turns. The node supplies it. */
+  readonly background?: WorkScheduler | undefined;
   /** Absent in the simulator. */
   readonly audit?: AuditSink | undefined;
   /** Lets the simulator force unlikely branches. Always false in production. */

@@ -1,3 +1,4 @@
+import { BUDGET } from '../core/pace-limits.js';
 import { memoize } from '../stdx/memoize.js';
 import { eachStep, Lazy, type Steps } from '../stdx/steps.js';
 import type { Clock } from './clock.js';
@@ -21,7 +22,7 @@ export class Incremental<T> extends Lazy<T> {
 }
 
 /** A turn ends at either limit. Only the second applies in the simulator, where work takes no time. */
-const TURN = { ms: 2, steps: 64 };
+const TURN = { ms: BUDGET.turnMs, steps: 64 };
 /** Concurrent computations queue for turns, so that their batches do not add up. */
 const queueOf = memoize((_: Clock) => ({ last: Promise.resolve() }));
 

@@ -1,15 +1,17 @@
-import { PACE, slowdown, type Pace } from '../core/pace-limits.js';
+import type { Pace } from '../core/pace-limits.js';
 import type { NodeEnv } from './env.js';
-import { meterOf } from './latency-meter.js';
 import { pause } from './pause.js';
+import type { StepStart } from './work-scheduler.js';
 
-export type PacerEnv = Pick<NodeEnv, 'clock' | 'clients'>;
+export type PacerEnv = Pick<NodeEnv, 'clock' | 'background'>;
 
 interface Step {
   readonly sizeBytes: number;
-  readonly startMs: number;
-  /** Multiplies the pause beside clients. */
-  readonly weight?: number | undefined;
+  readonly start: StepStart;
+  /** Clients' syncs wait for the step's writes, so its whole duration counts. */
+  readonly usesDisk?: boolean | undefined;
+  /** The shortest pause. */
+  readonly minMs?: number;
 }
 
 /** A waiter reads the rate again after this long, because an operator may have changed it. */
@@ -18,9 +20,8 @@ const ROUNDING_MS = 1e-6;
 const NEVER = new AbortController().signal;
 
 /**
- * A token bucket for background work, which serves its callers in order of arrival. While clients
- * are active, steps are small, spread evenly and followed by a pause, and the rate falls as the
- * pressure rises. Every factor is bounded, so work never stops.
+ * Takes the scheduler's turns for one piece of background work, and keeps it below its rate limit.
+ * The limit is a token bucket, which serves its callers in order of arrival.
  */
 export class Pacer {
   readonly #env: PacerEnv;
@@ -36,17 +37,7 @@ export class Pacer {
   }
 
   get isYielding(): boolean {
-    return this.#pressure(this.#pace()) > 0;
-  }
-
-  /** How far the pauses beside clients apply, from 0 to 1. */
-  busyShare(pace = this.#pace()): number {
-    return Math.min(1, this.#pressure(pace) / PACE.clients.busyPressure);
-  }
-
-  /** The current limit in bytes per second. */
-  rate(pace = this.#pace()): number {
-    return (pace.bytesPerSecond ?? Infinity) / this.#slowdown(pace);
+    return this.#env.background?.isYielding === true && this.#pace().ignoresClients !== true;
   }
 
   /** Returns the size of the next step, given its size on an idle node. */
@@ -73,30 +64,29 @@ export class Pacer {
     if (signal.aborted) this.#allowed += bytes;
   }
 
-  /** Runs one step, then rests. */
+  begin(): StepStart {
+    return this.#env.background?.begin() ?? { atMs: this.#env.clock.monotonicMs(), unpaidMs: 0 };
+  }
+
+  /** Runs one step, then rests. It always gives up the event loop, even if the step had no I/O. */
   async work<T extends { readonly sizeBytes: number }>(
     signal: AbortSignal,
     step: () => Promise<T>,
   ): Promise<T> {
-    const startMs = this.#env.clock.monotonicMs();
+    const start = this.begin();
     const result = await step();
-    await this.rest({ sizeBytes: result.sizeBytes, startMs }, signal);
+    await this.rest({ sizeBytes: result.sizeBytes, start, minMs: 1 }, signal);
     return result;
   }
 
-  /** Pauses after a step, according to its bytes and its duration. */
-  async rest({ sizeBytes, startMs, weight = 1 }: Step, signal: AbortSignal): Promise<void> {
-    const workMs = this.#env.clock.monotonicMs() - startMs;
-    const pace = this.#pace();
-    meterOf(this.#env.clock).worked(pace.kind ?? 'upkeep', startMs);
-    // The rate cannot slow down a step without bytes.
-    const busy = this.busyShare(pace) * Math.max(weight, sizeBytes > 0 ? 1 : this.#slowdown(pace));
-    const { idleRatio = 0, busyIdleRatio = 0 } = pace;
-    // At least a millisecond, so that cheap work cannot starve the event loop.
-    const idleMs = idleRatio > 0 ? Math.max(1, workMs * idleRatio) * this.#slowdown(pace) : 0;
-    const restMs = Math.max(idleMs, workMs * busyIdleRatio * busy);
-    this.charge(sizeBytes, workMs);
-    await this.#wait(sizeBytes > 0 ? this.#requested : 0, restMs, signal);
+  /** Pays for a step, and waits until the rate and the scheduler allow the next. */
+  async rest({ sizeBytes, start, usesDisk, minMs = 0 }: Step, signal: AbortSignal): Promise<void> {
+    const { clock, background } = this.#env;
+    const { work, urgency } = this.#pace();
+    if (work !== undefined) background?.charge(work, start, usesDisk);
+    this.charge(sizeBytes, clock.monotonicMs() - start.atMs);
+    await this.#wait(sizeBytes > 0 ? this.#requested : 0, minMs, signal);
+    if (work !== undefined && this.isYielding) await background?.turn({ work, urgency, signal });
   }
 
   async #wait(turn: number, minMs: number, signal: AbortSignal): Promise<void> {
@@ -107,24 +97,12 @@ export class Pacer {
 
   /** Refills the bucket, and returns the time until it has allowed `turn` bytes in total. */
   #untilMs(turn: number, workMs = 0): number {
-    const pace = this.#pace();
-    const { burstMs = 0, catchUpMs = 0 } = pace;
-    const [nowMs, pressure] = [this.#env.clock.monotonicMs(), this.#pressure(pace)];
-    const perMs = this.rate(pace) / 1000;
-    const savedMs = pressure > 0 ? Math.min(burstMs, PACE.clients.burstMs) : burstMs;
-    const full = this.#requested + (workMs + savedMs + catchUpMs * (1 - pressure)) * perMs;
+    const { bytesPerSecond = Infinity, burstMs = 0, catchUpMs = 0 } = this.#pace();
+    const [nowMs, perMs] = [this.#env.clock.monotonicMs(), bytesPerSecond / 1000];
+    const full = this.#requested + (workMs + burstMs + catchUpMs) * perMs;
     const earned = this.#allowed + (nowMs - (this.#atMs ?? nowMs - workMs - burstMs)) * perMs;
     this.#allowed = perMs === Infinity ? this.#requested : Math.min(earned, full);
     this.#atMs = nowMs;
     return (turn - this.#allowed) / perMs;
-  }
-
-  #pressure({ ignoresClients }: Pace): number {
-    return ignoresClients === true ? 0 : (this.#env.clients?.()?.pressure ?? 0);
-  }
-
-  #slowdown(pace: Pace): number {
-    const max = pace.slower?.[this.#env.clients?.()?.state ?? 'none'];
-    return slowdown(this.#pressure(pace), max ?? 1);
   }
 }

@@ -179,7 +179,7 @@ export class SimNetwork implements SimWire {
       return;
     }
     this.#traffic.delivered += 1;
-    to.run(deliver);
+    to.run(deliver, packet.bytes);
   }
 
   #happens(chance: number): boolean {

@@ -24,7 +24,7 @@ import type { Scheduler } from './scheduler.js';
 import { SeededRandom } from './seeded-random.js';
 import { simConnection, type SimTarget } from './sim-connection.js';
 import { addressesOf, clientAddressOf, peerAddressOf, type SimMachine } from './sim-machine.js';
-import { SimProcess } from './sim-process.js';
+import { SimProcess, type CpuCost } from './sim-process.js';
 import { SimRouters } from './sim-router.js';
 import type { Survivors } from './survivors.js';
 
@@ -69,6 +69,8 @@ export class SimCluster {
   readonly routers: SimRouters;
   /** Disk latency. Can be changed while nodes are running. */
   diskDelayMs: DiskDelay = () => 0;
+  /** Applies to nodes that start later. Without it, work takes no time. */
+  cpu: CpuCost | undefined;
   /** Decides buggify points for all nodes. */
   buggify: Buggify = () => false;
   /** When buggify last discarded each node's index, and with it the notes of its feeds. */
@@ -211,6 +213,7 @@ export class SimCluster {
     assert(!this.#runs.has(name), `${name} is already running`);
     const machine = this.machine(name);
     const process = new SimProcess(name, this.scheduler, machine.clock);
+    process.cpu = this.cpu;
     const run = new NodeRun({ machine, process, metrics: new MetricsRecorder() });
     this.#runs.set(name, run);
     const failed = (error: Error): void => {
@@ -369,8 +372,11 @@ export class SimCluster {
       transport: this.network.transportOf(process, { host, port }),
       log,
       metrics,
-      // Simulated work takes no time, so only the request rate shows how busy a node is.
-      facts: { loopBusyMs: () => process.monotonicMs(), ...SIM_FACTS },
+      facts: {
+        loopBusyMs: () => process.loopBusyMs(),
+        recentLoopDelayMs: () => process.recentLoopDelayMs(),
+        ...SIM_FACTS,
+      },
       buggify,
       fatal,
     };
@@ -429,5 +435,4 @@ const SIM_FACTS = {
   rssBytes: (): number => 0,
   heapBytes: (): number => 0,
   eventLoopDelayP99Ms: (): number => 0,
-  recentLoopDelayMs: (): number => 0,
 };

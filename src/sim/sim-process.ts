@@ -2,6 +2,12 @@ import type { Clock, Timer } from '../env/clock.js';
 import { MachineClock } from './machine-clock.js';
 import type { Scheduler } from './scheduler.js';
 
+/** The processor time that a timer or a message takes. */
+export interface CpuCost {
+  readonly eventMs: number;
+  readonly bytesPerMs: number;
+}
+
 /**
  * A simulated process that uses its machine's clock. Its timers wait while it is paused and never
  * fire after it is killed. A restart creates a new `SimProcess`.
@@ -11,6 +17,12 @@ export class SimProcess implements Clock {
   readonly clock: MachineClock;
   readonly #scheduler: Scheduler;
   #deferred: (() => void)[] = [];
+  /** With a cost, events wait for the one thread in order of arrival. */
+  cpu: CpuCost | undefined;
+  readonly #ready: { work: () => void; costMs: number; sinceMs: number }[] = [];
+  #isWorking = false;
+  #busyMs = 0;
+  #delayMs = 0;
   #alive = true;
   #paused = false;
 
@@ -52,11 +64,42 @@ export class SimProcess implements Clock {
     };
   }
 
-  /** Runs `work` immediately, or on resume if the process is paused. A dead process drops it. */
-  run(work: () => void): void {
+  /** Runs `work` once the thread is free, or on resume if the process is paused. A dead process drops it. */
+  run(work: () => void, bytes = 0): void {
     if (!this.#alive) return;
-    if (this.#paused) this.#deferred.push(work);
+    if (this.cpu !== undefined) {
+      const costMs = this.cpu.eventMs + bytes / this.cpu.bytesPerMs;
+      this.#ready.push({ work, costMs, sinceMs: this.#scheduler.nowMs() });
+      this.#workOn();
+    } else if (this.#paused) this.#deferred.push(work);
     else work();
+  }
+
+  /** Without a cost the process counts as always busy, so that only the request rate shows its load. */
+  loopBusyMs(): number {
+    return this.cpu === undefined ? this.monotonicMs() : this.#busyMs;
+  }
+
+  /** The longest wait of an event since the last call. */
+  recentLoopDelayMs(): number {
+    const delayMs = this.#delayMs;
+    this.#delayMs = 0;
+    return delayMs;
+  }
+
+  #workOn(): void {
+    const [next] = this.#ready;
+    if (next === undefined || this.#isWorking || this.#paused || !this.#alive) return;
+    this.#isWorking = true;
+    this.#delayMs = Math.max(this.#delayMs, this.#scheduler.nowMs() - next.sinceMs);
+    this.#scheduler.after(next.costMs, () => {
+      this.#isWorking = false;
+      if (this.#paused || !this.#alive) return;
+      this.#busyMs += next.costMs;
+      this.#ready.shift();
+      this.#workOn();
+      next.work();
+    });
   }
 
   /** Steps the machine's wall clock without affecting the monotonic clock. */
@@ -75,6 +118,7 @@ export class SimProcess implements Clock {
     const due = this.#deferred;
     this.#deferred = [];
     for (const work of due) this.after(0, work);
+    this.#workOn();
   }
 
   /** Like SIGKILL: nothing in this process runs again. */

@@ -1,6 +1,6 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { idleRatioWhenLate, PACE } from '../core/pace-limits.js';
+import { PACE } from '../core/pace-limits.js';
 import type { ClusterSettings } from '../core/settings.js';
 import { recordOfSet, setOf } from '../core/siblings/set-codec.js';
 import { withoutExpired } from '../core/siblings/sibling-set.js';
@@ -32,7 +32,7 @@ import { valueExpiresAtMs } from './indexes/record-indexes.js';
 import type { ApplyOutcome } from './mutation.js';
 
 export interface SweeperParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'background' | 'log' | 'metrics'>;
   readonly tasks: TaskGroup;
   readonly store: BackgroundStore;
   readonly hlc: Pick<HlcService, 'ownMs' | 'leadMs'>;
@@ -69,11 +69,8 @@ export class Sweeper {
     this.#metrics = sweepMetrics(parts.env.metrics);
     const { sweepBehindMs, sweepUrgentMs } = STORE_LIMITS;
     this.#pace = new Pacer(parts.env, () => ({
-      kind: 'expiry',
-      idleRatio: idleRatioWhenLate(
-        PACE.expiry,
-        (this.#behindMs - sweepBehindMs) / (sweepUrgentMs - sweepBehindMs),
-      ),
+      work: PACE.expiry.work,
+      urgency: (this.#behindMs - sweepBehindMs) / (sweepUrgentMs - sweepBehindMs),
       // A page counts the values that it drops, although it reads only their heads.
       bytesPerSecond: this.#behindMs > sweepBehindMs ? Infinity : PACE.expiry.bytesPerSecond,
     }));

@@ -6,11 +6,11 @@ import type { NodeEnv } from '../env/env.js';
 import { Pacer } from '../env/pacer.js';
 import type { BatchOperation, RecordStorage } from '../env/storage.js';
 import { compareBytes, readU48be, writeU48be } from '../stdx/bytes.js';
-import { keyAfter } from './background-store.js';
 import type { TreeStore } from './hash-tree/page-scanner.js';
 import { decodeHead } from './read-many.js';
 import type { Derivation, RecordChange } from './record-change.js';
 import { KEY_COUNTS, keyCountKey, namespaceOfKey, seal, unseal } from './system-keys.js';
+import { pageOf } from './walk.js';
 
 const STEP_RECORDS = 1024;
 const NOTHING: readonly BatchOperation[] = [];
@@ -129,24 +129,26 @@ export class KeyCounts implements Derivation {
   /** Walks the index once, until the signal aborts. Never rejects with a KvError. */
   async count(
     store: Pick<TreeStore, 'atRest'>,
-    { clock, log }: Pick<NodeEnv, 'clock' | 'log'>,
+    env: Pick<NodeEnv, 'clock' | 'background' | 'log'>,
     signal: AbortSignal,
   ): Promise<void> {
-    const pace = new Pacer({ clock }, PACE.keyCount);
+    const pace = new Pacer(env, PACE.keyCount);
     try {
       while (this.#next !== undefined && !signal.aborted) {
         const from = this.#next;
         await pace.work(signal, async () => {
           await new Promise<void>((resolve, reject) => {
             store.atRest((failed) =>
-              failed === undefined ? resolve(this.#step(from)) : reject(failed),
+              failed === undefined
+                ? resolve(this.#step(from, pace.step(STEP_RECORDS)))
+                : reject(failed),
             );
           });
           return { sizeBytes: 0 };
         });
       }
     } catch (error) {
-      log.warn('could not count the stored keys', { error: expected(error) });
+      env.log.warn('could not count the stored keys', { error: expected(error) });
     }
   }
 
@@ -154,20 +156,17 @@ export class KeyCounts implements Derivation {
    * Starts between batches, so each change is either in the snapshot or in `#missed`. The counts
    * and the position change together, because any batch may store them.
    */
-  async #step(gte: Uint8Array): Promise<void> {
+  async #step(gte: Uint8Array, limit: number): Promise<void> {
     const missed: RecordChange[] = [];
-    const page: (readonly [Uint8Array, DecodedHead])[] = [];
-    const range = { gte, lt: DATA_KEYS.lt, limit: STEP_RECORDS };
+    const range = { gte, lt: DATA_KEYS.lt, limit };
     this.#missed = missed;
     try {
-      for await (const { key, head } of this.#storage.iterateHeads(range))
-        page.push([key, decodeHead(key, head)]);
+      const { entries, next } = await pageOf(this.#storage.iterateHeads(range), range);
+      for (const { key, head } of entries) this.#add(key, decodeHead(key, head), 1);
+      this.#next = next;
     } finally {
       this.#missed = undefined;
     }
-    for (const [key, record] of page) this.#add(key, record, 1);
-    const last = page[STEP_RECORDS - 1];
-    this.#next = last && keyAfter(last[0]);
     this.#isPositionSaved = false;
     this.derive(missed);
   }

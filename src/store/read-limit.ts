@@ -1,9 +1,8 @@
 import { KvError } from '../core/errors.js';
 import { PACE } from '../core/pace-limits.js';
-import type { Clock } from '../env/clock.js';
 import { nextTurn } from '../env/incremental.js';
-import { meterOf } from '../env/latency-meter.js';
 import { Pacer, type PacerEnv } from '../env/pacer.js';
+import { inTurn } from '../env/work-scheduler.js';
 import { Semaphore } from '../stdx/semaphore.js';
 
 /** What a piece of work has read: index entries, and the bytes of those entries and of values. */
@@ -15,7 +14,7 @@ export interface ReadCost {
 }
 
 const TURNS = { permits: 4, maxWaiting: 4_096 };
-const { bytesPerSecond, entriesPerSecond, busyEntries } = PACE.repairRead;
+const { bytesPerSecond, entriesPerSecond, turnEntries } = PACE.repairRead;
 const ENTRY_BYTES = bytesPerSecond / entriesPerSecond;
 
 /**
@@ -25,50 +24,45 @@ const ENTRY_BYTES = bytesPerSecond / entriesPerSecond;
 export class ReadLimit {
   /** Everything read so far. */
   readonly total: ReadCost = { entries: 0, bytes: 0 };
-  readonly #clock: Clock;
+  readonly #env: PacerEnv;
   readonly #signal: AbortSignal;
   readonly #turns = new Semaphore(TURNS);
   readonly #pacer: Pacer;
 
   /** @param signal ends all waiting */
   constructor(env: PacerEnv, signal: AbortSignal) {
-    this.#clock = env.clock;
+    this.#env = env;
     this.#signal = signal;
     this.#pacer = new Pacer(env, PACE.repairRead);
   }
 
   /**
    * Waits until earlier reads are paid for, then runs `work`, which adds up what it reads. `work`
-   * must not call `read` again, which could deadlock. While the node serves clients, a read is
-   * charged for at least `minEntries`.
+   * must not call `read` again, which could deadlock.
    * @throws KvError KV_OVERLOADED if the turn would come after `deadlineMs`
    */
-  async read<T>(
-    deadlineMs: number,
-    work: (cost: ReadCost) => Promise<T>,
-    minEntries: number = busyEntries.min,
-  ): Promise<T> {
+  async read<T>(deadlineMs: number, work: (cost: ReadCost) => Promise<T>): Promise<T> {
     if (!this.#turns.tryAcquire()) await this.#queue(deadlineMs);
-    const { isYielding } = this.#pacer;
+    const { clock, background } = this.#env;
     const rest = (): Promise<void> | undefined =>
-      isYielding && cost.entries % busyEntries.turn === 0 ? nextTurn(this.#clock) : undefined;
+      cost.entries % turnEntries === 0 && this.#pacer.isYielding ? nextTurn(clock) : undefined;
     const cost = { entries: 0, bytes: 0, rest };
-    // Charge the minimum first, or reads that arrive together would all start at once.
-    const paid = this.#pacer.busyShare() * minEntries * ENTRY_BYTES;
-    let startMs = this.#clock.monotonicMs();
+    let startMs = clock.monotonicMs();
     try {
-      const waitMs = this.#pacer.delayMs(paid);
-      if (waitMs > 0 && this.#clock.monotonicMs() + waitMs > deadlineMs) throw overloaded();
-      if (waitMs > 0 || isYielding) await this.#pacer.pass(paid, this.#signal);
-      startMs = this.#clock.monotonicMs();
-      return await work(cost);
-    } finally {
+      const waitMs = this.#pacer.delayMs(0);
+      if (waitMs > 0 && startMs + waitMs > deadlineMs) throw overloaded();
+      if (waitMs > 0) await this.#pacer.pass(0, this.#signal);
+      startMs = clock.monotonicMs();
+      const maxWaitMs = Math.max(0, deadlineMs - startMs) / 2;
       // Only the reads for a repair have a deadline.
-      meterOf(this.#clock).worked(deadlineMs === Infinity ? 'upkeep' : 'repair', startMs);
+      const kind = deadlineMs === Infinity ? 'upkeep' : PACE.repairRead.work;
+      const turn = { work: kind, signal: this.#signal, maxWaitMs } as const;
+      return await inTurn(background, turn, () => work(cost));
+    } finally {
       this.total.entries += cost.entries;
       this.total.bytes += cost.bytes;
-      const owed = Math.max(paid, cost.bytes, cost.entries * ENTRY_BYTES) - paid;
-      this.#pacer.charge(owed, this.#clock.monotonicMs() - startMs);
+      const owed = Math.max(cost.bytes, cost.entries * ENTRY_BYTES);
+      this.#pacer.charge(owed, clock.monotonicMs() - startMs);
       this.#turns.release();
     }
   }
@@ -76,9 +70,11 @@ export class ReadLimit {
   async #queue(deadlineMs: number): Promise<void> {
     if (this.#turns.waiting >= TURNS.maxWaiting) throw overloaded();
     const late = new AbortController();
-    const leftMs = Math.max(0, deadlineMs - this.#clock.monotonicMs());
+    const leftMs = Math.max(0, deadlineMs - this.#env.clock.monotonicMs());
     const timer =
-      leftMs === Infinity ? undefined : this.#clock.after(leftMs, () => late.abort(overloaded()));
+      leftMs === Infinity
+        ? undefined
+        : this.#env.clock.after(leftMs, () => late.abort(overloaded()));
     try {
       await this.#turns.acquire(late.signal);
     } finally {

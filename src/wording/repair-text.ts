@@ -1,3 +1,4 @@
+import { PACE } from '../core/pace-limits.js';
 import { formatDuration } from '../stdx/duration.js';
 import { formatSize } from '../stdx/size.js';
 import type { RepairJobView } from '../core/repair/repair-views.js';
@@ -52,6 +53,7 @@ export function repairProblem({
 /** Describes why a repair is throttled. Undefined at full rate. */
 export function repairSlowness({ bytesPerSecond, slowedBy }: RepairJobView): string | undefined {
   if (slowedBy === '') return undefined;
+  if (bytesPerSecond >= PACE.repair.max) return `throttled: ${slowedBy}`;
   return `throttled to ${formatSize(bytesPerSecond)}/s: ${slowedBy}`;
 }
 
@@ -66,4 +68,11 @@ export function repairRestarts(
   if (restarts === 0) return undefined;
   const restartsText = restarts === 1 ? '' : ` (${restarts} restarts)`;
   return `resumed after a restart of ${node}${at}${restartsText}`;
+}
+
+/** Says why a node slows background work down, after the node's name. */
+export function yieldText(clients: 'served' | 'late', share: number | undefined): string {
+  const why = clients === 'late' ? 'keeps clients waiting' : 'serves clients';
+  if (share === undefined) return why;
+  return `${why}, and gives this work ${Math.round(100 * share)}% of its time`;
 }

@@ -16,6 +16,7 @@ import {
   type JobFlags,
   type JobVerb,
 } from './found-job.js';
+import { throttleLine, throttleOf } from './job-throttle.js';
 import { BACKUP_DRIVER, REPAIR_DRIVER, storageDriver } from './node-jobs.js';
 import { servePlan } from './plan-verbs.js';
 import { RESTART_DRIVER, RESTORE_DRIVER } from './recorded-jobs.js';
@@ -52,15 +53,23 @@ export async function serveJob(
   }
   const driver = isBackupId(id) ? BACKUP_DRIVER : DRIVERS.get(prefix);
   if (driver === undefined) throw unknownJob(id);
-  const { progress, ...found } = await command.withClient(flags, (client, signal) =>
-    VERBS[verb](driver, { command, flags, client, signal, id }),
+  const { progress, throttle, ...found } = await command.withClient(
+    flags,
+    async (client, signal) => {
+      const job = await VERBS[verb](driver, { command, flags, client, signal, id });
+      return {
+        throttle: verb === 'show' ? await throttleOf(client, job.progress) : undefined,
+        ...job,
+      };
+    },
   );
   await command.print({
     ...found,
-    result: { job: id, ...found.result, progress },
+    result: { job: id, ...found.result, progress, throttle },
     // Only a watch stands for the job's outcome.
     exit: verb === 'watch' ? (WATCH_EXITS[progress.state] ?? found.exit) : undefined,
-    text: (options) => `${cleanText(jobLine(progress))}\n${String(found.text(options))}`,
+    text: (options) =>
+      `${cleanText(jobLine(progress))}\n${throttleLine(throttle)}${String(found.text(options))}`,
   });
 }
 

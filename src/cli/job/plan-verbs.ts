@@ -25,6 +25,7 @@ import {
 import { renderPlan } from '../rebalance/render-plan.js';
 import type { JobFlags, JobVerb } from './found-job.js';
 import { planJobs } from './job-list.js';
+import { throttleLine, throttleOf } from './job-throttle.js';
 
 /** Applies a verb of `kv job` to a plan, and prints the result. @throws KvError */
 export async function servePlan(
@@ -59,12 +60,13 @@ async function showOrWatch(session: PlanSession, job: string, verb: JobVerb): Pr
   }
   const progress = progressIn(view, job);
   assert(progress !== undefined, 'the plan is running or interrupted');
+  const throttle = await throttleOf(client, progress);
   await printer.print({
     cluster: view.cluster,
     viewedFrom: view.viewedFrom,
-    result: { job, ...topologyResult(view), progress },
+    result: { job, ...topologyResult(view), progress, throttle },
     text: (options) =>
-      `${cleanText(jobLine(progress))}\n${renderPlan(view, { checks: 'strict', next: [] }, options)}`,
+      `${cleanText(jobLine(progress))}\n${throttleLine(throttle)}${renderPlan(view, { checks: 'strict', next: [] }, options)}`,
   });
 }
 

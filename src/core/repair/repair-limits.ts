@@ -50,8 +50,6 @@ export const REPAIR_LIMITS = {
   catchUpPollMs: 100,
   /** Delay before retrying a failed repair. */
   againMs: 15_000,
-  /** The interval between rate adjustments. */
-  paceMs: 1_000,
   /** Pages that a source reads at once, and a plan's batches in flight to one node. */
   sourcePages: { permits: 4, maxWaiting: 64 },
   streamWrites: { permits: 3, maxWaiting: 4_096 },
@@ -68,13 +66,6 @@ export const REPAIR_LIMITS = {
     requestMaxMs: 30_000,
     maxWaiting: 4_096,
   },
-  /**
-   * Applying a batch is never slow below `slowMs` and always slow above `slowestMs`. A write queue
-   * above `busyBytes` means the node is busy.
-   */
-  slowMs: 100,
-  slowestMs: 1_000,
-  busyBytes: 4 * 1024 * 1024,
   /** Initial and maximum exponential backoff for a request rejected as overloaded. */
   refusedMs: 500,
   refusedMaxMs: 4_000,

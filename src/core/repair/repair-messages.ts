@@ -135,8 +135,10 @@ export interface MonotonicTime {
 export interface ClientLoad {
   /** Whether the node is serving clients, and whether they wait longer than usual. */
   readonly state: 'none' | 'served' | 'late';
-  /** How far background work must yield: 0 on an almost idle node, 1 on a busy one. */
+  /** How far a driver without a scheduler yields: 0 on an almost idle node, 1 on a busy one. */
   readonly pressure: number;
+  /** The share of its time that the node gives to this work. Absent up to release 0.5.0. */
+  readonly share?: number | undefined;
 }
 
 /** A repair query with its epoch and namespace. */

@@ -1,5 +1,4 @@
-import { slowdown } from '../pace-limits.js';
-import type { ClientLoad } from '../repair/repair-messages.js';
+import { PACE } from '../pace-limits.js';
 import { SLOT_COUNT } from '../ring/token.js';
 
 export const SCAN_LIMITS = {
@@ -43,6 +42,8 @@ export const SCAN_LIMITS = {
    * `alike` applies between calls of one connection with similar deadlines.
    */
   unreadMs: { min: 1_000, max: 5_000, alike: 30_000 },
+  /** The client pressure from which the pages of one hash tag are small too. */
+  busyPressure: 0.25,
   /** The longest pause before a page. */
   restMs: 500,
 } as const;
@@ -51,17 +52,11 @@ export const SCAN_LIMITS = {
 export interface PageBudget {
   readonly records: number;
   readonly bytes: number;
-  /** The pause after the page, as a multiple of the time that it took. */
-  readonly idleRatio: number;
 }
 
-/** The busier the node, the smaller the page, which keeps each turn of the event loop short. */
-export function pageBudget({ state, pressure }: ClientLoad): PageBudget {
-  // Pressure grows with the square of the load, but a full page delays even a few clients.
-  const load = Math.sqrt(pressure);
-  return {
-    records: Math.round(2_000 / slowdown(load, 20)),
-    bytes: Math.round(SCAN_LIMITS.pageBytes / slowdown(load, 16)),
-    idleRatio: load * (state === 'late' ? 32 : 16),
-  };
+/** Beside clients, a page fits in one short turn. */
+export function pageBudget(hasClients: boolean): PageBudget {
+  return hasClients
+    ? { records: 128, bytes: PACE.pages.turnBytes }
+    : { records: 2_000, bytes: SCAN_LIMITS.pageBytes };
 }

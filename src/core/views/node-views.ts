@@ -158,6 +158,7 @@ export interface NodeReport extends RepairReport {
   readonly scrubAgeMs?: number | undefined;
   /** How long ago the current scrub should have ended. Undefined unless it is late. */
   readonly scrubOverdueMs?: number | undefined;
+  readonly throttled?: readonly ThrottledWork[] | undefined;
   /** Damage found in the node's store. */
   readonly damage: DamageReport;
   /** Record log statistics; undefined if not reported. */
@@ -294,4 +295,11 @@ export interface NodeDetailView {
     readonly reason?: string | undefined;
   }[];
   readonly storage: readonly { readonly name: string; readonly value: string }[];
+}
+
+/** A class of background work that yields to a node's clients, and its share of the node's time. */
+export interface ThrottledWork {
+  readonly work: string;
+  readonly share: number;
+  readonly clients: 'served' | 'late';
 }

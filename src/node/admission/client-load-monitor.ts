@@ -1,91 +1,162 @@
 import { LIMITS } from '../../core/limits.js';
+import { BUDGET } from '../../core/pace-limits.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
+import type { Clock } from '../../env/clock.js';
+import type { NodeEnv } from '../../env/env.js';
+import { meterOf } from '../../env/latency-meter.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
 import type { TaskGroup } from '../../env/task-group.js';
-import { ClientPressure, type ClientPressureParts } from './client-pressure.js';
+import type { Budget } from '../../env/work-scheduler.js';
 
-export interface ClientLoadMonitorParts extends ClientPressureParts {
+export interface ClientLoadMonitorParts extends Pick<NodeEnv, 'probe'> {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly tasks: TaskGroup;
-  readonly facts: Pick<ProcessFacts, 'recentLoopDelayMs' | 'loopBusyMs'>;
+  readonly facts: Pick<ProcessFacts, 'loopBusyMs'>;
+  /** Requests that this node has served since startup, and an estimate of those without feeds' reads. */
+  readonly served: () => number;
+  readonly servedWithoutFeeds: () => number;
+  /** The time that background work has taken since startup. */
+  readonly backgroundMs: () => number;
+  /** Each returns one kind of delay that clients have met since its last call, if they met any. */
+  readonly delaysMs: readonly (() => number | undefined)[];
+  readonly favour: () => keyof typeof BUDGET.favour;
 }
 
+type Totals = Readonly<
+  Record<'atMs' | 'served' | 'withoutFeeds' | 'busyMs' | 'cpuMs' | 'workMs', number>
+>;
+
+/** Feeds react to the utilisation that they cause. Unaveraged, that would oscillate. */
+const AVERAGE_MS = 2_000;
+
 /**
- * Reports how busy this node is with clients, and whether they are being delayed.
+ * Measures what a node's clients suffer, and sets the budget of background work from it.
  *
- * The sign of delay is event-loop delay above its baseline, because every request passes through
- * the loop several times. It shows within a second at any request rate, whereas request latency
- * would need many samples.
+ * Each delay is compared with its usual value, which is learnt only while the work takes no more
+ * than the lowest budget. So the work is not blamed for a slow disk or for a rise in load.
  */
-export class ClientLoadMonitor implements ClientLoad {
+export class ClientLoadMonitor {
   readonly #parts: ClientLoadMonitorParts;
-  readonly #pressure: ClientPressure;
-  #sampledMs: number;
-  #served = 0;
-  /** Baseline delay, from the last period in which no background work read `state`. */
-  #baselineMs = 0;
-  /**
-   * Recent samples taken during background work. Their minimum is the delay that clients alone
-   * cause.
-   */
-  #delaysMs: readonly number[] = [];
-  #state: ClientLoad['state'] = 'none';
-  /** Background work has read `state` in this period, so the period is no baseline. */
-  #isQueried = false;
+  readonly #usualMs: number[] = [];
+  #last: Totals;
+  #budget: Budget | undefined;
+  #hasOnlyFeeds = true;
+  #utilisation = 1;
 
   constructor(parts: ClientLoadMonitorParts) {
     this.#parts = parts;
-    this.#pressure = new ClientPressure(parts);
-    this.#sampledMs = parts.clock.monotonicMs();
+    this.#last = this.#totals();
   }
 
-  /** Starts sampling the baseline periodically. */
+  /** Samples also while no work asks, to learn the usual delays. */
   start(): void {
-    this.#parts.tasks.every(LIMITS.clientQuietMs, () => {
-      if (!this.#isQueried) {
-        this.#baselineMs = this.#sample().delayMs;
-        [this.#state, this.#delaysMs] = ['none', []];
-      }
-      this.#pressure.sample();
-      this.#isQueried = false;
-    });
+    this.#parts.tasks.every(LIMITS.clientQuietMs, () => void this.budget());
+  }
+
+  /** Returns undefined while the node has no clients. */
+  budget(): Budget | undefined {
+    if (this.#parts.clock.monotonicMs() - this.#last.atMs >= BUDGET.sampleMs) this.#sample();
+    return this.#budget;
+  }
+
+  /** The event loop's busy share, or undefined if the only clients are consumers of feeds. */
+  utilisationBesideFeeds(): number | undefined {
+    return this.budget() === undefined || this.#hasOnlyFeeds ? undefined : this.#utilisation;
   }
 
   load(): ClientLoad {
-    return { state: this.state, pressure: this.pressure };
+    const budget = this.budget();
+    if (budget === undefined) return { state: 'none', pressure: 0 };
+    const { from, to } = LIMITS.clientBusyShare;
+    const level = Math.min(1, Math.max(0, (budget.clientShare - from) / (to - from)));
+    return { state: budget.isLate === true ? 'late' : 'served', pressure: level * level };
   }
 
-  get pressure(): number {
-    return this.#pressure.sample();
+  #sample(): void {
+    const [last, now] = [this.#last, this.#totals()];
+    const spanMs = now.atMs - last.atMs;
+    const perMs = (name: keyof Totals): number => (now[name] - last[name]) / spanMs;
+    const delaysMs = this.#parts.delaysMs.map((read) => read());
+    this.#last = now;
+    this.#utilisation += (perMs('busyMs') - this.#utilisation) * Math.min(1, spanMs / AVERAGE_MS);
+    this.#hasOnlyFeeds = 1000 * perMs('withoutFeeds') < LIMITS.clientRequests;
+    if (1000 * perMs('served') < LIMITS.clientRequests) {
+      this.#budget = undefined;
+      return;
+    }
+    const { min, max, leastFactor } = BUDGET.favour[this.#parts.favour()];
+    const before = this.#budget?.share ?? min;
+    const workShare = perMs('workMs');
+    const isUsual = before <= min || workShare < min / 2;
+    const isLate = this.#judge(delaysMs, isUsual ? Math.min(1 / 2, spanMs / BUDGET.usualMs) : 0);
+    // Both overestimate: the first on a fast machine, and the second by work that nobody charged.
+    const clientShare = Math.min(
+      perMs('served') * LIMITS.clientRequestMs,
+      Math.max(0, perMs('busyMs') - workShare),
+    );
+    // A budget that nobody has used is untested, so new work starts low.
+    const isUnused = spanMs > 4 * BUDGET.sampleMs || workShare < before / 8;
+    const wanted = isLate || isUnused ? before / 2 : before + BUDGET.rise;
+    const share = Math.max(min, Math.min(wanted, max * (1 - clientShare)));
+    const onCore = Math.min(1, perMs('cpuMs') / perMs('busyMs')) || 1;
+    this.#budget = { share, leastFactor, clientShare, onCore, isLate };
   }
 
-  get state(): ClientLoad['state'] {
-    if (this.#parts.clock.monotonicMs() - this.#sampledMs < LIMITS.clientSampleMs)
-      return this.#state;
-    this.#isQueried = true;
-    const { delayMs, perSecond } = this.#sample();
-    this.#delaysMs = [...this.#delaysMs, delayMs].slice(-LIMITS.clientBaselineSamples);
-    const isLate = delayMs > Math.max(LIMITS.clientLateMs, 2 * this.#baseline());
-    if (perSecond < LIMITS.clientRequests) this.#state = 'none';
-    else this.#state = isLate ? 'late' : 'served';
-    return this.#state;
+  /** Returns whether any delay is unusually long, and moves the usual ones towards them by `weight`. */
+  #judge(delaysMs: readonly (number | undefined)[], weight: number): boolean {
+    let isLate = false;
+    for (const [at, delayMs] of delaysMs.entries()) {
+      if (delayMs === undefined) continue;
+      const usualMs = this.#usualMs[at] ?? delayMs;
+      const limitMs = Math.max(usualMs * BUDGET.late.factor, usualMs + BUDGET.late.ms);
+      isLate ||= delayMs > limitMs;
+      // Neither one stall nor a slow start must pass for usual.
+      const gapMs = Math.min(delayMs, 2 * limitMs) - usualMs;
+      this.#usualMs[at] = usualMs + gapMs * (usualMs > 2 * delayMs ? 1 / 2 : weight);
+    }
+    return isLate;
   }
 
-  /**
-   * Returns the baseline delay. It rises if client load grows during background work, so that work
-   * is not blamed.
-   */
-  #baseline(): number {
-    const isKnown = this.#delaysMs.length === LIMITS.clientBaselineSamples;
-    const minMs = isKnown ? Math.min(...this.#delaysMs) : 0;
-    return Math.min(LIMITS.clientMaxLateMs, Math.max(this.#baselineMs, minMs));
+  #totals(): Totals {
+    const { clock, facts, served, servedWithoutFeeds, backgroundMs } = this.#parts;
+    return {
+      atMs: clock.monotonicMs(),
+      served: served(),
+      withoutFeeds: servedWithoutFeeds(),
+      busyMs: facts.loopBusyMs(),
+      cpuMs: this.#parts.probe?.thread().cpuMs ?? facts.loopBusyMs(),
+      workMs: backgroundMs(),
+    };
   }
+}
 
-  /** Samples the event-loop delay and the request rate since the previous sample. */
-  #sample(): { readonly delayMs: number; readonly perSecond: number } {
-    const { clock, facts, served } = this.#parts;
-    const [nowMs, count] = [clock.monotonicMs(), served()];
-    const perSecond = ((count - this.#served) * 1000) / (nowMs - this.#sampledMs);
-    [this.#sampledMs, this.#served] = [nowMs, count];
-    return { delayMs: facts.recentLoopDelayMs(), perSecond };
-  }
+/** About the processor time that one operation takes on all its nodes. */
+const OPERATION_CPU_MS = 4;
+
+/** The clients' delays: for the thread, in whole operations, for the disk, and for a core. */
+export function clientDelays({
+  clock,
+  facts,
+  probe,
+}: Pick<NodeEnv, 'clock' | 'facts' | 'probe'>): ClientLoadMonitorParts['delaysMs'] {
+  const { lifetime } = meterOf(clock);
+  return [
+    () => facts.recentLoopDelayMs(),
+    recentMean(() => [lifetime.operationMs, lifetime.operations]),
+    recentMean(() => [lifetime.syncMs, lifetime.syncs]),
+    recentMean(() => {
+      const { waitMs = 0, cpuMs = 0 } = probe?.thread() ?? {};
+      return [waitMs, cpuMs / OPERATION_CPU_MS];
+    }),
+  ];
+}
+
+/** Turns running totals into the mean since the last call. */
+function recentMean(totals: () => readonly [sum: number, count: number]): () => number | undefined {
+  let last = totals();
+  return () => {
+    const [sum, count] = last;
+    last = totals();
+    return last[1] > count ? (last[0] - sum) / (last[1] - count) : undefined;
+  };
 }

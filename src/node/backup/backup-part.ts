@@ -407,10 +407,10 @@ export class BackupPart {
       mayLink,
       signal: this.#stopped.signal,
       pacer,
-      paced: async (sizeBytes, step, weight) => {
-        const startMs = this.#env.clock.monotonicMs();
+      paced: async (sizeBytes, step, usesDisk) => {
+        const start = pacer.begin();
         await step();
-        await pacer.rest({ sizeBytes, startMs, weight }, this.#stopped.signal);
+        await pacer.rest({ sizeBytes, start, usesDisk }, this.#stopped.signal);
         this.#stopped.signal.throwIfAborted();
         this.#ticks += 1;
       },

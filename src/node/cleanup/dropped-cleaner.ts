@@ -13,7 +13,7 @@ import { dataBound, removeData, takeHeads, type BackgroundStore } from '../../st
 const WHOLE_RING = { from: 0, to: SLOT_COUNT };
 
 export interface DroppedCleanerParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'background' | 'log' | 'metrics'>;
   readonly tasks: TaskGroup;
   readonly store: BackgroundStore;
   /** This node's current view of the cluster. */

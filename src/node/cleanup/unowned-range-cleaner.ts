@@ -22,7 +22,7 @@ import type { ContextParts, MetadataService } from '../services.js';
 import { findUnownedRanges } from './find-unowned-ranges.js';
 
 export interface UnownedRangeCleanerParts extends ContextParts<'ownId' | 'tasks'> {
-  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'background' | 'log' | 'metrics'>;
   readonly store: RangeClearParts['store'];
   readonly metadata: Pick<MetadataService, 'current' | 'subscribe'>;
   readonly forgetTimes: RangeClearParts['forgetTimes'];
@@ -78,8 +78,8 @@ export class UnownedRangeCleaner {
       removed.inc(records);
     };
     const shared = { store, clock, onRemoved, forgetTimes };
-    // A plan waits for the cleanup that it requests, so that one does not yield to clients.
-    this.#requested = { pace: new Pacer({ clock }, PACE.cleanup), ...shared };
+    // A plan waits for the cleanup that it requests, so that one is urgent.
+    this.#requested = { pace: new Pacer(parts.env, { urgency: 1, ...PACE.cleanup }), ...shared };
     this.#automatic = { pace: new Pacer(parts.env, PACE.cleanup), ...shared };
     parts.tasks.onStop(() => {
       this.#rest.abort();

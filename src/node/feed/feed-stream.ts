@@ -328,7 +328,7 @@ export class FeedStream {
     const isBehind = this.#gatherUntilMs === 0 || this.#sources.hasBacklog();
     const isPaced = isBehind && keys.length >= this.#waveKeys;
     const inTurn = <T>(work: () => Promise<T>): Promise<T> =>
-      isPaced ? pace.run(work, task.deadlineMs) : work();
+      isPaced ? pace.run(work, task.deadlineMs, this.#sources.urgency()) : work();
     const sizes = await inTurn(() => valueSizes(this.#parts, namespace, keys));
     const count = await this.#makeRoom(
       keys.map(({ key }, at) => key.length + sizes[at]!),

@@ -10,6 +10,7 @@ import type {
   NodeId,
   NoteOrigin,
 } from '../../core/metadata/cluster-metadata.js';
+import { PACE } from '../../core/pace-limits.js';
 import { within } from '../../env/within.js';
 import { namesText } from '../../stdx/wording.js';
 import type { OperationContext } from '../routing/operation-context.js';
@@ -99,6 +100,16 @@ export class NoteSources {
   /** Whether a member has more to send than is queued. */
   hasBacklog(): boolean {
     return [...this.#sources.values()].some((one) => !one.isGone && one.behindAtMs !== undefined);
+  }
+
+  /** From 0 to 1, as the oldest undelivered note comes near to being trimmed. */
+  urgency(): number {
+    const nowMs = this.#parts.clock.wallMs();
+    let oldestMs = nowMs;
+    for (const { queue } of this.#sources.values())
+      if (queue[0] !== undefined && queue[0].atMs > 0) oldestMs = Math.min(oldestMs, queue[0].atMs);
+    const retentionMs = this.#scope.namespace.changesMs ?? Infinity;
+    return Math.min(1, (nowMs - oldestMs) / Math.min(PACE.feed.urgentMs, retentionMs / 2));
   }
 
   /** Makes `isCaughtUp` wait for all that has been acknowledged by now. */

@@ -21,7 +21,7 @@ import { encoded } from './note-replica.js';
 export interface NoteUpkeepParts extends ContextParts<
   | 'ownId'
   | 'clock'
-  | 'clients'
+  | 'background'
   | 'disk'
   | 'log'
   | 'metrics'
@@ -151,7 +151,7 @@ export class NoteUpkeep {
 
   /** In step `read-new`, every later write is noted on a quorum of the next owners anyway. */
   async #handOver(namespace: Namespace, { joinedEpoch: member }: Member): Promise<void> {
-    const { notes, metadata, clock, tasks } = this.#parts;
+    const { notes, metadata, tasks } = this.#parts;
     const feed = namespace.feed?.id ?? 0;
     const head = await notes.head(feed);
     const oldest = notes.oldest(feed);
@@ -160,7 +160,7 @@ export class NoteUpkeep {
       this.#handover = { name, member, from: oldest, done: oldest, sent: new Map() };
     const handover = this.#handover;
     let entries: NoteEntry[] = [];
-    let [count, startMs] = [0, clock.monotonicMs()];
+    let [count, start] = [0, this.#pacer.begin()];
     for (let at = handover.done; at.number < head;) {
       if (tasks.isStopping()) return;
       const upTo = Math.min(head, at.number + this.#pacer.step(FEED_LIMITS.pageEntries));
@@ -173,8 +173,8 @@ export class NoteUpkeep {
       if (count < this.#pacer.step(FEED_LIMITS.handoverNotes) && at.number < head) continue;
       await this.#distribute(namespace, entries, handover);
       handover.done = at;
-      await this.#pacer.rest({ sizeBytes: 0, startMs }, tasks.signal);
-      [entries, count, startMs] = [[], 0, clock.monotonicMs()];
+      await this.#pacer.rest({ sizeBytes: 0, start }, tasks.signal);
+      [entries, count, start] = [[], 0, this.#pacer.begin()];
     }
     const { chain, number } = handover.from;
     await metadata.change(({ metadata: state }) => {

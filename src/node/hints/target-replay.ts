@@ -214,7 +214,6 @@ export class TargetReplay {
   }
 
   async #replayOnce(): Promise<void> {
-    const { clock } = this.#parts;
     const { perSecond, min, max } = PACE.hints.batch;
     let refusals = 0;
     let last: StoredHint | undefined;
@@ -223,7 +222,7 @@ export class TargetReplay {
       const page = await this.#readPage(last, batchBytes);
       last = page.at(-1);
       if (last === undefined) break;
-      const startMs = clock.monotonicMs();
+      const start = this.#pacer.begin();
       const sent = await this.#send(page);
       if (sent.sizeBytes === 0) continue;
       if (sent.end === 'gone') break;
@@ -234,7 +233,7 @@ export class TargetReplay {
       this.#scannedUpTo = undefined;
       refusals = sent.end === 'refused' ? refusals + 1 : 0;
       this.#limit = NEXT_RATE[sent.end](this.#limit);
-      await this.#pacer.rest({ sizeBytes: sent.sizeBytes, startMs }, this.#parts.stopping);
+      await this.#pacer.rest({ sizeBytes: sent.sizeBytes, start }, this.#parts.stopping);
     }
   }
 

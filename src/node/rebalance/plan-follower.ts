@@ -24,7 +24,6 @@ import type { ContextParts, PeerDirectory } from '../services.js';
 import type { GainedSlots } from './cleared-slots.js';
 import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns } from './gained-runs.js';
-import { GroupStarts } from './group-starts.js';
 import { revisedRuns } from './plan-revision.js';
 import { PlanState } from './plan-state.js';
 import type { PlanTracker } from './plan-tracker.js';
@@ -184,16 +183,15 @@ export class PlanFollower {
     const failed = new Map<MovingGroup, string>();
     const finished = new AbortController();
     const idle = AbortSignal.any([finished.signal, state.signal]);
-    const moving = new Map<MovingGroup, number>();
-    const starts = new GroupStarts(this.#parts);
+    const moving = new Set<MovingGroup>();
     let lastStartedMs = this.#parts.clock.monotonicMs();
     const work = async (): Promise<void> => {
       while (!idle.aborted) {
-        const mayStart = queue.length > 0 && starts.admit([...moving.values()]);
-        const group = mayStart ? queue.pop() : undefined;
+        const group = queue.pop();
         if (group !== undefined) {
           failed.delete(group);
-          moving.set(group, this.#parts.clock.monotonicMs());
+          moving.add(group);
+          await this.#parts.background?.turn({ work: 'streaming', signal: idle });
           const why = await this.#moveGroup(view, group, state).catch(expected);
           moving.delete(group);
           note(group, why);

@@ -7,15 +7,8 @@ import type { Random } from '../../env/random.js';
 import { forwardCopies } from './forward-copies.js';
 import type { RangeRepairResult } from './range-result.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
-import type { SourcePace } from './stream-pace.js';
 
-interface Page extends Pick<
-  Extract<RepairReply, { readonly kind: 'scanned' }>,
-  'copies' | 'until'
-> {
-  /** Index of the partner that served it. */
-  readonly from: number;
-}
+type Page = Extract<RepairReply, { readonly kind: 'scanned' }>;
 
 /** Where the next page starts. */
 interface Cursor {
@@ -56,10 +49,10 @@ export interface BulkCopyParts {
   readonly pace: (bytes: number) => Promise<void>;
   /** Maximum bytes to read per page. */
   readonly pageBytes: () => number;
-  /** The fewest bytes that a record is charged, towards the pace and the size of a page. */
+  /** The fewest bytes that a record takes of a page. */
   readonly minRecordBytes?: (() => number) | undefined;
-  /** The limits of a plan on each source. They replace `pace` and `pageBytes`. */
-  readonly sources?: SourcePace | undefined;
+  /** The pages that a source owes this node. A busy one answers later, and is asked less. */
+  readonly queuedAt?: ((partnerIndex: number) => number) | undefined;
   readonly checkpoint: () => void;
   readonly add: (done: Partial<RangeRepairResult>) => void;
 }
@@ -121,30 +114,20 @@ export class BulkCopy {
     const [page] = await Promise.all([paced.then(() => this.#pageAt(cursor)), written]);
     return {
       cursor: await this.#cursorAfter(page, cursor, at),
-      paced: this.#pace(page, at),
+      paced: page.copies.length === 0 ? Promise.resolve() : this.#parts.pace(bytesOf(page)),
       written: this.#write(page, at),
     };
   }
 
-  #pace(page: Page, at: readonly number[]): Promise<void> {
-    const { pace, sources, minRecordBytes } = this.#parts;
-    const bytes = Math.max(bytesOf(page), page.copies.length * (minRecordBytes?.() ?? 0));
-    return bytes === 0 ? Promise.resolve() : (sources?.pass(bytes, page.from, at) ?? pace(bytes));
-  }
-
   async #pageAt(cursor: Cursor): Promise<Page> {
-    const { partners, sources, checkpoint } = this.#parts;
+    const { partners, queuedAt = () => 0, checkpoint } = this.#parts;
     checkpoint();
     // A cursor is a key, so any source can continue. They take turns, unless one is throttled.
-    const delayOf = (partnerIndex: number): number =>
-      Math.max(0, sources?.delayMs(partnerIndex) ?? 0);
     const from = this.#sources.reduce((best, partnerIndex) =>
-      delayOf(partnerIndex) < delayOf(best) ? partnerIndex : best,
+      queuedAt(partnerIndex) < queuedAt(best) ? partnerIndex : best,
     );
     this.#sources = [...this.#sources.filter((partnerIndex) => partnerIndex !== from), from];
-    const allowed = Math.ceil(
-      (sources?.pageBytes(from) ?? this.#parts.pageBytes()) / this.#weight(),
-    );
+    const allowed = Math.ceil(this.#parts.pageBytes() / this.#weight());
     const { runs, after, pagesInSlot } = cursor;
     const pageBytes = pagesInSlot === 0 ? Math.min(allowed, PROBE.bytes) : allowed;
     const page = await callPartner(
@@ -153,7 +136,7 @@ export class BulkCopy {
       'scanned',
     );
     if (page.copies.length > 0) this.#recordBytes = bytesOf(page) / page.copies.length;
-    return { from, ...page };
+    return page;
   }
 
   async #cursorAfter(

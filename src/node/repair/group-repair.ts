@@ -1,11 +1,9 @@
 import { watermarkLimitMs } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
 import { FORWARDING_SINCE } from '../../core/messages.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import { PACE } from '../../core/pace-limits.js';
 import { forgottenBy, isDeclaredDead } from '../../core/rebalance/forgotten.js';
 import { streamRateOf } from '../../core/rebalance/plan-entries.js';
 import { forgottenAgeMs, GRACE_CHANGE_MS } from '../../core/repair/forgotten-age.js';
@@ -97,7 +95,6 @@ interface BegunAttempt {
 /** Repairs groups of ranges among their live owners. The driving node need not be an owner. */
 export class GroupRepairs {
   readonly #parts: GroupRepairParts;
-  /** Per-node rate limits. */
   readonly pace: RepairPace;
   readonly #streams: StreamPace;
   /** One for each other data centre, and one for each peer in this one. */
@@ -106,13 +103,11 @@ export class GroupRepairs {
   constructor(parts: GroupRepairParts) {
     this.#parts = parts;
     this.pace = new RepairPace(parts.clock);
-    const { ownId, metadata } = parts;
+    const { metadata } = parts;
     this.#streams = new StreamPace({
       ...parts,
       pace: this.pace,
       limit: () => streamRateOf(metadata.current()?.metadata ?? {}),
-      isJoining: () =>
-        memberOf(metadata.current()?.metadata ?? { members: [] }, ownId)?.state === 'joining',
     });
   }
 
@@ -140,7 +135,7 @@ export class GroupRepairs {
     tries: Tries,
   ): Promise<GroupRepairEnd> {
     const { metadata, clock } = this.#parts;
-    const { signal, onStep, onDone } = options;
+    const { signal, onStep, onDone, bytesPerSecond: rate } = options;
     const view = metadata.current();
     if (view === undefined || !view.metadata.opened) return 'alone';
     // Requests carry the current epoch, so replicas could not detect that a stale group omits an
@@ -175,14 +170,15 @@ export class GroupRepairs {
       group.gainers?.includes(id) ? [partnerIndex] : [],
     );
     const watermarkMs = isWhole && !isMoving ? this.#nextWatermarkMs(group, view.metadata) : 0;
-    const rate = options.bytesPerSecond;
     const bulkRate = (): number => (isMoving ? rate : this.#refillRate(group.owners));
     const isFar = partners.some(({ scans }) => scans === 'far');
     const tryIndex = tries.done.push(NOTHING_DONE) - 1;
+    const abort = { signal, checkpoint };
     const paces = group.gainers
-      ? this.#streams.of(queried, { signal, checkpoint })
-      : this.#streams.ofRepair(group.owners, { rate, bulkRate, isFar }, { signal, checkpoint });
-    const { bulkPace: pace, minRecordBytes } = paces;
+      ? this.#streams.of(queried, isFar, abort)
+      : this.#streams.ofRepair(group.owners, { rate, bulkRate, isFar }, abort);
+    const pace = (bytes: number): Promise<void> => this.#streams.passState(paces, bytes, abort);
+    const { minRecordBytes } = paces;
     const steps = { partners: queried, isPurge: watermarkMs > 0, pace, minRecordBytes };
     const repair = new RangeRepair(
       { runs, partners, isWhole, watermarkMs, isMoving, gainers, merges: holdsSets(view, group) },
@@ -287,14 +283,11 @@ export class GroupRepairs {
   }
 
   /**
-   * Refills a node after data loss at the stream limit. The default limit yields to clients as far
-   * as in a plan. The rate is divided among the owners, because each may drive some ranges.
+   * Refills a node after data loss at the stream limit. The rate is divided among the owners,
+   * because each may drive some ranges.
    */
   #refillRate(owners: readonly NodeId[]): number {
-    const state = this.#parts.metadata.current()?.metadata;
-    const share = (this.pace.slowest(owners)?.bytesPerSecond ?? 0) / PACE.repair.max;
-    const usual = Math.max(LIMITS.refillBytesPerSecond, LIMITS.planBytesPerSecond * share);
-    return (state?.streamBytesPerSecond ?? usual) / owners.length;
+    return streamRateOf(this.#parts.metadata.current()?.metadata ?? {}) / owners.length;
   }
 
   /** Returns the reachable owners that have not refused. Later refusals are added to `refusals`. */

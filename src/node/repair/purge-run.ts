@@ -3,8 +3,7 @@ import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { ValuedRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
-import type { Clock } from '../../env/clock.js';
-import { Pacer } from '../../env/pacer.js';
+import { Pacer, type PacerEnv } from '../../env/pacer.js';
 import { assert } from '../../stdx/assert.js';
 import { purgeTombstones, type ReadLimit } from '../../store/api/access.js';
 import type { RepairStore } from './repair-store.js';
@@ -24,9 +23,8 @@ export interface PurgeEnd {
   readonly until: Uint8Array | undefined;
 }
 
-export interface PurgeRunParts {
+export interface PurgeRunParts extends PacerEnv {
   readonly store: RepairStore;
-  readonly clock: Clock;
   readonly limit: ReadLimit;
 }
 
@@ -36,8 +34,11 @@ export type PurgeRuns = (namespace: number, request: PurgeRequest) => Promise<Pu
  * Creates a throttled function that purges tombstones up to the given watermarks. Each call is
  * limited to fit in one repair request, and fails if the node is stopping.
  */
-export function purgeOf({ store, clock, limit }: PurgeRunParts, stopping: AbortSignal): PurgeRuns {
-  const pace = new Pacer({ clock }, PACE.purge);
+export function purgeOf(
+  { store, clock, background, limit }: PurgeRunParts,
+  stopping: AbortSignal,
+): PurgeRuns {
+  const pace = new Pacer({ clock, background }, PACE.purge);
   return async (namespace, { watermarks, after }) => {
     for (const run of watermarks)
       assert(

@@ -30,7 +30,6 @@ import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { RecordFetch } from './record-fetch.js';
 import { callPartner, type RepairPartner } from './repair-partner.js';
 import { SlotComparison, type SlotDifference } from './slot-comparison.js';
-import type { SourcePace } from './stream-pace.js';
 import { UnreadableCopies } from './unreadable-copies.js';
 
 /** The slots to repair, which share one set of owners. */
@@ -78,12 +77,12 @@ export interface RangeRepairParts {
   readonly bulkPace: (bytes: number) => Promise<void>;
   /** Page size for bulk copies. */
   readonly pageBytes: () => number;
-  /** Limits the size of a fetch from the partner at an index. */
-  readonly fetchBytes?: ((holder: number) => number) | undefined;
-  /** The fewest bytes that a record is charged in a bulk copy. */
+  /** Limits the size of a fetch. */
+  readonly fetchBytes?: (() => number) | undefined;
+  /** The fewest bytes that a record takes of a page. */
   readonly minRecordBytes?: (() => number) | undefined;
-  /** The limits on each source. Set only for a plan's transfer. */
-  readonly sources?: SourcePace | undefined;
+  /** The pages that a source owes this node. A busy one answers later, and is asked less. */
+  readonly queuedAt?: ((partnerIndex: number) => number) | undefined;
   /** Throws if too few of the partners that replied can vouch for their data. */
   readonly requireEnough?: ((begun: readonly BegunReply[]) => void) | undefined;
   /** Set for a plan's transfer. Throws if it must wait for these partners' corrupt records. */
@@ -424,7 +423,7 @@ export class RangeRepair {
     holder: RepairPartner,
     tasks: readonly Extract<CopyTask, { kind: 'send' }>[],
   ): Promise<number> {
-    const some = firstBatchOf(tasks, this.#parts.fetchBytes?.(tasks[0]!.holder));
+    const some = firstBatchOf(tasks, this.#parts.fetchBytes?.());
     const dataKeys = some.map(({ dataKey }) => dataKey);
     const records = await this.#records.next(holder, dataKeys);
     const { partners } = this.#plan;

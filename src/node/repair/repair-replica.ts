@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { emptyLeaves, xorAt } from '../../core/hash-tree/leaf-hashes.js';
 import { splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import { isMovingToken } from '../../core/rebalance/owners.js';
 import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import type {
@@ -24,7 +25,7 @@ import {
 import type { HlcService } from '../../core/version/hlc.js';
 import { isSetRecord } from '../../core/version/record-codec.js';
 import { compareVersions, type Version } from '../../core/version/version.js';
-import { meterOf } from '../../env/latency-meter.js';
+import { inTurn, type TurnRequest } from '../../env/work-scheduler.js';
 import { assert } from '../../stdx/assert.js';
 import {
   checkCopy,
@@ -46,13 +47,18 @@ import { SourceLimit } from './stream-pace.js';
 /** The share of a request's time that it may wait, which leaves the rest for reading and replying. */
 const WAITING_SHARE = 0.8;
 
+/** The other requests read through the read limit, which takes their turns, or cost next to nothing. */
+const IN_ONE_TURN: ReadonlySet<string> = new Set(['begin', 'hashes', 'scan', 'apply']);
+
 /** When this process last repaired the slots, on its monotonic clock. */
 export type LastRepairedReply = Pick<
   Extract<RepairReply, { readonly kind: 'mended' }>,
   'nowMs' | 'beganMs'
 >;
 
-export interface RepairReplicaParts extends ContextParts<'ownId' | 'clock' | 'metadata'> {
+export interface RepairReplicaParts extends ContextParts<
+  'ownId' | 'clock' | 'background' | 'metadata'
+> {
   readonly boot: number;
   readonly store: RepairStore;
   readonly hashTree: Pick<HashTree, 'roots' | 'spans' | 'readLimit' | 'recordsInLargeSlots'>;
@@ -104,12 +110,56 @@ export class RepairReplica {
    * KV_OVERLOADED
    */
   async handle(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
-    const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs * WAITING_SHARE;
+    const { clock, background, metadata } = this.#parts;
+    const endMs = clock.monotonicMs() + remainingMs;
+    const fenced = metadata.current();
     const isMoving = await this.#fence(request, remainingMs);
+    if (!IN_ONE_TURN.has(request.body.kind))
+      return await this.#serve(request, remainingMs, isMoving);
+    const serve = (): Promise<RepairReply> =>
+      inTurn(background, this.#turnOf(request, remainingMs, isMoving), async () => {
+        const leftMs = endMs - clock.monotonicMs();
+        // The owners may have changed during the wait.
+        const moves = metadata.current() === fenced ? isMoving : await this.#fence(request, leftMs);
+        return await this.#serve(request, leftMs, moves);
+      });
+    return await (request.body.kind === 'scan' ? this.#source.serve(serve) : serve());
+  }
+
+  /** A copy is urgent if it replaces a lost replica, or if no read waits for this node anyway. */
+  #turnOf({ namespace, body }: RepairRequest, remainingMs: number, isMoving: boolean): TurnRequest {
+    const { metadata, ownId, hasLost } = this.#parts;
+    const state = metadata.current()?.metadata;
+    const from = slotOf(tokensOf(body)[0] ?? 0);
+    const isFilling = isMoving
+      ? state !== undefined && memberOf(state, ownId)?.state === 'joining'
+      : hasLost(namespace, [{ from, to: from + 1 }]);
+    // Outside a plan, only a node that lost its data gets whole pages.
+    const lacksReplica = isMoving
+      ? state?.plan?.changes.some((one) =>
+          one.kind === 'leave' ? one.isDead : one.kind === 'join' && one.replaces !== undefined,
+        )
+      : body.kind === 'scan';
+    const urgency = isFilling ? 1 : lacksReplica === true ? 0.5 : 0;
+    const restores = body.kind === 'apply' && body.restores === true;
+    const work = restores ? 'restore' : isMoving ? 'streaming' : 'repair';
+    return { work, urgency, maxWaitMs: remainingMs / 4 };
+  }
+
+  #load(isMoving: boolean): ClientLoad {
+    const { clients, background } = this.#parts;
+    const { state, pressure } = clients();
+    return { state, pressure, share: background?.shareOf(isMoving ? 'streaming' : 'repair') };
+  }
+
+  async #serve(
+    request: RepairRequest,
+    remainingMs: number,
+    isMoving: boolean,
+  ): Promise<RepairReply> {
+    const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs * WAITING_SHARE;
     const { namespace, body } = request;
     const scope = { namespace, deadlineMs };
-    const work = <T>(step: () => Promise<T>): Promise<T> =>
-      meterOf(this.#parts.clock).work(isMoving ? 'streaming' : 'repair', step);
     switch (body.kind) {
       case 'begin':
         return this.#begin(namespace, body.runs);
@@ -133,18 +183,18 @@ export class RepairReplica {
       case 'scan':
         return {
           kind: 'scanned',
-          ...(await this.#source.serve(() => work(() => this.#reader.scan(namespace, body)))),
-          clients: this.#parts.clients(),
+          ...(await this.#reader.scan(namespace, body)),
+          clients: this.#load(isMoving),
         };
       case 'apply':
-        await work(() => this.#apply(body, remainingMs, isMoving));
+        await this.#apply(body, remainingMs, isMoving);
         // A restore counts the reply as a write's, so a transfer that began meanwhile must not miss it.
         if (request.epoch < (this.#parts.metadata.current()?.metadata.placementEpoch ?? 0))
           throw new KvError('KV_EPOCH_CHANGED', 'the owners have changed; plan the repair again');
         return {
           kind: 'applied',
           queuedBytes: this.#parts.store.queueBytes(),
-          clients: this.#parts.clients(),
+          clients: this.#load(isMoving),
         };
       case 'complete':
         await this.#complete(namespace, isMoving ? { ...body, watermarkMs: 0 } : body);

@@ -191,7 +191,7 @@ export class SlotReader {
         records.push(record);
       }
     };
-    await this.#parts.hashTree.readLimit.read(deadlineMs, readAll, 0);
+    await this.#parts.hashTree.readLimit.read(deadlineMs, readAll);
     for (const dataKey of corrupt) await this.#onUnreadable(dataKey, 'corrupt');
     // Skipping the record would let the repair complete while other replicas lack it.
     if (corrupt.length > 0) throw new KvError('KV_CORRUPT', 'the stored record is unreadable');

@@ -22,6 +22,7 @@ import type {
 import { decodeDataKey, encodeDataKey, tokenOfData } from '../../core/version/data-key.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { pause } from '../../env/pause.js';
+import { inTurn, type WorkScheduler } from '../../env/work-scheduler.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import { dataBound } from '../../store/api/access.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
@@ -35,6 +36,7 @@ import { PageGather, type PageGatherParts } from './page-gather.js';
 
 export interface ScanCoordinatorParts extends PageGatherParts, RequestValidatorParts {
   readonly metrics: Metrics;
+  readonly background?: WorkScheduler | undefined;
   readonly stopping: AbortSignal;
 }
 
@@ -86,7 +88,7 @@ export class ScanCoordinator {
 
   /** Returns the page at the request's cursor. @throws KvError */
   async page(request: ScanRequest, remainingMs: number): Promise<ScanResult> {
-    const { clock, stopping, context } = this.#parts;
+    const { clock, background, stopping, context } = this.#parts;
     const startMs = clock.monotonicMs();
     try {
       let scan = this.#admit(request);
@@ -101,7 +103,9 @@ export class ScanCoordinator {
       // A short range of one hash tag is itself live traffic, so first pages are not paced.
       if (!scan.isFirst && this.#restUntilMs > startMs)
         await pause(clock, Math.min(this.#restUntilMs - startMs, remainingMs / 4), stopping);
-      const result = resultOf(scan, await this.#read(scan, startMs + remainingMs));
+      const turn = { work: 'scans', signal: stopping, maxWaitMs: remainingMs / 4 } as const;
+      const read = (): Promise<FilledPage> => this.#read(scan, startMs + remainingMs);
+      const result = resultOf(scan, await (scan.isFirst ? read() : inTurn(background, turn, read)));
       this.#counters.pages.inc();
       this.#counters.keys.inc(result.entries.length);
       context.metrics.byNamespace.count('scan', request, 'ok');
@@ -206,11 +210,8 @@ export class ScanCoordinator {
   }
 
   #rest(restMs: number): void {
-    const nowMs = this.#parts.clock.monotonicMs();
-    this.#restUntilMs = Math.min(
-      nowMs + SCAN_LIMITS.restMs,
-      Math.max(nowMs, this.#restUntilMs) + restMs,
-    );
+    const untilMs = this.#parts.clock.monotonicMs() + Math.min(restMs, SCAN_LIMITS.restMs);
+    this.#restUntilMs = Math.max(this.#restUntilMs, untilMs);
   }
 }
 

@@ -5,8 +5,7 @@ import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
 import { pageBudget, SCAN_LIMITS, type PageBudget } from '../../core/scan/scan-limits.js';
 import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/scan-messages.js';
-import { encodeDataKey } from '../../core/version/data-key.js';
-import { meterOf } from '../../env/latency-meter.js';
+import { encodeDataKey, tokenOfData } from '../../core/version/data-key.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound, dataOfSlots, type ExpiryClock, type Store } from '../../store/api/access.js';
 import { unrecoveredText } from '../../wording/recovery-text.js';
@@ -17,7 +16,7 @@ import type { Lane } from '../serial/lanes.js';
 import type { ContextParts } from '../services.js';
 
 export interface ScanReplicaParts
-  extends ContextParts<'clock' | 'metadata'>, Pick<PageReadParts, 'heal'> {
+  extends ContextParts<'clock' | 'background' | 'metadata'>, Pick<PageReadParts, 'heal'> {
   readonly expiry: ExpiryClock;
   readonly store: Store;
   readonly serial: { unsettled(): Promise<Iterable<Lane>> };
@@ -39,11 +38,15 @@ export class ScanReplica {
    * @throws KvError if this replica cannot vouch for the start of the range
    */
   async handle(request: PageRequest, remainingMs: number): Promise<PageReply> {
-    const { clock, expiry, metadata, clients } = this.#parts;
+    const { clock, expiry, metadata, background, clients } = this.#parts;
     if (this.#running >= SCAN_LIMITS.served)
       throw new KvError('KV_OVERLOADED', 'too many scans are reading from this node');
     const startMs = clock.monotonicMs();
-    const budget = pageBudget(clients());
+    const { state, pressure } = clients();
+    // The range of one hash tag is itself live traffic, which only a busy node cuts short.
+    const isOneTag = (tokenOfData(request.body.lt) - tokenOfData(request.body.gte)) >>> 0 <= 1;
+    const budget = pageBudget(isOneTag ? pressure >= SCAN_LIMITS.busyPressure : state !== 'none');
+    const start = background?.begin();
     this.#running += 1;
     const { copies, until, failure } = await this.#read(
       request,
@@ -51,13 +54,14 @@ export class ScanReplica {
       startMs + remainingMs,
     ).finally(() => {
       this.#running -= 1;
-      meterOf(clock).worked('scans', startMs);
     });
     // A range that moved away meanwhile may already be partly deleted.
     if ((metadata.current()?.metadata.placementEpoch ?? 0) > request.epoch)
       throw new KvError('KV_EPOCH_CHANGED', 'the owners changed during the scan');
     if (failure !== undefined && !isBelow(request.body.gte, until)) throw failure;
-    const restMs = (clock.monotonicMs() - startMs) * budget.idleRatio;
+    // Only the coordinator knows whether this is a first page, which must not wait.
+    if (start !== undefined) background?.charge('scans', start);
+    const restMs = background?.delayMs('scans') ?? 0;
     return { kind: 'paged', copies, until, restMs, clockMs: expiry.watermarkMs() };
   }
 

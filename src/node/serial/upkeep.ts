@@ -17,7 +17,7 @@ import { SERIAL_LIMITS } from './serial-limits.js';
 import type { KeyRange } from '../../env/storage.js';
 
 export interface UpkeepParts
-  extends ContextParts<'clock' | 'random' | 'log' | 'tasks'>, ReceiptSweepParts {
+  extends ContextParts<'clock' | 'background' | 'random' | 'log' | 'tasks'>, ReceiptSweepParts {
   readonly coordinator: Pick<SerialCoordinator, 'settle'>;
 }
 
@@ -97,12 +97,15 @@ export class Upkeep {
    * until the clock has been compared with a peer's.
    */
   async #sweep(range: KeyRange, { pace, pages, step }: Sweep): Promise<boolean> {
-    const { state, clock, hlc, tasks } = this.#parts;
+    const { state, hlc, tasks } = this.#parts;
     if (!hlc.isCompared()) return false;
-    const pacer = new Pacer({ clock }, pace);
+    let count = 1;
+    // A sweep that needs several pages at once is falling behind.
+    const pacer = new Pacer(this.#parts, () => ({ urgency: count > 1 ? 1 : 0, ...pace }));
     let after: Uint8Array | undefined;
     const sweepPage = async (): ReturnType<typeof state.page> => {
-      const page = await state.page(range, after, pages());
+      count = pages();
+      const page = await state.page(range, after, count);
       await step(page.entries);
       return page;
     };

@@ -11,7 +11,9 @@ import { localUsage } from '../reports/usage-view.js';
 import type { ContextParts, MetadataService } from '../services.js';
 import type { NodeReadiness } from '../readiness/node-readiness.js';
 
-export interface ReportParts extends ContextParts<'ownId' | 'clock' | 'facts' | 'liveness'> {
+export interface ReportParts extends ContextParts<
+  'ownId' | 'clock' | 'background' | 'facts' | 'liveness'
+> {
   readonly name: string;
   readonly boot: number;
   readonly metadata: MetadataService & { readonly claims: NameClaims };
@@ -106,6 +108,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       repairMarkedSlots: parts.hints.marks.count,
       damage: parts.damage(),
       ...parts.scrub(),
+      throttled: parts.background?.report(),
       log: store.engine.logFigures(),
       security: parts.securityReport(),
       auditProblem: parts.audit?.problem(),

@@ -19,7 +19,9 @@ import {
 import { repairGroups, type RepairGroup } from '../repair/repair-groups.js';
 import type { ContextParts } from '../services.js';
 
-export interface TombstonesViewParts extends ContextParts<'ownId' | 'clock' | 'liveness'> {
+export interface TombstonesViewParts extends ContextParts<
+  'ownId' | 'clock' | 'background' | 'liveness'
+> {
   readonly node: string;
   readonly store: Pick<BackgroundStore, 'scan'> & { readonly watermarks: PurgeWatermarks };
   readonly nameOf: (nodeId: NodeId) => string;
@@ -75,7 +77,7 @@ async function ofNamespace(
 }
 
 async function count(
-  { clock, store }: TombstonesViewParts,
+  { clock, background, store }: TombstonesViewParts,
   namespace: number,
 ): Promise<Pick<NamespaceTombstones, 'tombstones' | 'isCounted' | 'oldestMs'>> {
   const abort = new AbortController();
@@ -84,7 +86,7 @@ async function count(
   });
   const scope = { namespace, range: { start: 0, end: 0 } };
   const counted = await countTombstones(
-    { store, pace: new Pacer({ clock }, PACE.tombstoneCount) },
+    { store, pace: new Pacer({ clock, background }, PACE.tombstoneCount) },
     scope,
     abort.signal,
   );

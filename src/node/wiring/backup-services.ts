@@ -8,7 +8,7 @@ import type { NodeContext } from '../services.js';
 import type { OpenedNode } from './open-node.js';
 import type { SerialServices } from './serial-services.js';
 
-interface BackupParts extends Pick<BackupEnv, 'forwarder' | 'clients'> {
+interface BackupParts extends Pick<BackupEnv, 'forwarder'> {
   readonly recovery: Pick<Recovery, 'isOver'>;
   readonly serial: Pick<SerialServices, 'handover'>;
 }
@@ -17,7 +17,7 @@ interface BackupParts extends Pick<BackupEnv, 'forwarder' | 'clients'> {
 export function wireBackup(
   node: NodeContext,
   { store, options }: OpenedNode,
-  { forwarder, clients, recovery, serial }: BackupParts,
+  { forwarder, recovery, serial }: BackupParts,
 ): BackupService | undefined {
   const files = options.backupFiles;
   if (files === undefined) return undefined;
@@ -28,7 +28,6 @@ export function wireBackup(
     log: node.log.child('backup'),
     files,
     forwarder,
-    clients,
     refusal: () => node.readiness.notReady() ?? clockSkewError(node),
     seal: () => upkeep.seal(),
     persistedHold: () => upkeep.persistedHold(),

@@ -1,3 +1,4 @@
+import type { ClientLoadMonitor } from '../admission/client-load-monitor.js';
 import { FeedCoordinator } from '../feed/feed-coordinator.js';
 import { FeedPace } from '../feed/feed-pace.js';
 import { NoteReplica } from '../feed/note-replica.js';
@@ -16,6 +17,7 @@ export interface FeedServices {
 }
 
 interface FeedParts {
+  readonly loadMonitor: ClientLoadMonitor;
   readonly data: DataServices;
   readonly recovery: Recovery;
   readonly scans: ScanCoordinator;
@@ -25,15 +27,12 @@ interface FeedParts {
 export function wireFeed(
   node: NodeContext,
   { store, notes, hlc, expiry }: OpenedNode,
-  { data, recovery, scans }: FeedParts,
+  { data, recovery, scans, loadMonitor }: FeedParts,
 ): FeedServices {
   const { serial } = data;
   const { context } = data.coordinator;
   const replica = new NoteReplica({ ...node, notes, recovery, serial });
   notes.start(store, replica);
-  // A replica cannot tell a feed's read from a client's, so count those where they arrive. Each
-  // takes about two replicas.
-  const served = (): number => data.replica.written() + 2 * data.coordinator.clientReads();
   return {
     replica,
     upkeep: new NoteUpkeep({ ...node, log: node.log.child('feed'), notes }),
@@ -45,7 +44,7 @@ export function wireFeed(
       serial,
       scans,
       local: replica,
-      pace: new FeedPace({ ...node, served }),
+      pace: new FeedPace({ ...node, utilisation: () => loadMonitor.utilisationBesideFeeds() }),
     }),
   };
 }

@@ -1,17 +1,19 @@
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
+import { settingOf } from '../../core/settings.js';
 import type { AdminService } from '../admin/admin-service.js';
 import { HealthMetrics } from '../admin/health-metrics.js';
 import { ClusterLatency } from '../latency/cluster-latency.js';
 import { Recovery } from '../repair/recovery.js';
 import { RepairTimes } from '../repair/repair-times.js';
 import { AdmittedReplica } from '../admission/admitted-replica.js';
-import { ClientLoadMonitor } from '../admission/client-load-monitor.js';
+import { clientDelays, ClientLoadMonitor } from '../admission/client-load-monitor.js';
 import type { BackupService } from '../backup/backup-service.js';
 import { AdminForwarder } from '../reports/admin-forwarder.js';
 import { reportReply } from '../reports/brief-report.js';
 import { RouterTable } from '../reports/router-table.js';
 import { ScanCoordinator } from '../scan/scan-coordinator.js';
 import { ScanReplica } from '../scan/scan-replica.js';
+import type { NodeContext } from '../services.js';
 import { adminCallHandler, wireAdmin, wireReport } from './admin-services.js';
 import { wireBackup } from './backup-services.js';
 import { wireCluster, type ClusterServices } from './cluster-services.js';
@@ -42,6 +44,22 @@ export interface NodeServices {
   readonly dispatch: Dispatch;
 }
 
+function wireLoadMonitor(
+  node: NodeContext,
+  { replica, coordinator }: DataServices,
+): ClientLoadMonitor {
+  return new ClientLoadMonitor({
+    ...node,
+    served: () => replica.served(),
+    // A replica cannot tell a feed's read from a client's, so count those where they arrive. Each
+    // takes about two replicas.
+    servedWithoutFeeds: () => replica.written() + 2 * coordinator.clientReads(),
+    backgroundMs: () => node.background?.usedMs ?? 0,
+    delaysMs: clientDelays(node),
+    favour: () => settingOf(node.metadata.current()?.metadata.settings, 'favour'),
+  });
+}
+
 /** Creates a node's services without starting them. */
 export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices {
   const { store, hlc, expiry } = opened;
@@ -51,8 +69,7 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
   const recovery = new Recovery({ ...node, store, times });
   const data = wireData(node, opened, { recovery, peerMemory: cluster.peerMemory.memory });
   const { replica, coordinator, serial, heal } = data;
-  const loadMonitor = new ClientLoadMonitor({ ...node, served: () => replica.served() });
-  // The context's `clients` is a live view. Services that send the load to peers need a snapshot.
+  const loadMonitor = wireLoadMonitor(node, data);
   const clients = (): ClientLoad => loadMonitor.load();
   const pages = new ScanReplica({ ...node, store, expiry, serial, heal, recovery, clients });
   const repair = wireRepair(node, opened, { data, times, recovery, clients, scans: pages });
@@ -65,7 +82,7 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
     local: repair.replica,
     stopping: node.tasks.signal,
   });
-  const feed = wireFeed(node, opened, { data, recovery, scans });
+  const feed = wireFeed(node, opened, { data, recovery, scans, loadMonitor });
   const storage = wireStorage(node, opened, { data, repair });
   const shown = { cluster, data, repair, storage };
   const report = wireReport(opened, shown);
@@ -78,7 +95,7 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
   });
   const handleAdmin = adminCallHandler(opened);
   const forwarder = new AdminForwarder({ ...node, handleAdmin });
-  const backups = wireBackup(node, opened, { forwarder, clients, recovery, serial });
+  const backups = wireBackup(node, opened, { forwarder, recovery, serial });
   const routers = new RouterTable(node.clock);
   const admin = wireAdmin(opened, shown, { topology: topology.admin, report, routers });
   const health = new HealthMetrics({ ...node, liveness: membership, others, report });

@@ -26,6 +26,7 @@ import {
 import { comparingCause } from '../../wording/recovery-text.js';
 import { EventLog } from '../readiness/event-log.js';
 import { NodeReadiness } from '../readiness/node-readiness.js';
+import { withScheduler } from './background-work.js';
 import { LateBindings } from './late-bindings.js';
 import type { NodeOptions } from './node-options.js';
 import { openDirectory, type OpenedDirectory } from './open-directory.js';
@@ -57,7 +58,7 @@ export interface OpenedNode {
  */
 export async function openNode(given: NodeOptions): Promise<OpenedNode> {
   const late = new LateBindings();
-  const env = { ...given.env, clients: () => late.ifWired?.loadMonitor };
+  const env = withScheduler(given.env, () => late.ifWired?.loadMonitor.budget());
   const options = { ...given, env };
   const hung = env.clock.after(STORE_LIMITS.diskStallMs, () =>
     env.log.error(`cannot start yet: ${stallText(env.disk)}`),

@@ -65,7 +65,7 @@ export function wireRepair(
     clients,
     scans,
     boot: opened.directory.boot.boot,
-    purge: purgeOf({ store, clock, limit }, node.tasks.signal),
+    purge: purgeOf({ ...node, store, limit }, node.tasks.signal),
     hasHints: (namespace, runs) => hintWait.hasHints(namespace, runs),
     abstains: () => node.liveness.abstains?.(node.ownId) === true,
     hasLost: (namespace, runs) => recovery.hasLost(namespace, runs),
@@ -74,7 +74,7 @@ export function wireRepair(
   });
   const { watermarks } = store;
   const { handover } = serial;
-  const repairs = new GroupRepairs({ ...node, clients, hlc, replica, watermarks, handover });
+  const repairs = new GroupRepairs({ ...node, hlc, replica, watermarks, handover });
   const counters = repairMetrics(node.metrics, {
     report: () => late.services.repair.cycle.report(),
     slowest: () => repairs.pace.slowestOfAll(),

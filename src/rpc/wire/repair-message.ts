@@ -404,17 +404,18 @@ const clientsMessage = {
 interface LoadFields {
   readonly clients: ClientLoadMessage;
   readonly pressure?: number | undefined;
+  readonly share?: number | undefined;
 }
 
-function loadMessage({ state, pressure }: ClientLoad): LoadFields {
-  return { clients: clientsMessage[state], pressure };
+function loadMessage({ state, pressure, share }: ClientLoad): LoadFields {
+  return { clients: clientsMessage[state], pressure, share };
 }
 
 /** Parses a client load. Where a release says less or more than this one, it assumes the worst. */
-function loadOf({ clients, pressure }: LoadFields): ClientLoad {
+function loadOf({ clients, pressure, share }: LoadFields): ClientLoad {
   const isValid = pressure !== undefined && pressure >= 0 && pressure <= 1;
   if (clients === ClientLoadMessage.CLIENT_LOAD_NONE)
-    return { state: 'none', pressure: isValid ? pressure : 0 };
+    return { state: 'none', pressure: isValid ? pressure : 0, share };
   const state = clients === ClientLoadMessage.CLIENT_LOAD_SERVED ? 'served' : 'late';
-  return { state, pressure: isValid ? pressure : 1 };
+  return { state, pressure: isValid ? pressure : 1, share };
 }

@@ -6,6 +6,7 @@ import { newestViewOf } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';
 import type { SimClient } from '../workload/sim-client.js';
 import type { Findings } from './findings.js';
+import { WorkWatch } from './work-watch.js';
 import type { World } from './world.js';
 
 const POLL_MS = 1_000;
@@ -31,6 +32,7 @@ export class Monitor {
   readonly #faultEndMs = new Map<string, number>();
   #globalFaultEndMs = 0;
   readonly #clientPausedMs = new Map<string, number>();
+  readonly #work = new WorkWatch();
   #stopped = false;
 
   constructor(world: World, findings: Findings, clients: readonly SimClient[]) {
@@ -69,6 +71,7 @@ export class Monitor {
   #check(): void {
     const running = this.#world.cluster.running();
     for (const run of running) this.#checkQueues(run);
+    for (const run of running) this.#work.check(run, this.#findings);
     for (const client of this.#clients) this.#checkClient(client);
     this.#checkClocks(running);
     const faultFree = running.filter((run) => this.#isFaultFree(run.machine.name));

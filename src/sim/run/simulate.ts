@@ -445,6 +445,8 @@ function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster {
   cluster.startOptions = { cacheBytes: options.cacheBytes ?? cacheBytesOf(seed) };
   cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
   cluster.network.options = networkOf(chanceOf(seed, 'network'));
+  // The cost doubles the simulator's events, so only some seeds have it.
+  if (seed % 4 === 0) cluster.cpu = { eventMs: 0.1, bytesPerMs: 100_000 };
   cluster.locationOf = (name) => ({
     host: hostOf(name, hosts),
     rack: `rack${rackOf(name, racks)}`,

@@ -125,6 +125,8 @@ export type RuleName =
   | 'lone-clock-followed'
   | 'status-unreadable'
   | 'queue-over-bound'
+  | 'work-over-budget'
+  | 'work-starved'
   | 'waits-for-ever'
   | 'works-for-ever'
   | 'assertion'

@@ -5,11 +5,9 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import { decodeDataKey, tokenOfData } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
 import type { Pacer } from '../../env/pacer.js';
-import { pause } from '../../env/pause.js';
-import type { KeyRange } from '../../env/storage.js';
+import type { HeadEntry, KeyRange } from '../../env/storage.js';
 import {
   dropEntry,
-  keyAfter,
   swapCopy,
   takeHeads,
   writeSystemKeys,
@@ -18,6 +16,7 @@ import {
 import { dataOfSlots } from '../data-range.js';
 import { readTombstoneKey, tombstoneKey } from '../indexes/index-keys.js';
 import type { ApplyOutcome } from '../mutation.js';
+import { pageOf, walk, type Walk } from '../walk.js';
 import { endWhenCutOff } from './cut-off.js';
 
 /** Maximum records (or index entries) and index bytes per page. */
@@ -159,57 +158,25 @@ async function removeEach(
 }
 
 async function removeAll(
-  parts: RemovalParts,
-  removal: Removal,
+  { store, clock, pace }: RemovalParts,
+  { range, remove, onRemoved }: Removal,
   signal: AbortSignal,
 ): Promise<number> {
-  let removed = 0;
-  let from: Uint8Array | undefined = removal.range.gte;
-  while (from !== undefined) {
-    endWhenCutOff(signal);
-    const range: KeyRange = { ...removal.range, gte: from, limit: PAGE_ENTRIES };
-    const page = await parts.pace.work(signal, () => removePage(parts, removal, range));
-    removed += page.removed;
-    if (page.removed > 0) removal.onRemoved?.(page.removed);
-    if (page.isHeldUp) await pause(parts.clock, STORE_LIMITS.purgeAgainMs, signal);
-    from = page.next;
-  }
-  return removed;
-}
-
-interface RemovedPage {
-  readonly removed: number;
-  readonly sizeBytes: number;
-  /** The start of the next page, or undefined at the end. */
-  readonly next: Uint8Array | undefined;
-  /** The store had no capacity for a change. The next page retries it first. */
-  readonly isHeldUp: boolean;
-}
-
-async function removePage(
-  { store, clock }: RemovalParts,
-  { remove }: Removal,
-  range: KeyRange,
-): Promise<RemovedPage> {
-  const keys: Uint8Array[] = [];
-  let sizeBytes = 0;
-  for await (const { key, head } of store.scanHeads(range)) {
-    keys.push(key);
-    sizeBytes += key.length + head.bytes.length;
-    if (sizeBytes >= PAGE_BYTES) break;
-  }
-  const deadlineMs = clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
-  const outcomes = await Promise.all(keys.map((key) => remove(key, deadlineMs)));
-  const ends = outcomes.map(isDone);
-  const undone = ends.indexOf(false);
-  const last = keys.at(-1);
-  const isFull = keys.length === range.limit || sizeBytes >= PAGE_BYTES;
-  return {
-    removed: ends.filter((isRemoved) => isRemoved).length,
-    sizeBytes,
-    next: undone >= 0 ? keys[undone] : isFull && last ? keyAfter(last) : undefined,
-    isHeldUp: undone >= 0,
+  let total = 0;
+  const pages: Walk<HeadEntry> = {
+    range: { limit: PAGE_ENTRIES, ...range },
+    read: (page) => pageOf(store.scanHeads(page), page, PAGE_BYTES),
+    visit: async (entries) => {
+      const deadlineMs = clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
+      const outcomes = await Promise.all(entries.map(({ key }) => remove(key, deadlineMs)));
+      const removed = outcomes.filter(isDone).length;
+      total += removed;
+      if (removed > 0) onRemoved?.(removed);
+      return outcomes.map(isDone).indexOf(false);
+    },
   };
+  if ((await walk(pace, pages, signal)) !== undefined) endWhenCutOff(signal);
+  return total;
 }
 
 /**

@@ -22,7 +22,7 @@ import { recoverTree } from './tree-recovery.js';
 import { TreeVerifier, type TreeVerdict, type VerifiedRange } from './tree-verifier.js';
 
 export interface HashTreeParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics' | 'buggify'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'background' | 'log' | 'metrics' | 'buggify'>;
   readonly storage: RecordStorage;
   /** Page cache size. Defaults to `STORE_LIMITS.treeCacheBytes`. */
   readonly cacheBytes?: number | undefined;
@@ -95,7 +95,7 @@ export class HashTree implements Derivation {
     const { signal } = this.#tasks;
     const { clock, log } = env;
     const pages = this.#pages;
-    const scanner = new PageScanner({ clock, storage, store, pages, signal });
+    const scanner = new PageScanner({ ...env, storage, store, pages, signal });
     const shared = { clock, pages, scanner, store, table: this.#table, limit: this.readLimit };
     const splitter = new SpanSplitter(shared);
     const backgroundSplitter = new BackgroundSplitter({
@@ -171,10 +171,9 @@ export class HashTree implements Derivation {
    * @throws KvError when the storage fails or the tree stops
    */
   async verify(range?: VerifiedRange): Promise<TreeVerdict> {
-    const { env, storage } = this.#parts;
+    const { storage } = this.#parts;
     const { scanner } = this.#requireStarted();
-    const { signal } = this.#tasks;
-    const parts = { pages: this.#pages, scanner, storage, clock: env.clock, signal };
+    const parts = { pages: this.#pages, scanner, storage };
     return await new TreeVerifier(parts).verify(range);
   }
 

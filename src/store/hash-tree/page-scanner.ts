@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
+import { PACE } from '../../core/pace-limits.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
-import type { Clock } from '../../env/clock.js';
-import { pause } from '../../env/pause.js';
+import { Pacer, type PacerEnv } from '../../env/pacer.js';
 import type { HeadEntry, KeyRange, RecordStorage, StorageEntry } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
 import { checkServed, writeSystemKeys } from '../background-store.js';
@@ -25,8 +25,7 @@ export async function requestBatch(store: TreeStore): Promise<void> {
   checkServed(await writeSystemKeys(store, { operations: [], priority: 'background' }));
 }
 
-export interface PageScannerParts {
-  readonly clock: Clock;
+export interface PageScannerParts extends PacerEnv {
   readonly storage: RecordStorage;
   readonly store: TreeStore;
   readonly pages: TreePages;
@@ -44,7 +43,7 @@ interface ScanScope {
    * removes the hash of the head from it.
    */
   readonly readsValues?: boolean;
-  /** Pauses for as long as it works. A page can cover millions of records. */
+  /** Works in turns. A page can cover millions of records. */
   readonly pauses?: boolean;
   /** Asked after each rest. True ends the scan, which is then incomplete. */
   readonly isStopped?: (() => boolean) | undefined;
@@ -72,16 +71,18 @@ export class PageScanner {
     const snapshot = (): AsyncIterable<HeadEntry> =>
       readsValues ? wholeHeads(storage.iterate(range)) : storage.iterateHeads(range);
     return await this.#runWatched(scan.watch, snapshot, async (entries) => {
-      let pausedMs = clock.monotonicMs();
+      const pace = new Pacer(this.#parts, PACE.hashTree);
+      const turnMs = pauses ? pace.step(STORE_LIMITS.treeWorkMs) : Infinity;
+      let start = pace.begin();
       for await (const entry of entries) {
         this.#throwIfStopped();
         scan.add(entry);
-        const workMs = pauses ? clock.monotonicMs() - pausedMs : 0;
-        if (workMs < STORE_LIMITS.treeWorkMs) continue;
-        await pause(clock, workMs, signal);
-        pausedMs = clock.monotonicMs();
+        if (clock.monotonicMs() - start.atMs < turnMs) continue;
+        await pace.rest({ sizeBytes: 0, start, minMs: 1 }, signal);
+        start = pace.begin();
         if (isStopped?.() === true) break;
       }
+      if (pauses) await pace.rest({ sizeBytes: 0, start }, signal);
       return await use(scan);
     });
   }

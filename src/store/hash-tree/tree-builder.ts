@@ -45,12 +45,9 @@ export class TreeBuilder {
 
   /** Runs one step and returns the delay until the next, in ms. */
   async #work(): Promise<number> {
-    const { clock, log, signal } = this.#parts;
-    const startMs = clock.monotonicMs();
+    const { log, signal } = this.#parts;
     try {
-      // Cap the pause, because the scan of a large page has already paused between its steps.
-      if (await this.#step())
-        return Math.max(1, Math.min(STORE_LIMITS.treeWorkMs, clock.monotonicMs() - startMs));
+      if (await this.#step()) return 1;
       await this.#sleep();
       return 0;
     } catch (error) {

@@ -1,10 +1,6 @@
 import { emptyLeaves, isSameAt } from '../../core/hash-tree/leaf-hashes.js';
 import type { LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { PAGE_LEAVES } from '../../core/hash-tree/leaf.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import type { Clock } from '../../env/clock.js';
-import { meterOf } from '../../env/latency-meter.js';
-import { pause } from '../../env/pause.js';
 import type { KeyRange, RecordStorage } from '../../env/storage.js';
 import { dataOfSlots } from '../data-range.js';
 import type { PageScan } from './page-scan.js';
@@ -48,9 +44,6 @@ export interface TreeVerifierParts {
   readonly pages: TreePages;
   readonly scanner: PageScanner;
   readonly storage: RecordStorage;
-  readonly clock: Clock;
-  /** Aborts the verification. */
-  readonly signal: AbortSignal;
 }
 
 /**
@@ -90,26 +83,14 @@ export class TreeVerifier {
       if (id >= end || range?.isStopped?.() === true) return tally;
       const scope = { id, readsValues: true, pauses: true, isStopped: range?.isStopped };
       for (const run of runsIn(id, range))
-        await this.#withPause(() =>
-          this.#scanner.scan(
-            { range: dataOfSlots(keys.namespaceOf(id), run), ...scope },
-            async (scan) => {
-              if (range?.isStopped?.() !== true) await this.#compare(scan, range, tally);
-            },
-          ),
+        await this.#scanner.scan(
+          { range: dataOfSlots(keys.namespaceOf(id), run), ...scope },
+          async (scan) => {
+            if (range?.isStopped?.() !== true) await this.#compare(scan, range, tally);
+          },
         );
       id = keys.pageAfter(id);
     }
-  }
-
-  async #withPause(work: () => Promise<void>): Promise<void> {
-    const { clock, signal } = this.#parts;
-    const startMs = clock.monotonicMs();
-    await work();
-    meterOf(clock).worked('scrub', startMs);
-    // Cap the pause, because the scan of a large page has already paused between its steps.
-    const workMs = Math.min(STORE_LIMITS.treeWorkMs, clock.monotonicMs() - startMs);
-    if (workMs > 0) await pause(clock, workMs, signal);
   }
 
   /** Returns the first page at or after `id` that has records on disk or exists in the tree. */

@@ -8,12 +8,12 @@ import {
   keyAfter,
   swapCopy,
   takeEntries,
-  takeHeads,
   writeSystemKeys,
   type BackgroundStore,
 } from '../background-store.js';
 import { decodeHead } from '../read-many.js';
 import { INDEXED_KEY, sealU48 } from '../system-keys.js';
+import { pageOf, walk, type Walk } from '../walk.js';
 import { entriesOfRecord } from './record-indexes.js';
 
 /**
@@ -42,31 +42,15 @@ export interface IndexBuilderParts {
  */
 export async function buildIndexes(parts: IndexBuilderParts, signal: AbortSignal): Promise<void> {
   if (await isBuilt(parts.store)) return;
-  let next: Uint8Array | undefined = DATA_KEYS.gte;
-  while (next !== undefined && !signal.aborted) {
-    const from: Uint8Array = next;
-    next = (await parts.pace.work(signal, () => indexPage(parts, from))).next;
-  }
+  const pages: Walk<HeadEntry> = {
+    range: { limit: PAGE_RECORDS, ...DATA_KEYS },
+    read: (page) => pageOf(parts.store.scanHeads(page), page),
+    visit: (entries) => Promise.all(entries.map((one) => indexRecord(parts, one))).then(() => -1),
+  };
+  await walk(parts.pace, pages, signal);
   if (signal.aborted) return;
   const mark = { type: 'put', key: INDEXED_KEY, value: sealU48(INDEXED_KEY, INDEXES) } as const;
   checkServed(await writeSystemKeys(parts.store, { operations: [mark], priority: 'background' }));
-}
-
-interface Page {
-  readonly sizeBytes: number;
-  /** The start of the next page, or undefined after the last. */
-  readonly next: Uint8Array | undefined;
-}
-
-async function indexPage(parts: IndexBuilderParts, from: Uint8Array): Promise<Page> {
-  const range = { gte: from, lt: DATA_KEYS.lt, limit: PAGE_RECORDS };
-  const page = await takeHeads(parts.store, range);
-  await Promise.all(page.map((entry) => indexRecord(parts, entry)));
-  const last = page.at(-1);
-  return {
-    sizeBytes: page.reduce((bytes, { key, head }) => bytes + key.length + head.bytes.length, 0),
-    next: last === undefined ? undefined : keyAfter(last.key),
-  };
 }
 
 async function isBuilt(store: BackgroundStore): Promise<boolean> {

@@ -30,7 +30,7 @@ import type { Segment, SegmentTable } from './segment-table.js';
 import { WriteThrottle } from './write-throttle.js';
 
 export interface CollectorParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'disk'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'background' | 'log' | 'disk'>;
   readonly files: LogFolder;
   readonly keyFiles: KeyFiles;
   readonly holds: Pick<SegmentHolds, 'remove' | 'pinnedBelow'>;
@@ -393,7 +393,7 @@ export class Collector {
         if (failure !== undefined) throw failure;
       }
     };
-    let startMs = env.clock.monotonicMs();
+    let start = this.#pacer.begin();
     for await (const { moves, operations, movedBytes, scannedBytes } of steps) {
       if (this.#tasks.isStopping()) break;
       if (moves.length + operations.length > 0)
@@ -403,18 +403,20 @@ export class Collector {
       this.#throttle.addCredit(scannedBytes * creditPerByte);
       // Queued steps would share a frame, which a client's write then waits for.
       await settleDownTo(this.#pacer.isYielding ? 0 : WRITES_AT_ONCE - 1);
-      await this.#pacer.rest({ sizeBytes: 0, startMs }, this.#tasks.signal);
-      startMs = env.clock.monotonicMs();
+      const { min, reclaim } = PACE.collector.duty;
+      const duty = Math.max(this.#pressure(), this.#reclaims.size > 0 ? reclaim : min);
+      const restMs = (env.clock.monotonicMs() - start.atMs) * (1 / duty - 1);
+      const minMs = duty < 1 ? Math.max(1, restMs) : 0;
+      await this.#pacer.rest({ sizeBytes: 0, start, minMs }, this.#tasks.signal);
+      start = this.#pacer.begin();
     }
     await settleDownTo(0);
   }
 
   #pace(): Pace {
-    const { smaller, urgent, duty } = PACE.collector;
-    const min = this.#reclaims.size > 0 ? duty.reclaim : duty.min;
-    const pressure = this.#pressure();
-    const idleRatio = 1 / Math.max(pressure, min) - 1;
-    return { kind: 'compaction', smaller, idleRatio, ignoresClients: pressure >= urgent };
+    const { work, smaller, urgent } = PACE.collector;
+    const urgency = this.#pressure() / urgent;
+    return { work, smaller, urgency, ignoresClients: urgency >= 1 };
   }
 
   /** Returns the garbage pressure, from 0 (nothing to do) to 1 (full speed). */

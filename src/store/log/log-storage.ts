@@ -41,7 +41,7 @@ import type { Segment, SegmentTable } from './segment-table.js';
 import { isWholeInLog } from './value-reader.js';
 
 export interface LogStorageParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'disk'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'background' | 'log' | 'disk'>;
   readonly index: Storage;
   /** Folder of the index. */
   readonly folder: string;

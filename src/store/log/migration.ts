@@ -8,8 +8,8 @@ import { TaskGroup } from '../../env/task-group.js';
 import { asError } from '../../stdx/as-error.js';
 import { backoffMs } from '../../stdx/backoff.js';
 import { formatSize } from '../../stdx/size.js';
-import { keyAfter } from '../background-store.js';
 import { damageText } from '../loss/check-tables.js';
+import { pageOf } from '../walk.js';
 import type { BackgroundWrite, Move } from './evacuation.js';
 import { decodeIndexEntry } from './index-entry.js';
 import type { LogLimits } from './log-limits.js';
@@ -18,7 +18,7 @@ import { isWholeValue, RECORD_RANGES } from './record-keys.js';
 import type { SegmentTable } from './segment-table.js';
 
 export interface MigrationParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'background' | 'log' | 'disk'>;
   readonly index: Storage;
   /** Folder of the index. */
   readonly folder: string;
@@ -124,7 +124,7 @@ export class Migration {
     const { signal } = this.#tasks;
     for await (const table of env.disk.checkTables(folder)) {
       if (!table.isReadable) onIndexDamage(damageText(folder, table));
-      await pause(env.clock, (1000 * table.bytes) / PACE.migration.bytesPerSecond, signal);
+      await this.#pace.pass(table.bytes, signal);
       if (signal.aborted) return;
     }
   }
@@ -155,14 +155,14 @@ export class Migration {
   }> {
     const moves: Move[] = [];
     let sizeBytes = 0;
-    let last: Uint8Array | undefined;
-    let entries = 0;
-    for await (const { key, value } of this.#parts.index.iterate({
-      ...range,
-      limit: PAGE_ENTRIES,
-    })) {
-      last = key;
-      entries += 1;
+    const { index, limits } = this.#parts;
+    const page = { limit: this.#pace.step(PAGE_ENTRIES), ...range };
+    const { entries, next } = await pageOf(
+      index.iterate(page),
+      page,
+      this.#pace.step(limits.moveBytes),
+    );
+    for (const { key, value } of entries) {
       const found = this.#findValueOutsideLog(key, value);
       if (found === undefined) continue;
       if (!isWholeValue(key, found.value, found.value.length)) {
@@ -173,12 +173,10 @@ export class Migration {
       }
       moves.push({ key, ...found });
       sizeBytes += found.value.length;
-      if (sizeBytes >= this.#parts.limits.moveBytes) break;
     }
     if (moves.length > 0) await this.#parts.write({ moves, operations: [] });
     this.#movedBytes += sizeBytes;
-    const isLast = entries < PAGE_ENTRIES && sizeBytes < this.#parts.limits.moveBytes;
-    return { sizeBytes, next: isLast || last === undefined ? undefined : keyAfter(last) };
+    return { sizeBytes, next };
   }
 
   /**

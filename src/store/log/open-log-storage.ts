@@ -34,7 +34,7 @@ import { SEGMENT_HEADER } from './segment.js';
 import { isWholeInLog } from './value-reader.js';
 
 export interface OpenLogParts {
-  readonly env: Pick<NodeEnv, 'disk' | 'random' | 'clients'> &
+  readonly env: Pick<NodeEnv, 'disk' | 'random' | 'background'> &
     Pick<RecordLogParts, 'costlyChecks'> &
     ProgressEnv;
   /** The folders of the index and of the segments. */

@@ -9,7 +9,7 @@ import { noteDamage } from './check-tables.js';
 import { resetAfterDataLoss } from './reset-after-data-loss.js';
 
 export interface ShardParts {
-  readonly env: Pick<NodeEnv, 'disk' | 'records' | 'random' | 'log' | 'clock' | 'clients'>;
+  readonly env: Pick<NodeEnv, 'disk' | 'records' | 'random' | 'log' | 'clock' | 'background'>;
   readonly options: StorageOptions;
   /** Whether the shard must already exist. If so, an empty shard means total data loss. */
   readonly isExpected?: boolean | undefined;

@@ -1,5 +1,5 @@
 import { expected, KvError } from '../../core/errors.js';
-import { idleRatioWhenLate, PACE, type Pace } from '../../core/pace-limits.js';
+import { PACE, type Pace } from '../../core/pace-limits.js';
 import { RING_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import {
@@ -20,17 +20,18 @@ import { StoreDamage } from '../../env/store-damage.js';
 import { TaskGroup } from '../../env/task-group.js';
 import { toHex } from '../../stdx/bytes.js';
 import { midSentence } from '../../stdx/wording.js';
-import { keyAfter, readCopy, writeSystemKeys, type BackgroundStore } from '../background-store.js';
+import { readCopy, writeSystemKeys, type BackgroundStore } from '../background-store.js';
 import { SHARD_FOLDER } from '../format.js';
 import { damageText } from '../loss/check-tables.js';
 import type { PurgeWatermarks } from '../purge-watermarks.js';
 import { decodeHead } from '../read-many.js';
+import { pageOf } from '../walk.js';
 import { LogPass, type ScrubbedLog } from './log-pass.js';
 import { placeAtStart, placeOperations, readPlaces, type ScrubPlace } from './scrub-place.js';
 import { unreadablePart } from './unreadable-part.js';
 
 export interface ScrubberParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'clients' | 'log' | 'metrics'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'background' | 'log' | 'metrics'>;
   readonly tasks: TaskGroup;
   readonly store: BackgroundStore & { readonly watermarks: Pick<PurgeWatermarks, 'resetRun'> };
   readonly recordLog: ScrubbedLog & Pick<LogUpkeep, 'isRebuildable' | 'reportIndexDamage'>;
@@ -53,7 +54,7 @@ export interface ScrubberParts {
 /** Delay between heal requests, each of which reads from the other replicas. */
 const HEAL_STEP_MS = 100;
 /**
- * Shares of the cycle: when a pass should end, how far behind it rests least, and when it is late.
+ * Shares of the cycle: when a pass should end, how far behind it is most urgent, and when it is late.
  */
 const SCHEDULE = { end: 0.95, urgent: 0.02, late: 1.25 };
 /** The rate limit, as a multiple of the rate that the cycle needs. */
@@ -64,7 +65,7 @@ const CATCH_UP = 2;
  * affected. Corruption in rarely read records would otherwise go unnoticed.
  *
  * A pass reads the index in key order and the log in segment order, side by side, so all its reads
- * are sequential. It spreads them over a cycle, pauses less when it falls behind, and resumes after
+ * are sequential. It spreads them over a cycle, grows urgent when it falls behind, and resumes after
  * a restart.
  */
 export class Scrubber {
@@ -161,17 +162,17 @@ export class Scrubber {
    * other keys. The first check also covers what the bounded check at startup left out.
    */
   async #checkTables(): Promise<void> {
-    const { env, recordLog, disk, onTableDamage } = this.#parts;
-    let startMs = env.clock.monotonicMs();
+    const { recordLog, disk, onTableDamage } = this.#parts;
+    let start = this.#pace.begin();
     for await (const table of disk?.checkTables(SHARD_FOLDER) ?? []) {
       // If no rebuild is possible, the corrupt values of a readable table are healed instead.
       if (!table.isReadable || (table.damage !== undefined && recordLog.isRebuildable())) {
         this.#damagedTables.add(table.name);
         onTableDamage?.(damageText(SHARD_FOLDER, table));
       }
-      await this.#pace.rest({ sizeBytes: table.bytes, startMs }, this.#parts.tasks.signal);
+      await this.#pace.rest({ sizeBytes: table.bytes, start, minMs: 1 }, this.#parts.tasks.signal);
       if (this.#parts.tasks.isStopping()) return;
-      startMs = env.clock.monotonicMs();
+      start = this.#pace.begin();
     }
   }
 
@@ -243,11 +244,17 @@ export class Scrubber {
 
   async #readIndex(from: Uint8Array): Promise<readonly Uint8Array[]> {
     const { store, recordLog } = this.#parts;
-    const limit = this.#pace.step(this.#limit);
+    const range = { gte: from, lt: DATA_KEYS.lt, limit: this.#pace.step(this.#limit) };
     try {
-      const page = await this.#pace.work(this.#parts.tasks.signal, () =>
-        scrubPage(store, from, limit),
-      );
+      const page = await this.#pace.work(this.#parts.tasks.signal, async () => {
+        const { entries, ...read } = await pageOf(
+          store.scanHeads(range),
+          range,
+          STORE_LIMITS.scrubPageBytes,
+        );
+        const corrupt = entries.filter(({ key, head }) => decodeHead(key, head) === 'corrupt');
+        return { records: entries.length, corrupt: corrupt.map(({ key }) => key), ...read };
+      });
       this.#limit = Math.min(2 * this.#limit, PAGE_RECORDS);
       this.#metrics.records.inc(page.records);
       this.#metrics.bytes.inc(page.sizeBytes);
@@ -272,9 +279,9 @@ export class Scrubber {
     const needed = sizeBytes() / (cycleMs / 1000);
     const lateness = -this.#aheadMs() / (cycleMs * SCHEDULE.urgent);
     return {
-      kind: 'scrub',
       smaller: lateness < 1 ? PACE.scrub.smaller : 1,
-      idleRatio: idleRatioWhenLate(PACE.scrub, lateness),
+      work: PACE.scrub.work,
+      urgency: lateness,
       bytesPerSecond: Math.max(PACE.scrub.bytesPerSecond, CATCH_UP * needed),
     };
   }
@@ -428,36 +435,3 @@ function scrubMetrics(metrics: Metrics, ageSeconds: () => number): ScrubMetrics 
 
 /** Maximum records per page. */
 const PAGE_RECORDS = 512;
-
-interface ScrubbedPage {
-  readonly records: number;
-  readonly sizeBytes: number;
-  /** The data keys of records that failed their checksum. */
-  readonly corrupt: readonly Uint8Array[];
-  /** The start of the next page, or undefined after the last record. */
-  readonly next: Uint8Array | undefined;
-}
-
-/**
- * Reads up to `limit` index entries starting at `from`, and lists the corrupt ones.
- * @throws KvError, or StoreDamage when part of the range is unreadable
- */
-async function scrubPage(
-  store: Pick<BackgroundStore, 'scanHeads'>,
-  from: Uint8Array,
-  limit: number,
-): Promise<ScrubbedPage> {
-  const corrupt: Uint8Array[] = [];
-  let records = 0;
-  let sizeBytes = 0;
-  let last: Uint8Array | undefined;
-  for await (const { key, head } of store.scanHeads({ ...DATA_KEYS, gte: from, limit })) {
-    last = key;
-    records += 1;
-    sizeBytes += key.length + head.bytes.length;
-    if (decodeHead(key, head) === 'corrupt') corrupt.push(key);
-    if (sizeBytes >= STORE_LIMITS.scrubPageBytes) break;
-  }
-  const isFull = records === limit || sizeBytes >= STORE_LIMITS.scrubPageBytes;
-  return { records, sizeBytes, corrupt, next: isFull && last ? keyAfter(last) : undefined };
-}

@@ -1,8 +1,9 @@
 import { compareStamps, type Stamp } from '../../core/version/version.js';
 import type { Pacer } from '../../env/pacer.js';
 import type { StorageEntry } from '../../env/storage.js';
-import { keyAfter, takeEntries, type BackgroundStore } from '../background-store.js';
+import type { BackgroundStore } from '../background-store.js';
 import { readStampValue } from '../indexes/index-keys.js';
+import { pageOf, walk, type Walk } from '../walk.js';
 import { tombstoneRanges, type TombstoneScope } from './tombstone-ranges.js';
 
 /** Index entries counted per page. */
@@ -27,20 +28,17 @@ export async function countTombstones(
 ): Promise<TombstoneCount> {
   let count = 0;
   let oldest: Stamp | undefined;
-  for (const { gte, lt } of tombstoneRanges(scope)) {
-    let from: Uint8Array | undefined = gte;
-    while (from !== undefined) {
-      if (signal.aborted) return { count, oldest, isWhole: false };
-      const range = { gte: from, lt, limit: PAGE_ENTRIES };
-      const { entries } = await pace.work(signal, async () => {
-        const page = await takeEntries(store, range);
-        return { entries: page, sizeBytes: sizeOf(page) };
-      });
+  const pages: Omit<Walk<StorageEntry>, 'range'> = {
+    read: (page) => pageOf(store.scan(page), page),
+    visit: (entries) => {
       count += entries.length;
       for (const { value } of entries) oldest = older(oldest, readStampValue(value));
-      const last = entries.at(-1);
-      from = last === undefined ? undefined : keyAfter(last.key);
-    }
+      return -1;
+    },
+  };
+  for (const { gte, lt } of tombstoneRanges(scope)) {
+    const next = await walk(pace, { range: { gte, lt, limit: PAGE_ENTRIES }, ...pages }, signal);
+    if (next !== undefined) return { count, oldest, isWhole: false };
   }
   return { count, oldest, isWhole: true };
 }
@@ -48,8 +46,4 @@ export async function countTombstones(
 function older(a: Stamp | undefined, b: Stamp | undefined): Stamp | undefined {
   if (a === undefined || b === undefined) return a ?? b;
   return compareStamps(a, b) <= 0 ? a : b;
-}
-
-function sizeOf(entries: readonly StorageEntry[]): number {
-  return entries.reduce((bytes, { key, value }) => bytes + key.length + value.length, 0);
 }

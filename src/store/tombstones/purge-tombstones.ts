@@ -1,10 +1,8 @@
-import { STORE_LIMITS } from '../../core/store-limits.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord, type DecodedRecord } from '../../core/version/record-codec.js';
 import type { RecordHead } from '../../core/version/record.js';
 import type { Clock } from '../../env/clock.js';
 import type { Pacer } from '../../env/pacer.js';
-import { pause } from '../../env/pause.js';
 import type { StorageEntry } from '../../env/storage.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import {
@@ -19,6 +17,7 @@ import {
 import { readStampValue, readTombstoneKey } from '../indexes/index-keys.js';
 import type { ApplyOutcome } from '../mutation.js';
 import type { ReadLimit } from '../read-limit.js';
+import { pageOf, walk, type WalkedPage } from '../walk.js';
 import { tombstoneRanges, type TombstoneScope } from './tombstone-ranges.js';
 
 /** Index entries per page. Tombstones above the watermark cost only this index read. */
@@ -67,21 +66,26 @@ export async function purgeTombstones(
   signal: AbortSignal,
 ): Promise<PurgeCount> {
   const total = { purged: 0, kept: 0, purgedBytes: 0 };
+  const visit = async (entries: readonly StorageEntry[]): Promise<number> => {
+    const ends = await Promise.all(entries.map((entry) => purgeEntry(parts, entry, purge.upToMs)));
+    const undone = ends.indexOf('again');
+    for (const [at, end] of ends.entries()) {
+      if (end === 'kept' && (undone < 0 || at < undone)) total.kept += 1;
+      if (typeof end !== 'number') continue;
+      total.purged += 1;
+      total.purgedBytes += end;
+    }
+    return undone;
+  };
   for (const { gte, lt } of tombstoneRanges(purge)) {
     if (purge.from !== undefined && compareBytes(purge.from, lt) >= 0) continue;
-    let from: Uint8Array | undefined = later(gte, purge.from);
-    while (from !== undefined) {
-      if (signal.aborted) return { ...total, isWhole: false, next: from };
-      const range = { gte: from, lt, limit: PAGE_ENTRIES };
-      const page: PurgedPage = await parts.pace.work(signal, () =>
-        purgePage(parts, range, purge.upToMs),
-      );
-      total.purged += page.purged;
-      total.kept += page.kept;
-      total.purgedBytes += page.purgedBytes;
-      if (page.isHeldUp) await pause(parts.clock, STORE_LIMITS.purgeAgainMs, signal);
-      from = page.next;
-    }
+    const range = { gte: later(gte, purge.from), lt, limit: PAGE_ENTRIES };
+    const next = await walk(
+      parts.pace,
+      { range, visit, read: (page) => readPage(parts, page) },
+      signal,
+    );
+    if (next !== undefined) return { ...total, isWhole: false, next };
   }
   return { ...total, isWhole: true, next: undefined };
 }
@@ -90,50 +94,22 @@ function later(key: Uint8Array, other: Uint8Array | undefined): Uint8Array {
   return other !== undefined && compareBytes(other, key) > 0 ? other : key;
 }
 
-interface PurgedPage extends Omit<PurgeCount, 'isWhole' | 'next'> {
-  readonly sizeBytes: number;
-  readonly next: Uint8Array | undefined;
-  /** The store had no capacity for a change. The next page retries it first. */
-  readonly isHeldUp: boolean;
-}
-
 /**
  * The result for one entry: bytes purged, `kept` (too recent), `gone` (no tombstone to purge) or
  * `again` (retry).
  */
 type PurgeEnd = number | 'kept' | 'gone' | 'again';
 
-async function purgePage(
-  parts: PurgeParts,
-  range: Parameters<typeof takeEntries>[1],
-  upToMs: number,
-): Promise<PurgedPage> {
-  const entries = await readPage(parts, range);
-  const ends = await Promise.all(entries.map((entry) => purgeEntry(parts, entry, upToMs)));
-  const undone = ends.indexOf('again');
-  const last = entries.at(-1);
-  const done = undone < 0 ? ends : ends.slice(0, undone);
-  const purged = ends.filter((end) => typeof end === 'number');
-  return {
-    purged: purged.length,
-    purgedBytes: purged.reduce((sum, bytes) => sum + bytes, 0),
-    kept: done.filter((end) => end === 'kept').length,
-    sizeBytes: entries.reduce((sum, { key }) => sum + key.length, 0),
-    next: undone >= 0 ? entries[undone]?.key : last && keyAfter(last.key),
-    isHeldUp: undone >= 0,
-  };
-}
-
 async function readPage(
   { store, clock, limit }: PurgeParts,
   range: Parameters<typeof takeEntries>[1],
-): Promise<readonly StorageEntry[]> {
-  if (limit === undefined) return await takeEntries(store, range);
+): Promise<WalkedPage<StorageEntry>> {
+  if (limit === undefined) return await pageOf(store.scan(range), range);
   return await limit.read(clock.monotonicMs() + TURN_MS, async (cost) => {
-    const entries = await takeEntries(store, range);
-    cost.entries += entries.length;
-    for (const { key, value } of entries) cost.bytes += key.length + value.length;
-    return entries;
+    const page = await pageOf(store.scan(range), range);
+    cost.entries += page.entries.length;
+    cost.bytes += page.sizeBytes;
+    return page;
   });
 }
 

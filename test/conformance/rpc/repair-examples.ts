@@ -120,7 +120,7 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairRequestBody, RepairReply
       kind: 'scanned',
       copies: [{ dataKey, record }],
       until: dataKey,
-      clients: { state: 'served', pressure: 0.25 },
+      clients: { state: 'served', pressure: 0.25, share: 0.5 },
     },
   ],
   [

@@ -289,9 +289,9 @@ it('copies to the data disk in the steps of its pacer, and reuses its buffer', a
   const segment = { number: 9, seed: 1, bytes: content.length };
   writeFileSync(join(root, 'log-0', segmentName(9)), content);
   const steps = new Set<number>();
-  const paced: Transfer['paced'] = (bytes, step, weight) => {
+  const paced: Transfer['paced'] = (bytes, step, usesDisk) => {
     steps.add(bytes);
-    expect((weight ?? 1) > 1).toBe(bytes > 0);
+    expect(usesDisk === true).toBe(bytes > 0);
     return step();
   };
   const pacer = { isYielding: true, step: () => 2 ** 17 };

@@ -1,7 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { eachTurn } from '../../../src/host/turn.js';
 import { FeedPace, type FeedPaceParts } from '../../../src/node/feed/feed-pace.js';
-import { Scheduler } from '../../../src/sim/scheduler.js';
 import { faultyLinks } from '../../support/cluster/link-faults.js';
 import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
 import { collect } from '../../support/scan/scan-cluster.js';
@@ -86,18 +84,12 @@ it('a consumer that keeps up does not wait for one that yields', async () => {
 
 describe('the time for which changes gather', () => {
   it.each([
-    { perSecond: 1_000, busy: 0.4, ms: 50 },
-    { perSecond: 1_000, busy: 0.625, ms: 275 },
-    { perSecond: 1_000, busy: 0.9, ms: 500 },
-    { perSecond: 0, busy: 0.9, ms: 50 },
-  ])('is $ms ms at $perSecond requests a second, $busy busy', async ({ perSecond, busy, ms }) => {
-    const clock = new Scheduler(eachTurn);
-    const pace = new FeedPace({
-      clock: { monotonicMs: () => clock.nowMs() },
-      facts: { loopBusyMs: () => busy * clock.nowMs() },
-      served: () => (perSecond * clock.nowMs()) / 1_000,
-    } as FeedPaceParts);
-    await clock.advance(2_000);
+    { busy: 0.4, ms: 50 },
+    { busy: 0.625, ms: 275 },
+    { busy: 0.9, ms: 500 },
+    { busy: undefined, ms: 50 },
+  ])('is $ms ms at a utilisation of $busy', ({ busy, ms }) => {
+    const pace = new FeedPace({ utilisation: () => busy } as FeedPaceParts);
     expect(pace.gatherMs()).toBeCloseTo(ms);
   });
 

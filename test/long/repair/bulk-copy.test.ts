@@ -61,13 +61,12 @@ describe('a replica that gains a range', () => {
     expect(countOf('scan')).toBe(5);
   });
 
-  it('receives small records more slowly, and in smaller pages, while it is throttled', async () => {
+  it('receives small records in smaller pages beside clients', async () => {
     await putMany('k', 300, OLD);
     replicas.pageBytes = 5_000;
     replicas.minRecordBytes = 500;
     await replicas.repair(MOVE);
     expectEqual();
-    expect(replicas.paced).toBe(300 * 500);
     expect(countOf('scan')).toBeGreaterThan(15);
   });
 

@@ -29,7 +29,7 @@ it('the search for unowned ranges finds every unowned record and no owned range'
         return write.length === 0 || write.includes(OWN);
       };
 
-      const pace = new Pacer(under, { idleRatio: 1, bytesPerSecond: 1e9 });
+      const pace = new Pacer(under, { bytesPerSecond: 1e9 });
       const search = { store: under.store, pace, ownId: OWN, view };
       const finding = findUnownedRanges(search, DEFAULT_NAMESPACE, new AbortController().signal);
       const runs = await under.scheduler.settle(finding, 60_000);

@@ -3,8 +3,8 @@ import { pageBudget } from '../../../src/core/scan/scan-limits.js';
 import { keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const MIB = 1024 * 1024;
-const IDLE = pageBudget({ state: 'none', pressure: 0 });
-const BUSY = pageBudget({ state: 'served', pressure: 1 });
+const IDLE = pageBudget(false);
+const BUSY = pageBudget(true);
 
 /** Reads through n1 at the given rate for a second, after the node has forgotten earlier load. */
 async function serve(cluster: ScanCluster, perSecond: number, key?: string): Promise<void> {
@@ -94,7 +94,7 @@ it('a local level reads only in the data centre of the client', async () => {
   }
 });
 
-it('a scan rests between pages only while the node is busy', async () => {
+it('a scan rests between pages only while the node has clients', async () => {
   const cluster = await ScanCluster.of(1);
   await cluster.fill(keysOf(100));
   await cluster.keys('n1');
@@ -106,6 +106,6 @@ it('a scan rests between pages only while the node is busy', async () => {
     return cluster.scheduler.nowMs() - startMs;
   };
   const idleMs = await timeBeside(0);
-  expect(await timeBeside(50)).toBeLessThan(1.5 * idleMs);
+  expect(await timeBeside(5)).toBeLessThan(1.5 * idleMs);
   expect(await timeBeside(1_000)).toBeGreaterThan(3 * idleMs);
 });

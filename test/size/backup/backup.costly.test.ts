@@ -17,6 +17,7 @@ import { SimProcess } from '../../../src/sim/sim-process.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { crc32c } from '../../../src/stdx/crc32c.js';
 import { allSteps } from '../../../src/stdx/steps.js';
+import { lowestBudget } from '../../support/cluster/fixed-budget.js';
 
 const metadata = largeCluster(3);
 const { nodeId } = metadata.members[0]!;
@@ -56,28 +57,35 @@ it('the driver sends no tokens, and polls no faster in a larger cluster', async 
 });
 
 it.each([
-  [{ state: 'none', pressure: 0 }, 0.97, 1.01],
-  [{ state: 'late', pressure: 1 }, 0.05, 0.13],
-] as const)('with clients %j, a copy runs at %f to %f of its rate', async (load, min, max) => {
-  const scheduler = new Scheduler(eachTurn);
-  const clock = new SimProcess('n1', scheduler);
-  const { signal } = new AbortController();
-  const [chunkBytes, chunks, bytesPerSecond] = [512 * 1024, 512, 64 * 1024 ** 2];
-  const pace = new Pacer({ clock, clients: () => load }, { bytesPerSecond, ...PACE.backup });
-  let tookMs = NaN;
-  const copyAndReadBack = async (): Promise<void> => {
-    for (const sizeBytes of [chunkBytes, 0, chunkBytes])
-      for (let chunk = 0; chunk < chunks; chunk++)
-        await pace.work(signal, () =>
-          pause(clock, sizeBytes > 0 ? 4 : 2, signal).then(() => ({ sizeBytes })),
-        );
-    tookMs = scheduler.nowMs();
-  };
-  await Promise.all([copyAndReadBack(), scheduler.advance(200_000)]);
-  const share = ((2 * chunks * chunkBytes) / tookMs / bytesPerSecond) * 1000;
-  expect(share).toBeGreaterThan(min);
-  expect(share).toBeLessThan(max);
-});
+  [false, 0.97, 1.01],
+  [true, 0.1, 0.2],
+] as const)(
+  'with clients %j, a copy runs at %f to %f of its rate',
+  async (hasClients, min, max) => {
+    const scheduler = new Scheduler(eachTurn);
+    const clock = new SimProcess('n1', scheduler);
+    const { signal } = new AbortController();
+    const [chunkBytes, chunks, bytesPerSecond] = [512 * 1024, 512, 64 * 1024 ** 2];
+    const pace = new Pacer(
+      { clock, background: lowestBudget(clock, () => hasClients) },
+      { bytesPerSecond, ...PACE.backup },
+    );
+    let tookMs = NaN;
+    const copyAndReadBack = async (): Promise<void> => {
+      for (const sizeBytes of [chunkBytes, 0, chunkBytes])
+        for (let chunk = 0; chunk < chunks; chunk++) {
+          const start = pace.begin();
+          await pause(clock, sizeBytes > 0 ? 4 : 2, signal);
+          await pace.rest({ sizeBytes, start, usesDisk: sizeBytes > 0 }, signal);
+        }
+      tookMs = scheduler.nowMs();
+    };
+    await Promise.all([copyAndReadBack(), scheduler.advance(200_000)]);
+    const share = ((2 * chunks * chunkBytes) / tookMs / bytesPerSecond) * 1000;
+    expect(share).toBeGreaterThan(min);
+    expect(share).toBeLessThan(max);
+  },
+);
 
 it('a manifest is encoded and decoded in steps of a few thousand segments', () => {
   const bytes = allSteps(encodeManifestInSteps(manifest, {}));

@@ -43,7 +43,7 @@ beforeEach(async () => {
   const value = new Uint8Array(10_000);
   for (let i = 0; i < KEYS; i++)
     await under.apply({ key: `k${i}`, ms: 1, value, expiresAtMs: 1e12 });
-  const pace = new Pacer({ clock }, { idleRatio: 1, bytesPerSecond: Infinity });
+  const pace = new Pacer({ clock }, { bytesPerSecond: Infinity });
   parts = { store: under.store, clock, pace };
   logReads = 0;
 });

@@ -78,7 +78,7 @@ export class ClearUnderTest extends TreeUnderTest {
     const parts = {
       store,
       clock,
-      pace: new Pacer({ clock }, { idleRatio: 1, bytesPerSecond: 1e9 }),
+      pace: new Pacer({ clock }, { bytesPerSecond: 1e9 }),
       onRemoved: (records: number) => {
         this.removed += records;
       },

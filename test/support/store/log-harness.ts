@@ -17,6 +17,7 @@ import { RECORD_RANGES } from '../../../src/store/log/record-keys.js';
 import { SegmentTable } from '../../../src/store/log/segment-table.js';
 import { segmentName } from '../../../src/store/log/segment.js';
 import { unseal, seal } from '../../../src/store/system-keys.js';
+import { lowestBudget } from '../cluster/fixed-budget.js';
 import { turn } from './store-harness.js';
 
 /** Limits small enough that a few writes roll segments and take checkpoints. */
@@ -65,7 +66,7 @@ export async function openLog(
     readonly hasLog?: boolean;
     readonly isStarted?: boolean;
     readonly clock?: Clock;
-    readonly pressure?: number;
+    readonly hasClients?: boolean;
     readonly acceptsLoss?: boolean;
     readonly limits?: LogLimits;
     readonly log?: LogRecorder;
@@ -77,10 +78,11 @@ export async function openLog(
   } = {},
 ): Promise<LogStorage> {
   const { hasLog = true, isStarted = true, cacheBytes = INDEX_OPTIONS.cacheBytes } = options;
+  const clock = options.clock ?? hastyClock();
   const env = {
     disk,
-    clients: () => ({ state: 'served', pressure: options.pressure ?? 0 }) as const,
-    clock: options.clock ?? hastyClock(),
+    background: lowestBudget(clock, () => options.hasClients === true),
+    clock,
     random: new SeededRandom(1),
     log: (options.log ?? new LogRecorder()).logger('log'),
   };

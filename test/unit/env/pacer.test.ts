@@ -1,26 +1,25 @@
 import { describe, expect, it } from 'vitest';
-import { PACE, type Pace } from '../../../src/core/pace-limits.js';
+import type { Pace } from '../../../src/core/pace-limits.js';
 import { Pacer } from '../../../src/env/pacer.js';
 import { pause } from '../../../src/env/pause.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
+import { lowestBudget } from '../../support/cluster/fixed-budget.js';
 
-const YIELDING = { bytesPerSecond: 50_000, busyIdleRatio: 4, slower: { late: 8 } };
+const YIELDING = { work: 'scrub', bytesPerSecond: 50_000 } as const;
 
-it.each<[Pace, 'served' | 'late', number, number]>([
-  [{}, 'late', 1, 10],
-  [{ idleRatio: 2 }, 'served', 0, 30],
-  [YIELDING, 'late', 0, 20],
-  [YIELDING, 'served', 0.2, 50],
-  [YIELDING, 'late', 1, 160],
-  [{ ignoresClients: true, ...YIELDING }, 'late', 1, 20],
-])('at %j, with clients %s at %f, a step recurs every %i ms', async (...given) => {
-  const [pace, state, pressure, everyMs] = given;
+it.each<[Pace, boolean, number]>([
+  [{}, true, 11],
+  [YIELDING, false, 20],
+  [YIELDING, true, 24.5],
+  [{ urgency: 1, ...YIELDING }, true, 20],
+  [{ ignoresClients: true, ...YIELDING }, true, 20],
+])('at %j, with clients %s, a step recurs every %i ms', async (pace, hasClients, everyMs) => {
   const scheduler = new Scheduler(eachTurn);
   const clock = new SimProcess('n1', scheduler);
   const { signal } = new AbortController();
-  const pacer = new Pacer({ clock, clients: () => ({ state, pressure }) }, pace);
+  const pacer = new Pacer({ clock, background: lowestBudget(clock, () => hasClients) }, pace);
   const step = () => pause(clock, 10, signal).then(() => ({ sizeBytes: 1_000 }));
   for (let i = 0; i < 10; i++) await scheduler.settle(pacer.work(signal, step), 1_000);
   expect(scheduler.nowMs() / 10).toBeCloseTo(everyMs, 0);
@@ -29,10 +28,10 @@ it.each<[Pace, 'served' | 'late', number, number]>([
 describe('at one byte a millisecond', () => {
   const RATE = { bytesPerSecond: 1_000 };
 
-  function start(pace: Pace | (() => Pace), pressure = 0) {
+  function start(pace: Pace | (() => Pace)) {
     const scheduler = new Scheduler(eachTurn);
     const clock = new SimProcess('n1', scheduler);
-    const pacer = new Pacer({ clock, clients: () => ({ state: 'served', pressure }) }, pace);
+    const pacer = new Pacer({ clock }, pace);
     return { scheduler, pacer };
   }
 
@@ -64,13 +63,11 @@ describe('at one byte a millisecond', () => {
   );
 
   it.each([
-    [{}, 0, 0],
-    [{ burstMs: 250 }, 0, 250],
-    [{ burstMs: 250 }, 0.1, PACE.clients.burstMs],
-    [{ catchUpMs: 400 }, 0, 400],
-    [{ catchUpMs: 400 }, 0.75, 100],
-  ])('with %j and pressure %f, an idle minute saves %i bytes', async (pace, pressure, saved) => {
-    const { scheduler, pacer } = start({ ...RATE, ...pace }, pressure);
+    [{}, 0],
+    [{ burstMs: 250 }, 250],
+    [{ catchUpMs: 400 }, 400],
+  ])('with %j, an idle minute saves %i bytes', async (pace, saved) => {
+    const { scheduler, pacer } = start({ ...RATE, ...pace });
     pacer.charge(1);
     await scheduler.advance(60_000);
     expect(pacer.delayMs(1_000)).toBe(1_000 - saved);

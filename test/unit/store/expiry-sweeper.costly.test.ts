@@ -161,7 +161,7 @@ describe('stale expiry index entries', () => {
 });
 
 describe('the sweeper', () => {
-  it('rests longer than it works', async () => {
+  it('hardly rests on a node without clients', async () => {
     const keys = Array.from({ length: 640 }, (_, i) => `k${i}`);
     await Promise.all(keys.map((key) => under.apply({ key, ms: 1, expiresAtMs: store.nowMs() })));
     let workMs = 0;
@@ -177,7 +177,7 @@ describe('the sweeper', () => {
     }
     await under.gate.open();
     expect(store.swept()).toBe(keys.length);
-    expect(under.clock.monotonicMs() - fromMs).toBeGreaterThan(3 * workMs);
+    expect(under.clock.monotonicMs() - fromMs).toBeLessThan(1.5 * workMs);
   });
 
   it('takes larger steps once it is far behind', async () => {
@@ -233,14 +233,15 @@ describe('the sweeper', () => {
     expect(under.gate.steps.length - readsBefore).toBeLessThan(30);
     await under.gate.open();
     await Promise.all(fillers);
-    // The sweeper rests for several times as long as it waited.
-    await store.advance(60_000);
+    await store.advance(5_000);
     expect(store.swept()).toBe(1);
 
     await under.apply({ key: 'later', ms: 5, expiresAtMs: store.nowMs() - MARGIN_MS - 2_000 });
     under.disk.failWrites(SHARD_FOLDER);
-    await store.advance(SWEPT_MS);
-    expect(under.metrics.value('kv_store_sweep_failures_total')).toBe(1);
+    const failures = (): number => under.metrics.value('kv_store_sweep_failures_total');
+    await under.scheduler.until(() => failures() > 0, SWEPT_MS);
+    await store.advance(SWEPT_MS / 2);
+    expect(failures()).toBe(1);
   });
 
   it('skips a record in an unreadable block, and sweeps it once it is readable', async () => {

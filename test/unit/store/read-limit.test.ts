@@ -1,12 +1,12 @@
 import { beforeEach, expect, it } from 'vitest';
 import { expected } from '../../../src/core/errors.js';
 import { PACE } from '../../../src/core/pace-limits.js';
-import type { ClientLoad } from '../../../src/core/repair/repair-messages.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { hashHeads } from '../../../src/store/hash-tree/range-scan.js';
 import { ReadLimit, type ReadCost } from '../../../src/store/read-limit.js';
+import { lowestBudget } from '../../support/cluster/fixed-budget.js';
 
 /** What the limit allows in 100 ms. */
 const ENTRIES = { entries: PACE.repairRead.entriesPerSecond / 10, bytes: 0 };
@@ -14,14 +14,17 @@ const BYTES = { entries: 1, bytes: PACE.repairRead.bytesPerSecond / 10 };
 
 let scheduler: Scheduler;
 let clock: SimProcess;
-let load: ClientLoad | undefined;
+let hasClients: boolean;
 let limit: ReadLimit;
 
 beforeEach(() => {
-  load = undefined;
+  hasClients = false;
   scheduler = new Scheduler(eachTurn);
   clock = new SimProcess('node', scheduler);
-  limit = new ReadLimit({ clock, clients: () => load }, new AbortController().signal);
+  limit = new ReadLimit(
+    { clock, background: lowestBudget(clock, () => hasClients) },
+    new AbortController().signal,
+  );
 });
 
 function read(cost: ReadCost, deadlineMs = Infinity): Promise<string> {
@@ -54,11 +57,6 @@ it('small reads do not wait', async () => {
   expect(await secondsOf({ entries: 10, bytes: 1_000 }, 1)).toBe(0);
 });
 
-it('reading slows down while clients wait', async () => {
-  load = { state: 'late', pressure: 1 };
-  expect(await secondsOf(ENTRIES, 1)).toBeGreaterThan(70);
-});
-
 it('a read whose turn would come too late is refused without reading', async () => {
   const deadlineMs = clock.monotonicMs() + 1_000;
   const reads = Array.from({ length: 100 }, () => read(ENTRIES, deadlineMs));
@@ -70,23 +68,15 @@ it('a read whose turn would come too late is refused without reading', async () 
 });
 
 it('beside clients, small reads that arrive together are spread out', async () => {
-  load = { state: 'served', pressure: 0.2 };
+  hasClients = true;
   const reads = Array.from({ length: 16 }, () =>
     limit.read(Infinity, async () => clock.monotonicMs()),
   );
   expect(new Set(await scheduler.settle(Promise.all(reads), 1_000)).size).toBe(16);
 });
 
-it('a few clients slow small reads far less than many do', async () => {
-  const small = { entries: 1, bytes: 0 };
-  load = { state: 'served', pressure: 0.005 };
-  const light = await secondsOf(small, 4);
-  load = { state: 'served', pressure: 0.2 };
-  expect(await secondsOf(small, 4)).toBeGreaterThan(10 * light);
-});
-
 it('beside clients, a span takes many turns, and a billion entries less than a cycle', async () => {
-  load = { state: 'served', pressure: 1 };
+  hasClients = true;
   let [inTurn, most] = [0, 0];
   async function* span() {
     for (let i = 0; i < 1_000; i++) {
@@ -99,6 +89,6 @@ it('beside clients, a span takes many turns, and a billion entries less than a c
     limit.read(Infinity, (cost) => hashHeads(span(), cost)),
     1_000,
   );
-  expect(most).toBe(PACE.repairRead.busyEntries.turn);
+  expect(most).toBe(PACE.repairRead.turnEntries);
   expect((await secondsOf({ entries: 1_000, bytes: 0 }, 1)) * 10_000).toBeLessThan(24 * 3_600);
 });

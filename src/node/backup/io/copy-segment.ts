@@ -1,7 +1,6 @@
 import { constants, lstat, open, rename, rm, stat } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { KvError } from '../../../core/errors.js';
-import { PACE } from '../../../core/pace-limits.js';
 import type { Transfer } from '../../../env/backup-files.js';
 import { COPY_SUFFIX, PRIVATE_FILE } from '../../../host/backup/layout.js';
 import { UncachedFile } from '../../../host/backup/uncached-file.js';
@@ -112,11 +111,7 @@ async function checksumOf(
         at += chunk.length;
         if (isNew) await write?.(chunk, at);
       };
-      await transfer.paced(
-        isNew ? length : 0,
-        step,
-        isDataDisk && isNew ? PACE.backup.dataDiskWeight : 1,
-      );
+      await transfer.paced(isNew ? length : 0, step, isDataDisk && isNew);
     }
   } finally {
     await file.close();

@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import type { BackupSpec } from '../../../core/backup/backup-spec.js';
 import { type BackupSegment, type Manifest } from '../../../core/backup/manifest.js';
 import { badUsage, KvError } from '../../../core/errors.js';
-import { PACE } from '../../../core/pace-limits.js';
 import type {
   BackupFiles,
   BackupPlace,
@@ -177,11 +176,10 @@ export class DiskBackupFiles implements BackupFiles {
     await this.#withFolder(place, async (folder) => {
       const isOnDataDisk = await this.#isOnDataDisk(folder);
       if (isOnDataDisk) await this.#checkReserve(folder.path, bytes);
-      const weight = isOnDataDisk ? PACE.backup.dataDiskWeight : 1;
       if (hasPlainFiles(folder)) {
         await copySegment({ source, target: segmentPath(folder.path, segment), bytes }, transfer);
         await syncDirectory(segmentsFolder(folder.path));
-      } else await uploadSegment({ source, folder, segment, weight }, transfer);
+      } else await uploadSegment({ source, folder, segment, isOnDataDisk }, transfer);
     });
   }
 

@@ -12,7 +12,7 @@ interface Upload {
   readonly source: string;
   readonly folder: BackupFolder;
   readonly segment: BackupSegment;
-  readonly weight: number;
+  readonly isOnDataDisk: boolean;
 }
 
 /**
@@ -20,7 +20,7 @@ interface Upload {
  * file is read back, which authenticates every byte.
  */
 export async function uploadSegment(
-  { source, folder, segment, weight }: Upload,
+  { source, folder, segment, isOnDataDisk }: Upload,
   { paced, pacer, count, signal }: Transfer,
 ): Promise<void> {
   const { store } = folder;
@@ -32,7 +32,7 @@ export async function uploadSegment(
       for (let at = 0; at < chunk.length;) {
         const part = chunk.subarray(at, (at += pacer?.step(CHUNK_BYTES) ?? CHUNK_BYTES));
         const taken = new Deferred<void>();
-        const rested = paced(part.length, () => taken.promise, weight);
+        const rested = paced(part.length, () => taken.promise, isOnDataDisk);
         yield part;
         taken.resolve();
         await rested;

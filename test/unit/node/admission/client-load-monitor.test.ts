@@ -1,135 +1,82 @@
-import { beforeEach, describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../../src/core/limits.js';
-import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
-import { TaskGroup } from '../../../../src/env/task-group.js';
-import { ClientLoadMonitor } from '../../../../src/node/admission/client-load-monitor.js';
+import { expect, it } from 'vitest';
+import { BUDGET } from '../../../../src/core/pace-limits.js';
+import {
+  ClientLoadMonitor,
+  type ClientLoadMonitorParts,
+} from '../../../../src/node/admission/client-load-monitor.js';
 
-let nowMs: number;
-let served: number;
-/** Event-loop delay. */
-let delayMs: number;
-let samples: number;
-/** Total working time of the event loop. */
-let busyMs: number;
-let watch: ClientLoadMonitor;
-/** Runs the monitor's periodic timer. */
-let tick: () => void;
+const { min, max } = BUDGET.favour.balanced;
 
-beforeEach(() => {
-  [nowMs, served, delayMs, samples, busyMs] = [0, 0, 0, 0, 0];
-  watch = new ClientLoadMonitor({
-    clock: { monotonicMs: () => nowMs },
-    tasks: new TaskGroup({
-      after: (_, run) => {
-        tick = run;
-        return { cancel: () => undefined };
-      },
-    }),
-    facts: {
-      loopBusyMs: () => busyMs,
-      recentLoopDelayMs: () => {
-        samples += 1;
-        return delayMs;
-      },
-    },
-    served: () => served,
-  });
-  watch.start();
-});
-
-/** Returns the load after `ms` at the given request rate. */
-function loadAfter(ms: number, perSecond = 100): ClientLoad['state'] {
-  nowMs += ms;
-  served += (perSecond * ms) / 1000;
-  return watch.load().state;
+/** A node whose requests take 0.5 ms each, and whose work uses all of its budget. */
+function start(favour: keyof typeof BUDGET.favour = 'balanced') {
+  const total = { ms: 0, served: 0, workMs: 0 };
+  let delaysMs = [0, 0];
+  const parts: Omit<ClientLoadMonitorParts, 'tasks'> = {
+    clock: { monotonicMs: () => total.ms },
+    facts: { loopBusyMs: () => total.workMs + total.served / 2 },
+    served: () => total.served,
+    servedWithoutFeeds: () => total.served,
+    backgroundMs: () => total.workMs,
+    delaysMs: [() => delaysMs[0], () => delaysMs[1]],
+    favour: () => favour,
+  };
+  const monitor = new ClientLoadMonitor(parts as ClientLoadMonitorParts);
+  const run = (seconds: number, { perSecond = 400, delays = [0, 0], works = true } = {}) => {
+    delaysMs = delays;
+    for (let ms = 0; ms < 1000 * seconds; ms += BUDGET.sampleMs) {
+      if (works) total.workMs += (monitor.budget()?.share ?? 0) * BUDGET.sampleMs;
+      total.served += (perSecond * BUDGET.sampleMs) / 1000;
+      total.ms += BUDGET.sampleMs;
+      monitor.budget();
+    }
+    return monitor.budget()?.share;
+  };
+  return { monitor, run };
 }
 
-describe('client load', () => {
-  it('is "none" at a very low request rate, whatever the event-loop delay', () => {
-    delayMs = 50;
-    expect(loadAfter(LIMITS.clientSampleMs, LIMITS.clientRequests - 1)).toBe('none');
-  });
-
-  it('is "served", or "late" when the event loop is delayed', () => {
-    expect(loadAfter(LIMITS.clientSampleMs)).toBe('served');
-    delayMs = LIMITS.clientLateMs + 0.1;
-    expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
-    delayMs = LIMITS.clientLateMs;
-    expect(loadAfter(LIMITS.clientSampleMs)).toBe('served');
-  });
-
-  it('is sampled once per interval, however often it is queried', () => {
-    loadAfter(LIMITS.clientSampleMs);
-    delayMs = 50;
-    for (let i = 0; i < 9; i++) expect(loadAfter(LIMITS.clientSampleMs / 10)).toBe('served');
-    expect(samples).toBe(1);
-    expect(loadAfter(LIMITS.clientSampleMs / 10)).toBe('late');
-  });
-
-  it('is "late" only when the delay is well above the baseline without repair', () => {
-    delayMs = 4;
-    tick();
-    delayMs = 7;
-    expect(loadAfter(LIMITS.clientSampleMs)).toBe('served');
-    // A sample taken during a repair does not set the baseline.
-    tick();
-    delayMs = 9;
-    expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
-  });
-
-  it('stops being "late" when a lasting delay becomes the new baseline', () => {
-    delayMs = 4;
-    for (let i = 1; i < LIMITS.clientBaselineSamples; i++)
-      expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
-    expect(loadAfter(LIMITS.clientSampleMs)).toBe('served');
-    delayMs = 9;
-    expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
-  });
-
-  it('is "none" after a period without repair, until the next sample', () => {
-    delayMs = 50;
-    expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
-    tick();
-    tick();
-    expect(watch.load().state).toBe('none');
-  });
-
-  it('is "late" at a very high delay, even if the baseline is as high', () => {
-    delayMs = 100;
-    tick();
-    expect(loadAfter(LIMITS.clientSampleMs)).toBe('late');
-  });
+it('sets no budget without clients, however long the delays', () => {
+  const { monitor, run } = start();
+  run(5);
+  expect(run(1, { perSecond: 5, delays: [50, 50] })).toBeUndefined();
+  expect(monitor.load()).toEqual({ state: 'none', pressure: 0 });
 });
 
-describe('client pressure', () => {
-  function pressureAfter(ms: number, perSecond: number, utilisation: number): number {
-    busyMs += ms * utilisation;
-    loadAfter(ms, perSecond);
-    return watch.load().pressure;
-  }
+it('starts low, and rises to a share of the time that clients leave', () => {
+  const { run } = start();
+  expect(run(60, { works: false })).toBe(min);
+  expect(run(60)).toBeCloseTo(max * 0.8);
+  expect(run(1, { perSecond: 1_200 })).toBeCloseTo(max * 0.4);
+});
 
-  it('is 0 with few requests, even if background work fills the event loop', () => {
-    expect(pressureAfter(5_000, 50, 1)).toBe(0);
-  });
+it.each([
+  [5, 0],
+  [0, 5],
+])('falls to the lowest budget within two seconds of delays of %i and %i ms', (...delays) => {
+  const { monitor, run } = start();
+  run(60);
+  expect(run(2, { delays })).toBe(min);
+  expect(monitor.load().state).toBe('late');
+});
 
-  it('is 0 if many requests leave a fast machine almost idle', () => {
-    expect(pressureAfter(5_000, 2_000, 0.04)).toBe(0);
-  });
+it('does not blame the work for a delay that remains at the lowest budget', () => {
+  const { run } = start();
+  run(5);
+  expect(run(180, { delays: [0, 20] })).toBeCloseTo(max * 0.8);
+});
 
-  it('rises with the load, up to 1', () => {
-    const [low, middle, high] = [200, 500, 2_000].map((rate) => pressureAfter(5_000, rate, 0.6));
-    expect(low).toBeGreaterThan(0);
-    expect(middle).toBeGreaterThan(4 * (low ?? 1));
-    expect(high).toBe(1);
-  });
+it('follows the setting', () => {
+  const { run } = start('work');
+  run(5);
+  expect(run(2, { delays: [50, 50] })).toBe(0.5);
+  expect(start('clients').run(60)).toBeLessThan(0.1);
+});
 
-  it('ends with the first sample after a burst', () => {
-    expect(pressureAfter(5_000, 10_000, 1)).toBe(1);
-    expect(pressureAfter(LIMITS.clientPressureMs, 50, 1)).toBe(0);
-  });
-
-  it('outlasts the pause that it causes in background work', () => {
-    expect(pressureAfter(5_000, 2_000, 1)).toBe(1);
-    expect(pressureAfter(LIMITS.clientPressureMs, 2_000, 0.1)).toBe(1);
-  });
+it.each([
+  [50, 0],
+  [400, 0.25],
+  [1_000, 1],
+])('tells older peers that %i requests a second are a pressure of %f', (perSecond, pressure) => {
+  const { monitor, run } = start();
+  run(2, { perSecond });
+  expect(monitor.load().pressure).toBeCloseTo(pressure);
 });

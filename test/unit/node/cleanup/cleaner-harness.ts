@@ -1,9 +1,9 @@
 import type { ClusterMetadata } from '../../../../src/core/metadata/cluster-metadata.js';
-import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
 import { RING_SIZE, slotOf } from '../../../../src/core/ring/token.js';
 import { TaskGroup } from '../../../../src/env/task-group.js';
 import { UnownedRangeCleaner } from '../../../../src/node/cleanup/unowned-range-cleaner.js';
 import type { Store } from '../../../../src/store/store.js';
+import { lowestBudget } from '../../../support/cluster/fixed-budget.js';
 import { idOf } from '../../../support/metadata/states.js';
 import { ClearUnderTest } from '../../../support/rebalance/clear-harness.js';
 import { fourNodes, ViewsUnderTest } from './views-under-test.js';
@@ -23,7 +23,7 @@ export class CleanerUnderTest extends ClearUnderTest {
   views!: ViewsUnderTest;
   cleaner!: UnownedRangeCleaner;
   /** The client load that the cleaner sees. */
-  clients: ClientLoad = { state: 'none', pressure: 0 };
+  hasClients = false;
   /** Number of store scans. */
   scans = 0;
   #tasks!: TaskGroup;
@@ -43,7 +43,12 @@ export class CleanerUnderTest extends ClearUnderTest {
     this.#tasks = new TaskGroup(clock);
     this.cleaner = new UnownedRangeCleaner({
       tasks: this.#tasks,
-      env: { clients: () => this.clients, clock, metrics, log: log.logger('clear') },
+      env: {
+        background: lowestBudget(clock, () => this.hasClients),
+        clock,
+        metrics,
+        log: log.logger('clear'),
+      },
       ownId: idOf(1),
       store: {
         watermarks: store.watermarks,

@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
-import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
 import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
@@ -9,13 +8,14 @@ import { DroppedCleaner } from '../../../../src/node/cleanup/dropped-cleaner.js'
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import type { ApplyOutcome } from '../../../../src/store/mutation.js';
+import { lowestBudget } from '../../../support/cluster/fixed-budget.js';
 import { after, clusterOfSize } from '../../../support/metadata/states.js';
 import { coordinates, StoreUnderTest } from '../../../support/store/store-harness.js';
 
 let under: StoreUnderTest;
 let cleaner: DroppedCleaner;
 let tasks: TaskGroup;
-let clients: ClientLoad;
+let hasClients: boolean;
 
 /** Epoch 3, in which only the default namespace is left. */
 const view = clusterViewOf(
@@ -35,13 +35,13 @@ const view = clusterViewOf(
 );
 
 beforeEach(async () => {
-  clients = { state: 'none', pressure: 0 };
+  hasClients = false;
   under = await StoreUnderTest.open();
   tasks = new TaskGroup(under.clock);
   cleaner = new DroppedCleaner({
     tasks,
     env: {
-      clients: () => clients,
+      background: lowestBudget(under.clock, () => hasClients),
       clock: under.clock,
       log: under.log.logger('store'),
       metrics: under.metrics,
@@ -87,8 +87,8 @@ describe('the dropped namespace cleaner', () => {
     await under.scheduler.until(() => counted() === 1200, 60_000);
   });
 
-  it('slows down while clients are waiting, but only on a busy node', async () => {
-    clients = { state: 'late', pressure: 1 };
+  it('slows down beside clients', async () => {
+    hasClients = true;
     cleaner.start();
     const timeOf = async (place: number): Promise<number> => {
       await under.scheduler.until(() => left()[place]! < 600, 60_000);
@@ -97,7 +97,7 @@ describe('the dropped namespace cleaner', () => {
       return under.scheduler.nowMs() - fromMs;
     };
     const lateMs = await timeOf(1);
-    clients = { state: 'late', pressure: 0 };
+    hasClients = false;
     expect(lateMs).toBeGreaterThan(4 * (await timeOf(2)));
   });
 

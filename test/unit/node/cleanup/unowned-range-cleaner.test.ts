@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import type { Member, MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
-import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
 import { RING_SIZE, SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
 import type { StorageEntry } from '../../../../src/env/storage.js';
@@ -54,11 +53,11 @@ describe('the unowned range cleaner', () => {
     expect((await under.hashTree.verify()).differing).toEqual([]);
   });
 
-  it('slows down while clients are waiting, except for clears that a plan requests', async () => {
+  it('slows down beside clients, but far less for clears that a plan requests', async () => {
     const slots = slotsOf(FOREIGN.slice(0, 1)).map((slot) => ({ from: slot, to: slot + 1 }));
     /** Returns the virtual time in ms taken to remove 640 records. */
-    const timeOf = async (state: ClientLoad['state'], work: () => unknown): Promise<number> => {
-      under.clients = { state, pressure: 1 };
+    const timeOf = async (hasClients: boolean, work: () => unknown): Promise<number> => {
+      under.hasClients = hasClients;
       await under.putAll(FOREIGN.slice(0, 1), 640);
       const before = under.counted('records_total');
       const working = Promise.resolve(work());
@@ -72,12 +71,13 @@ describe('the unowned range cleaner', () => {
     };
     const clears = (): Promise<number> =>
       under.cleaner.clear(1, slots, new AbortController().signal);
-    const sentMs = await timeOf('served', clears);
-    expect(await timeOf('late', clears)).toBe(sentMs);
-    const lateMs = await timeOf('late', () => {
+    const sentMs = await timeOf(false, clears);
+    expect(await timeOf(true, clears)).toBeLessThan(5 * sentMs);
+    await under.scheduler.advance(5_000);
+    const lateMs = await timeOf(true, () => {
       under.cleaner.start();
     });
-    expect(lateMs).toBe(8 * sentMs);
+    expect(lateMs).toBeGreaterThan(20 * sentMs);
   });
 
   it("follows each namespace's own replication", async () => {

@@ -10,6 +10,7 @@ import type { CorruptTarget } from '../../../../src/node/hints/hint-delivery.js'
 import { HintService, type HintServiceParts } from '../../../../src/node/hints/hint-service.js';
 import type { MetadataService, MissedWrite } from '../../../../src/node/services.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
+import { lowestBudget } from '../../../support/cluster/fixed-budget.js';
 import type { CoordinatingNode } from '../coordinator/coordinating-node.js';
 import { TestCluster } from '../coordinator/test-cluster.js';
 
@@ -102,8 +103,8 @@ function keysOf(requests: readonly DataRequest[]): readonly string[] {
 }
 
 describe('hint replay', () => {
-  it.each([0, 0.2])('has small batches only beside clients: pressure %f', async (pressure) => {
-    const hints = begin({ clients: () => ({ state: 'served', pressure }) });
+  it.each([false, true])('has small batches only beside clients: %s', async (hasClients) => {
+    const hints = begin({ background: lowestBudget(n1.process, () => hasClients) });
     for (const round of 'abc') await keep(hints, ...NAMES.map((name) => round + name));
     let [open, most] = [0, 0];
     n3.intercept = () => {
@@ -113,7 +114,7 @@ describe('hint replay', () => {
     };
     liveness = 'up';
     await cluster.scheduler.until(() => n3.served.length >= 3 * NAMES.length, 60_000);
-    expect(most * VALUE_BYTES <= 64 * 1024).toBe(pressure > 0);
+    expect(most * VALUE_BYTES <= 64 * 1024).toBe(hasClients);
   });
 
   it('keeps few bytes in flight and runs at background priority', async () => {

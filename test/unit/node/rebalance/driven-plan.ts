@@ -1,6 +1,5 @@
 import type { MetadataChange, NodeId } from '../../../../src/core/metadata/cluster-metadata.js';
 import type { PlanReport } from '../../../../src/core/rebalance/plan-views.js';
-import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
 import { pause } from '../../../../src/env/pause.js';
 import { TaskGroup } from '../../../../src/env/task-group.js';
@@ -37,7 +36,6 @@ export class DrivenPlan {
   /** How long a group takes, and the most that have moved at once. */
   groupMs = 0;
   maxMoving = 0;
-  clients: ClientLoad['state'] = 'none';
   redisConnections = 0;
   readonly driver: PlanDriver;
   readonly #follower: PlanFollower;
@@ -72,7 +70,6 @@ export class DrivenPlan {
     };
     let started = 0;
     this.#follower = new PlanFollower({
-      clients: () => ({ state: this.clients, pressure: 0 }),
       tracker: { add: () => undefined, report: () => ({ movedBytes: 0 }) },
       ...common,
       repairs: {

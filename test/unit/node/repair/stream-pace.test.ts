@@ -1,4 +1,4 @@
-import { assert, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { PACE } from '../../../../src/core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
@@ -32,57 +32,31 @@ async function rateOf(
   return (bytes * 1000) / FOR_MS / MIB;
 }
 
-describe('sixteen streams', () => {
-  it.each([
-    { sources: 16, busy: 'none', isJoining: true, rate: 1024 },
-    { sources: 1, busy: 'none', isJoining: true, rate: 256 },
-    { sources: 16, busy: 'one', isJoining: true, rate: 1024 },
-    { sources: 16, busy: 'all', isJoining: true, rate: 32 },
-    { sources: 16, busy: 'all', isJoining: false, rate: 8 },
-    { sources: 3, busy: 'all', isJoining: true, rate: 6 },
-  ])('from $sources sources reach $rate MiB/s with $busy busy', async (given) => {
-    const { sources, busy, isJoining, rate } = given;
-    const slowest = (nodeIds: Iterable<string>) => {
-      const [nodeId = ''] = nodeIds;
-      const isBusy = busy === 'all' || (busy === 'one' && nodeId === 's0');
-      const { min, max } = PACE.repair;
-      return { nodeId, bytesPerSecond: isBusy ? min : max, why: '' };
-    };
-    const measured = await rateOf(16, (clock) => {
-      const limit = (): number => LIMITS.planBytesPerSecond;
-      const pace = new StreamPace({
-        ownId: 'own',
-        clock,
-        pace: { slowest, isAnyBusy: () => false },
-        limit,
-        isJoining: () => isJoining,
-      });
-      return async (stream) => {
-        const group = pace.of([`s${stream % sources}`, 'own'], ABORT).sources;
-        assert(group !== undefined, 'a plan paces its sources');
-        const bytes = Math.min(MIB, group.pageBytes(0));
-        await group.pass(bytes, 0, [1]);
-        return bytes;
-      };
+it("sixteen streams share the operator's limit", async () => {
+  const measured = await rateOf(16, (clock) => {
+    const pace = new StreamPace({
+      ownId: 'own',
+      clock,
+      pace: new RepairPace(clock),
+      limit: () => 64 * MIB,
     });
-    expect(measured / rate).toBeCloseTo(1, 1);
+    return async (stream) => {
+      const group = pace.of([`s${stream}`, 'own'], false, ABORT);
+      await group.bulkPace(group.pageBytes());
+      return group.pageBytes();
+    };
   });
+  expect(measured / 64).toBeCloseTo(1, 1);
 });
 
-it.each([
-  [0, 256],
-  [1, 16],
-])(
-  'a source under pressure %i serves %i MiB/s to all receivers together',
-  async (pressure, rate) => {
-    const page = { copies: [{ record: new Uint8Array(MIB / 4) }] };
-    const measured = await rateOf(40, (clock) => {
-      const limit = new SourceLimit({ clock, clients: () => ({ state: 'served', pressure }) });
-      return async () => (await limit.serve(async () => page)).copies[0]!.record.length;
-    });
-    expect(measured / rate).toBeCloseTo(1, 1);
-  },
-);
+it('a source serves 256 MiB/s to all receivers together', async () => {
+  const page = { kind: 'fetched', records: [new Uint8Array(MIB)] } as const;
+  const measured = await rateOf(40, (clock) => {
+    const limit = new SourceLimit({ clock });
+    return () => limit.serve(async () => page).then(() => MIB);
+  });
+  expect(measured / 256).toBeCloseTo(1, 1);
+});
 
 it.each([
   { pressure: 0.2, isFar: false, isSmall: true },
@@ -106,15 +80,14 @@ it.each([
       clock,
       pace,
       limit: () => MIB,
-      isJoining: () => false,
     });
     const group = streams.ofRepair(
       ['a', 'b'],
       { rate: MIB, bulkRate: () => 64 * MIB, isFar },
       ABORT,
     );
-    for (const bytes of [group.fetchBytes(0), group.pageBytes()])
-      expect(bytes <= PACE.repair.busyPageBytes).toBe(isSmall);
+    for (const bytes of [group.fetchBytes(), group.pageBytes()])
+      expect(bytes <= PACE.pages.turnBytes).toBe(isSmall);
   },
 );
 
@@ -125,9 +98,8 @@ describe('a node that stores pages more slowly than they arrive', () => {
     const pace = new StreamPace({
       ownId: 'own',
       clock,
-      pace: { slowest: () => undefined, isAnyBusy: () => false },
+      pace: { isAnyBusy: () => false },
       limit: () => LIMITS.planBytesPerSecond,
-      isJoining: () => true,
     });
     const WRITE_MS = 1_000;
     const applied = {
@@ -144,7 +116,7 @@ describe('a node that stores pages more slowly than they arrive', () => {
       const writes = Array.from({ length: pages }, () =>
         store.call({ kind: 'apply', copies: [], drops: [] }),
       );
-      await pace.of(['source', 'own'], ABORT).sources?.pass(1, 0, [1]);
+      await pace.of(['source', 'own'], false, ABORT).bulkPace(1);
       const waitedMs = clock.monotonicMs() - startMs;
       await Promise.all(writes);
       return Math.round(waitedMs / WRITE_MS);

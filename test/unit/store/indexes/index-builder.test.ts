@@ -16,7 +16,7 @@ beforeEach(async () => {
 
 function build(signal = new AbortController().signal): Promise<void> {
   const { clock, store } = under;
-  const pace = new Pacer({ clock }, { idleRatio: 1, bytesPerSecond: 10_000 });
+  const pace = new Pacer({ clock }, { bytesPerSecond: 10_000 });
   return under.scheduler.settle(buildIndexes({ store, clock, pace }, signal), 60_000);
 }
 

@@ -48,7 +48,10 @@ async function written(): Promise<MemoryDisk> {
 }
 
 /** Returns the most keys that one step looks up in a log that is half garbage. */
-async function largestStep(pressure: number, garbage: typeof SMALL_LOG.garbage): Promise<number> {
+async function largestStep(
+  hasClients: boolean,
+  garbage: typeof SMALL_LOG.garbage,
+): Promise<number> {
   const disk = new MemoryDisk();
   const before = await openLog(disk, { isStarted: false });
   for (let i = 0; i < 200; i++) {
@@ -58,7 +61,7 @@ async function largestStep(pressure: number, garbage: typeof SMALL_LOG.garbage):
   await before.close();
   let most = 0;
   const counting = watched(disk, (_, count) => void (most = Math.max(most, count)));
-  const storage = await openLog(counting, { pressure, limits: { ...SMALL_LOG, garbage } });
+  const storage = await openLog(counting, { hasClients, limits: { ...SMALL_LOG, garbage } });
   await storage.reclaim(new AbortController().signal);
   await storage.close();
   return most;
@@ -67,9 +70,9 @@ async function largestStep(pressure: number, garbage: typeof SMALL_LOG.garbage):
 describe('the collector', () => {
   it('takes small steps beside clients, unless garbage is at its limit', async () => {
     const ample = { ...SMALL_LOG.garbage, minBytes: 2 ** 30, from: 0.98, to: 0.99 };
-    const whole = await largestStep(0, ample);
-    expect(await largestStep(0.2, ample)).toBeLessThan(whole / 2);
-    expect(await largestStep(1, SMALL_LOG.garbage)).toBeGreaterThan(whole / 2);
+    const whole = await largestStep(false, ample);
+    expect(await largestStep(true, ample)).toBeLessThan(whole / 2);
+    expect(await largestStep(true, SMALL_LOG.garbage)).toBeGreaterThan(whole / 2);
   });
 
   it('looks a live record up once to move it, and a removed proposal never', async () => {

@@ -25,7 +25,7 @@ beforeEach(async () => {
   under = await StoreUnderTest.open();
 });
 
-const pace = (): Pacer => new Pacer(under, { idleRatio: 1, bytesPerSecond: 1e6 });
+const pace = (): Pacer => new Pacer(under, { bytesPerSecond: 1e6 });
 const live = (): AbortSignal => new AbortController().signal;
 
 function purge(upToMs: number, scope: TombstoneScope = ALL, signal = live()): Promise<PurgeCount> {

@@ -1035,6 +1035,7 @@ export interface RepairScanned {
   readonly clients: ClientLoad;
   /** As in RepairApplied. */
   readonly pressure?: number | undefined;
+  readonly share?: number | undefined;
 }
 
 /** Requests a replica's part of one page of a client's scan. Requires metadata format 6 or later. */
@@ -1088,6 +1089,8 @@ export interface RepairApplied {
     | undefined;
   /** The nodes of `forward_to` that have applied the copies. */
   readonly forwarded: readonly string[];
+  /** The share of its time that the node gives to this work. If absent, the sender must slow down itself. */
+  readonly share?: number | undefined;
 }
 
 function createBaseHello(): Hello {
@@ -8722,7 +8725,7 @@ export const RepairScan: MessageFns<RepairScan> = {
 };
 
 function createBaseRepairScanned(): RepairScanned {
-  return { copies: [], until: undefined, clients: 0, pressure: undefined };
+  return { copies: [], until: undefined, clients: 0, pressure: undefined, share: undefined };
 }
 
 export const RepairScanned: MessageFns<RepairScanned> = {
@@ -8738,6 +8741,9 @@ export const RepairScanned: MessageFns<RepairScanned> = {
     }
     if (message.pressure !== undefined) {
       writer.uint32(33).double(message.pressure);
+    }
+    if (message.share !== undefined) {
+      writer.uint32(41).double(message.share);
     }
     return writer;
   },
@@ -8785,6 +8791,14 @@ export const RepairScanned: MessageFns<RepairScanned> = {
             }
 
             message.pressure = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.share = reader.double();
             continue;
           }
         }
@@ -9115,7 +9129,7 @@ export const RepairCompleted: MessageFns<RepairCompleted> = {
 };
 
 function createBaseRepairApplied(): RepairApplied {
-  return { queuedBytes: 0, clients: 0, pressure: undefined, forwarded: [] };
+  return { queuedBytes: 0, clients: 0, pressure: undefined, forwarded: [], share: undefined };
 }
 
 export const RepairApplied: MessageFns<RepairApplied> = {
@@ -9131,6 +9145,9 @@ export const RepairApplied: MessageFns<RepairApplied> = {
     }
     for (const v of message.forwarded) {
       writer.uint32(34).string(v!);
+    }
+    if (message.share !== undefined) {
+      writer.uint32(41).double(message.share);
     }
     return writer;
   },
@@ -9178,6 +9195,14 @@ export const RepairApplied: MessageFns<RepairApplied> = {
             }
 
             message.forwarded.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.share = reader.double();
             continue;
           }
         }

@@ -1,0 +1,266 @@
+import { BUDGET, WORK, type WorkClass } from '../core/pace-limits.js';
+import type { ThrottledWork } from '../core/views/node-views.js';
+import { onAbort } from '../stdx/on-abort.js';
+import type { Clock, Timer } from './clock.js';
+import { meterOf } from './latency-meter.js';
+import type { ProcessFacts } from './process-facts.js';
+
+/** What a node's clients leave to background work. Shares are of the main thread's time. */
+export interface Budget {
+  /** The share for all classes together. */
+  readonly share: number;
+  /** Multiplies each class's least share. */
+  readonly leastFactor: number;
+  /** The share that the clients themselves take. */
+  readonly clientShare: number;
+  /** The part of the thread's busy time in which it had a core. */
+  readonly onCore?: number;
+  /** Whether they wait longer than usual. */
+  readonly isLate?: boolean;
+}
+
+export interface WorkSchedulerParts {
+  readonly clock: Clock;
+  readonly facts: Pick<ProcessFacts, 'loopBusyMs'>;
+  /** Returns undefined while the node has no clients. */
+  readonly budget: () => Budget | undefined;
+}
+
+export interface TurnRequest {
+  readonly work: WorkClass;
+  /** From 0 to 1. It raises the class's least share to `BUDGET.urgentShare`. */
+  readonly urgency?: number | undefined;
+  /** Either ends the wait early. The caller then goes on without a turn. */
+  readonly signal?: AbortSignal | undefined;
+  readonly maxWaitMs?: number | undefined;
+}
+
+/** The moment at which a step began, and the busy time that no class had paid for by then. */
+export interface StepStart {
+  readonly atMs: number;
+  readonly unpaidMs: number;
+}
+
+interface Account {
+  readonly work: WorkClass;
+  /** Each caller waits for one turn at a time, so the callers' own limits bound this queue. */
+  readonly waiting: Set<() => void>;
+  /** Time that the class has used and not yet earned. It gets no turn while this is positive. */
+  debtMs: number;
+  spentMs: number;
+  turns: number;
+  urgency: number;
+  urgentUntilMs: number;
+  askedMs: number;
+}
+
+/** How long a request and its urgency count, and how often waiting work reads the budget again. */
+const RECENT_MS = 2_000;
+const RECHECK_MS = 250;
+const ROUNDING_MS = 1e-6;
+
+/**
+ * Shares one budget of time among all of a node's background work.
+ *
+ * A step waits for its class's turn, and pays afterwards for the time that it took. Busy classes
+ * earn the budget by their weights, and never less than their least shares. Only one turn starts in
+ * each round of the event loop, after the requests that have arrived. Without clients, nobody waits.
+ */
+export class WorkScheduler {
+  readonly #parts: WorkSchedulerParts;
+  /** In the order of their last turns. */
+  readonly #accounts = new Map<WorkClass, Account>();
+  #totalMs = 0;
+  #usedMs = 0;
+  #earnedUntilMs = 0;
+  #next: { readonly atMs: number; readonly timer: Timer | undefined } | undefined;
+
+  constructor(parts: WorkSchedulerParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether the node has clients, so that a step should take about a millisecond. */
+  get isYielding(): boolean {
+    return this.#parts.budget() !== undefined;
+  }
+
+  /** All time that has counted against the budget since startup. */
+  get usedMs(): number {
+    return this.#usedMs;
+  }
+
+  /** The main thread's time that a class has taken since startup. */
+  spentMs(work: WorkClass): number {
+    return this.#accounts.get(work)?.spentMs ?? 0;
+  }
+
+  /** The turns that a class has had beside clients, and the steps that wait for one. */
+  turnsOf(work: WorkClass): { readonly taken: number; readonly waiting: number } {
+    const account = this.#accounts.get(work);
+    return { taken: account?.turns ?? 0, waiting: account?.waiting.size ?? 0 };
+  }
+
+  /** The share of the time that a class may take now. */
+  shareOf(work: WorkClass): number {
+    const budget = this.#parts.budget();
+    if (budget === undefined) return 1;
+    const { weight, least } = WORK[work];
+    const own = this.#accountOf(work);
+    let weights: number = weight;
+    for (const other of this.#accounts.values())
+      if (other !== own && (other.debtMs > 0 || other.waiting.size > 0))
+        weights += WORK[other.work].weight;
+    const urgency = this.#parts.clock.monotonicMs() < own.urgentUntilMs ? own.urgency : 0;
+    return Math.max(
+      (budget.share * weight) / weights,
+      least * budget.leastFactor,
+      urgency * BUDGET.urgentShare,
+    );
+  }
+
+  /** The classes that have lately had to ask for turns, or undefined if there are none. */
+  report(): readonly ThrottledWork[] | undefined {
+    const sinceMs = this.#parts.clock.monotonicMs() - RECENT_MS;
+    const asking = [...this.#accounts.values()].filter(({ askedMs }) => askedMs > sinceMs);
+    if (asking.length === 0 || !this.isYielding) return undefined;
+    const clients = this.#parts.budget()?.isLate === true ? 'late' : 'served';
+    return asking.map(({ work }) => ({ work, share: this.shareOf(work), clients }));
+  }
+
+  /** How long a class needs to earn the time that it has used. */
+  delayMs(work: WorkClass): number {
+    this.#earn();
+    return this.#accountOf(work).debtMs / this.shareOf(work);
+  }
+
+  /** Resolves when the next step may start. */
+  async turn({ work, urgency = 0, signal, maxWaitMs = Infinity }: TurnRequest): Promise<void> {
+    if (!this.isYielding || signal?.aborted === true) return;
+    const { clock } = this.#parts;
+    const account = this.#accountOf(work);
+    account.askedMs = clock.monotonicMs();
+    if (urgency >= account.urgency || clock.monotonicMs() >= account.urgentUntilMs) {
+      account.urgency = Math.min(1, urgency);
+      account.urgentUntilMs = clock.monotonicMs() + RECENT_MS;
+    }
+    await new Promise<void>((resolve) => {
+      const resume = (): void => {
+        account.waiting.delete(resume);
+        timer?.cancel();
+        forget?.();
+        resolve();
+      };
+      const timer = maxWaitMs === Infinity ? undefined : clock.after(maxWaitMs, resume);
+      const forget = signal && onAbort(signal, resume);
+      account.waiting.add(resume);
+      this.#plan();
+    });
+  }
+
+  begin(): StepStart {
+    const { clock, facts } = this.#parts;
+    return { atMs: clock.monotonicMs(), unpaidMs: facts.loopBusyMs() - this.#totalMs };
+  }
+
+  /**
+   * Charges a step with the time for which the event loop was busy meanwhile, less the parts of
+   * other steps and of clients. The wait for a core is free, or a least share would buy almost
+   * nothing on a crowded machine. With `usesDisk`, the step's whole duration counts.
+   */
+  charge(work: WorkClass, start: StepStart, usesDisk = false): void {
+    const end = this.begin();
+    const [tookMs, busyMs] = [end.atMs - start.atMs, end.unpaidMs - start.unpaidMs];
+    const { clientShare = 0, onCore = 1 } = this.#parts.budget() ?? {};
+    const clientsMs = tookMs * clientShare;
+    // A turn itself runs without interruption, however busy the clients are.
+    const costMs = Math.max(0, Math.min(busyMs, BUDGET.turnMs), busyMs - clientsMs);
+    const account = this.#accountOf(work);
+    this.#earn();
+    meterOf(this.#parts.clock).worked(work, start.atMs);
+    this.#totalMs += costMs;
+    account.spentMs += costMs;
+    this.#owe(account, usesDisk ? tookMs : costMs * onCore);
+  }
+
+  #owe(account: Account, ms: number): void {
+    this.#usedMs += ms;
+    account.debtMs = Math.min(BUDGET.debtMs, account.debtMs + ms);
+  }
+
+  #earn(): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const spanMs = this.isYielding ? nowMs - this.#earnedUntilMs : Infinity;
+    this.#earnedUntilMs = nowMs;
+    for (const account of this.#accounts.values()) {
+      const leftMs = account.debtMs && account.debtMs - spanMs * this.shareOf(account.work);
+      account.debtMs = leftMs > ROUNDING_MS ? leftMs : 0;
+    }
+  }
+
+  /** Arranges the next turn, unless an earlier one is arranged. */
+  #plan(): void {
+    const { clock } = this.#parts;
+    let delayMs = Infinity;
+    for (const { work, waiting } of this.#accounts.values())
+      if (waiting.size > 0) delayMs = Math.min(delayMs, RECHECK_MS, Math.ceil(this.delayMs(work)));
+    const atMs = clock.monotonicMs() + delayMs;
+    if (atMs >= (this.#next?.atMs ?? Infinity)) return;
+    this.#next?.timer?.cancel();
+    const grant = (): void =>
+      clock.afterReads ? clock.afterReads(() => this.#grant()) : this.#grant();
+    // A real timer takes at least a millisecond.
+    const isDue = delayMs === 0 && clock.afterReads !== undefined;
+    this.#next = { atMs, timer: isDue ? undefined : clock.after(delayMs, grant) };
+    if (isDue) grant();
+  }
+
+  #grant(): void {
+    this.#next = undefined;
+    this.#earn();
+    for (const account of this.#accounts.values()) {
+      const [resume] = account.waiting;
+      if (resume === undefined || account.debtMs > 0) continue;
+      this.#owe(account, BUDGET.overheadMs);
+      account.turns += 1;
+      this.#accounts.delete(account.work);
+      this.#accounts.set(account.work, account);
+      resume();
+      break;
+    }
+    this.#plan();
+  }
+
+  #accountOf(work: WorkClass): Account {
+    let account = this.#accounts.get(work);
+    if (account === undefined) {
+      account = {
+        work,
+        waiting: new Set(),
+        debtMs: 0,
+        spentMs: 0,
+        turns: 0,
+        urgency: 0,
+        urgentUntilMs: 0,
+        askedMs: -Infinity,
+      };
+      this.#accounts.set(work, account);
+    }
+    return account;
+  }
+}
+
+/** Runs one step in its turn, or at once where there is no scheduler. */
+export async function inTurn<T>(
+  scheduler: WorkScheduler | undefined,
+  request: TurnRequest,
+  step: () => Promise<T>,
+): Promise<T> {
+  if (scheduler === undefined) return await step();
+  if (scheduler.isYielding) await scheduler.turn(request);
+  const start = scheduler.begin();
+  try {
+    return await step();
+  } finally {
+    scheduler.charge(request.work, start);
+  }
+}

@@ -1,0 +1,30 @@
+import { BUDGET } from '../../core/pace-limits.js';
+import { getOrAdd } from '../../stdx/maps.js';
+import type { NodeRun } from '../node-run.js';
+import type { Findings } from './findings.js';
+
+/** The lowest share earns the highest debt in 10 s. A share can change between two checks. */
+const SECONDS = { starved: 15, over: 3 };
+
+/** Checks that background work neither starves nor exceeds its share. Call it once a second. */
+export class WorkWatch {
+  readonly #seen = new Map<string, { turns: number; starved: number; over: number }>();
+
+  check({ machine, metrics, process }: NodeRun, findings: Pick<Findings, 'add'>): void {
+    const shares = metrics.series('kv_background_share');
+    const waiting = metrics.series('kv_background_waiting');
+    for (const [work, turns] of Object.entries(metrics.series('kv_background_turns_total'))) {
+      const name = `${work} on ${machine.name}`;
+      const seen = getOrAdd(this.#seen, name, () => ({ turns, starved: 0, over: 0 }));
+      const isStarved = turns === seen.turns && waiting[work] !== 0 && !process.paused();
+      const share = ((turns - seen.turns) * BUDGET.overheadMs) / 1000;
+      seen.starved = isStarved ? seen.starved + 1 : 0;
+      seen.over = share > 2 * (shares[work] ?? 1) ? seen.over + 1 : 0;
+      seen.turns = turns;
+      if (seen.starved === SECONDS.starved)
+        findings.add('work-starved', `${name} has had no turn for ${SECONDS.starved} s`);
+      if (seen.over === SECONDS.over)
+        findings.add('work-over-budget', `${name} has taken twice its share for ${SECONDS.over} s`);
+    }
+  }
+}

@@ -1,0 +1,12 @@
+import type { Clock } from '../../../src/env/clock.js';
+import { WorkScheduler } from '../../../src/env/work-scheduler.js';
+
+/** A scheduler whose steps take no CPU, and that has the lowest budget while there are clients. */
+export function lowestBudget(clock: Clock, hasClients: () => boolean): WorkScheduler {
+  const budget = { share: 0, leastFactor: 1, clientShare: 0 };
+  return new WorkScheduler({
+    clock,
+    facts: { loopBusyMs: () => 0 },
+    budget: () => (hasClients() ? budget : undefined),
+  });
+}

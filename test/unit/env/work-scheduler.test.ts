@@ -1,0 +1,78 @@
+import { expect, it } from 'vitest';
+import { BUDGET, WORK } from '../../../src/core/pace-limits.js';
+import { inTurn, WorkScheduler, type TurnRequest } from '../../../src/env/work-scheduler.js';
+import { eachTurn } from '../../../src/host/turn.js';
+import { Scheduler } from '../../../src/sim/scheduler.js';
+import { SimProcess } from '../../../src/sim/sim-process.js';
+
+function start(share: number | undefined) {
+  const time = new Scheduler(eachTurn);
+  const node = { share, busyMs: 0, onCore: 1 };
+  const background = new WorkScheduler({
+    clock: new SimProcess('n1', time),
+    facts: { loopBusyMs: () => node.busyMs },
+    budget: () =>
+      node.share === undefined
+        ? undefined
+        : { share: node.share, leastFactor: 1, clientShare: 0, onCore: node.onCore },
+  });
+  const step = (request: TurnRequest, ms: number) =>
+    inTurn(background, request, async () => (node.busyMs += ms));
+  return { time, node, background, step };
+}
+
+/** Returns the share of the time that each endless piece of work gets. */
+async function sharesOf(share: number, requests: readonly TurnRequest[]): Promise<number[]> {
+  const { time, step } = start(share);
+  const loops = requests.map(async (request) => {
+    let turns = 0;
+    for (; time.nowMs() < 4_000; turns++) await step(request, 4 - BUDGET.overheadMs);
+    return turns / 1_000;
+  });
+  return await time.settle(Promise.all(loops), 10_000);
+}
+
+const near = (...shares: number[]): unknown[] =>
+  shares.map((share): unknown => expect.closeTo(share, 2));
+
+it('classes divide one budget by their weights, however many callers each has', async () => {
+  expect(await sharesOf(0.2, [{ work: 'repair' }])).toEqual(near(0.2));
+  const requests = [{ work: 'streaming' }, { work: 'repair' }, { work: 'repair' }] as const;
+  expect(await sharesOf(0.3, requests)).toEqual(near(0.2, 0.05, 0.05));
+});
+
+it('without a budget, each class keeps its least share, which grows with its urgency', async () => {
+  const requests = [{ work: 'scrub' }, { work: 'compaction', urgency: 0.5 }] as const;
+  expect(await sharesOf(0, requests)).toEqual(near(WORK.scrub.least, BUDGET.urgentShare / 2));
+});
+
+it('without clients, work never waits, and its time still counts', async () => {
+  const { background, step } = start(undefined);
+  for (let i = 0; i < 10; i++) await step({ work: 'scrub' }, 100);
+  expect(background.spentMs('scrub')).toBe(1_000);
+});
+
+it('a step does not pay for its wait for a core', async () => {
+  const { time, node, background, step } = start(0.5);
+  node.onCore = 0.1;
+  await time.settle(step({ work: 'scans' }, 20), 1);
+  expect(background.delayMs('scans')).toBeCloseTo((2 + BUDGET.overheadMs) / 0.5);
+});
+
+it('steps that overlap pay for their time once', async () => {
+  const { background, step } = start(undefined);
+  await inTurn(background, { work: 'scans' }, () => step({ work: 'repair' }, 5));
+  expect([background.spentMs('scans'), background.spentMs('repair')]).toEqual([0, 5]);
+});
+
+it('a wait ends at its limit, at an abort, and when the clients leave', async () => {
+  const { time, node, background, step } = start(0);
+  await time.settle(step({ work: 'scrub' }, 1_000), 1);
+  const abort = new AbortController();
+  time.after(20, () => abort.abort());
+  time.after(400, () => (node.share = undefined));
+  const ends = [{ maxWaitMs: 10 }, { signal: abort.signal }, {}].map((limit) =>
+    background.turn({ work: 'scrub', ...limit }).then(() => time.nowMs()),
+  );
+  expect(await time.settle(Promise.all(ends), 1_000)).toEqual([10, 20, 500]);
+});
