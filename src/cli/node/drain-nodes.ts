@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { KvClient } from '../../client/client.js';
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { membersOfHost } from '../../core/metadata/members-of-host.js';
 import type { DrainView } from '../../core/views/node-views.js';
@@ -32,9 +32,11 @@ export async function setDrained(
     const among =
       name === undefined ? membersOfHost(present, host) : nodesNamed(status.nodes, name);
     if (drained) checkOthers(status, among, name ?? `host ${host}`);
-    const { responses, missing } = await queryEach({ among, name }, (node) =>
-      drainedOf(client, node, drained),
-    );
+    const behind = among.filter(({ report }) => report && report.epoch < status.ring.epoch);
+    const { responses, missing } = await queryEach({ among, name }, async (node) => {
+      if (!drained && behind.some((one) => one.name === node.name)) await catchUp(client, node);
+      return await drainedOf(client, node, drained);
+    });
     if (responses.length === 0)
       throw new KvError('KV_UNREACHABLE', `no node on host ${host} responded`, {
         hints: ['kv status'],
@@ -58,6 +60,11 @@ export async function setDrained(
         command.quiet ? '' : textOf({ drained, queuedBytes }, { subject, words }, options),
     });
   });
+}
+
+/** Lets the node learn that its maintenance has just begun or ended, if the voters can tell it. */
+async function catchUp(client: KvClient, { endpoint }: QueriedNode): Promise<void> {
+  await client.askNode(endpoint, (node, ms) => node.describe(ms, { sync: true })).catch(expected);
 }
 
 /** Drains or resumes the node. A drain waits up to the request timeout for in-flight requests. */

@@ -5,6 +5,7 @@ import type { RequestError, LivenessState, NodeReport } from '../../core/views/n
 import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { nextTurn } from '../../env/incremental.js';
+import { pause } from '../../env/pause.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { getOrAdd } from '../../stdx/maps.js';
 import type { ContextParts } from '../services.js';
@@ -27,15 +28,12 @@ export type ReportResults = ReadonlyMap<NodeId, ReportResult>;
 
 /** The longest that an unresponsive node can delay the reports. */
 const REQUEST_TIMEOUT_MS = 1_000;
-/**
- * Watches and commands within this window share one set of reports. It is shorter than a process's
- * startup time, so a command sees the effect of the previous one.
- */
+/** Watches share reports of this age. Other callers wait at most this long for a round to end. */
 const FRESH_MS = 100;
 
 export type ClusterReportsOptions = ContextParts<'clock' | 'peers'> & ReportReplyParts;
 
-/** What a caller needs of the reports. It matters only in a large cluster. */
+/** What a caller needs of the reports. Most of it matters only in a large cluster. */
 export interface ReportsQuery {
   /** Nodes whose liveness and hints every report must list. */
   readonly about?: readonly NodeId[] | undefined;
@@ -52,6 +50,7 @@ interface Round {
   /** The epoch and liveness at the start. */
   readonly state: string;
   readonly results: Promise<ReportResults>;
+  readonly ended: AbortSignal;
 }
 
 /** What the requests of one round share. */
@@ -67,8 +66,9 @@ interface ReportRound {
 const ROUNDS_KEPT = 4;
 
 /**
- * Requests members' reports in parallel, each with a timeout. Callers within `FRESH_MS` share the
- * result. In a large cluster the reports are brief and the requests are paced.
+ * Requests members' reports in parallel, each with a timeout. Only a watch gets reports that were
+ * requested before its call, so a command sees the effect of the previous one. Callers that arrive
+ * during a round share the next. In a large cluster the reports are brief and the requests are paced.
  */
 export class ClusterReports {
   readonly #options: ClusterReportsOptions;
@@ -87,30 +87,35 @@ export class ClusterReports {
     const sentMs = clock.monotonicMs();
     const members = metadata.current()?.metadata.members ?? [];
     const isLarge = isLargeCluster(members);
-    const {
-      about = [],
-      complete = false,
-      skipsDown = false,
-      isWatch = false,
-    } = isLarge ? query : {};
+    const { about = [], complete = false, skipsDown = false } = isLarge ? query : {};
     const brief = isLarge && !complete ? { membersHash: membersHash(members), about } : undefined;
     const key = `${brief?.about.join() ?? 'complete'} ${String(skipsDown)} ${ids.join()}`;
     const state = isLarge ? this.#stateKeyOf(members) : '';
-    const watchMs = isWatch ? (1000 * ids.length) / VIEW_LIMITS.watchReportsPerSecond : 0;
+    const watchMs = isLarge ? (1000 * ids.length) / VIEW_LIMITS.watchReportsPerSecond : 0;
     for (;;) {
       const round = this.#rounds.get(key);
       const freshMs = Math.max(FRESH_MS, round?.state === state ? watchMs : 0);
-      if (round !== undefined && sentMs - round.startedMs <= freshMs) return await round.results;
-      if (this.#sending === undefined) break;
-      // Callers that arrive meanwhile share the next round.
-      await this.#sending;
+      const oldestMs = query.isWatch === true ? sentMs - freshMs : sentMs;
+      if (round !== undefined && round.startedMs >= oldestMs) return await round.results;
+      const wait = this.#sending ?? this.#endOf(round);
+      if (wait === undefined) break;
+      await wait;
     }
     const startedMs = clock.monotonicMs();
     const results = this.#fetchAll(ids, { members, brief, skipsDown, views: new Map() });
+    const end = new AbortController();
     this.#rounds.delete(key);
-    this.#rounds.set(key, { startedMs, state, results });
+    this.#rounds.set(key, { startedMs, state, results, ended: end.signal });
     for (const old of [...this.#rounds.keys()].slice(0, -ROUNDS_KEPT)) this.#rounds.delete(old);
-    return await results;
+    return await results.finally(() => end.abort('ended'));
+  }
+
+  /** Waits for a round that is young and still runs. */
+  #endOf(round: Round | undefined): Promise<void> | undefined {
+    if (round === undefined || round.ended.aborted) return undefined;
+    const { clock } = this.#options;
+    const leftMs = round.startedMs + FRESH_MS - clock.monotonicMs();
+    return leftMs >= 1 ? pause(clock, leftMs, round.ended) : undefined;
   }
 
   #stateKeyOf(members: readonly Member[]): string {

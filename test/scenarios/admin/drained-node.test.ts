@@ -46,9 +46,21 @@ it('the next status shows a drain, even if a status was requested just before it
   };
   expect(await drainedSeen()).toBe(false);
   cluster.at('n3').node.admin.drain(true);
-  // A new CLI process takes at least this long to start.
-  await cluster.scheduler.advance(150);
   expect(await drainedSeen()).toBe(true);
+});
+
+it('a status shows a drain that came during the round of reports before it', async () => {
+  const cluster = await BootedCluster.of(3);
+  const { admin } = cluster.at('n1').node;
+  const earlier = admin.status();
+  await cluster.scheduler.advance(0.01);
+  admin.drain(true);
+  const views = await cluster.run(Promise.all([earlier, admin.status(), admin.status()]));
+  const [before, after, shared] = views.map(
+    ({ nodes }) => nodes.find((one) => one.viewing)?.report,
+  );
+  expect([before?.drained, after?.drained]).toEqual([false, true]);
+  expect(shared).toBe(after);
 });
 
 it('a restart clears the drained state', async () => {

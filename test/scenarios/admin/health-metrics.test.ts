@@ -61,8 +61,6 @@ describe('the health metrics', () => {
     });
     await cluster.run(Promise.all([cluster.start('n2'), cluster.start('n3')]));
     await cluster.until(() => cluster.isSettled(3));
-    // The reports of the last status are still fresh.
-    await cluster.scheduler.advance(150);
     expect((await agreed(cluster)).alerts).toEqual({});
   });
 
