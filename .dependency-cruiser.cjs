@@ -280,6 +280,7 @@ module.exports = {
     doNotFollow: { path: 'node_modules' },
     // A package of its own, which only `npm run test:redis` installs.
     exclude: { path: '^test/redis/clients/' },
+    skipAnalysisNotInRules: true,
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.json' },
     enhancedResolveOptions: {

@@ -1,2 +1,6 @@
 export function digestInputs(): string;
-export function readStamp(inputs: string): { isIntact: boolean; isCurrent: boolean };
+export function readStamp(inputs: string): {
+  isIntact: boolean;
+  hasInputs: boolean;
+  isCurrent: boolean;
+};

@@ -35,8 +35,7 @@ const INPUTS = [
  * rebuild.
  */
 export function digestInputs() {
-  // The build includes compiled code for this release of Node.js.
-  const hash = createHash('sha256').update(process.version);
+  const hash = createHash('sha256');
   const files = INPUTS.flatMap((path) =>
     existsSync(path) && statSync(path).isDirectory() ? listFiles(path) : path,
   );
@@ -50,12 +49,15 @@ export function digestInputs() {
 /** Records in `dist` which inputs it was built from. Call it last, when `dist` is complete. */
 export function writeStamp({ dist, inputs, manifest }) {
   const outputs = digestOutputs(dist, manifest);
-  writeFileSync(join(dist, STAMP), `${JSON.stringify({ inputs, outputs })}\n`);
+  writeFileSync(
+    join(dist, STAMP),
+    `${JSON.stringify({ inputs, outputs, node: process.version })}\n`,
+  );
 }
 
 /**
- * Returns whether dist/ is unchanged since its build, and whether that build used the current
- * inputs.
+ * Returns whether dist/ is unchanged since its build, and whether that build used these inputs. It
+ * is current only for the release of Node.js that made it, because it includes compiled code.
  */
 export function readStamp(inputs) {
   let stamp;
@@ -63,10 +65,11 @@ export function readStamp(inputs) {
     stamp = JSON.parse(readFileSync(join('dist', STAMP), 'utf8'));
   } catch {
     // Never built, or built by another version of this script.
-    return { isIntact: false, isCurrent: false };
+    return { isIntact: false, hasInputs: false, isCurrent: false };
   }
   const isIntact = stamp.outputs === digestOutputs('dist', MANIFEST);
-  return { isIntact, isCurrent: isIntact && stamp.inputs === inputs };
+  const hasInputs = isIntact && stamp.inputs === inputs;
+  return { isIntact, hasInputs, isCurrent: hasInputs && stamp.node === process.version };
 }
 
 /**

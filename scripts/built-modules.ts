@@ -16,7 +16,7 @@ export function builtModules(): Plugin[] {
     process.env['TEST_SOURCES'] === '1' ||
     !process.argv.includes('run') ||
     process.argv.some((word) => /^--(?:coverage|watch|changed)/.test(word));
-  if (needsSources || !readStamp(digestInputs()).isCurrent) return [];
+  if (needsSources || !readStamp(digestInputs()).hasInputs) return [];
   return [
     {
       name: 'built-modules',

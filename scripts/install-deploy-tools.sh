@@ -23,7 +23,7 @@ if [ ${#missing[@]} -gt 0 ]; then
 fi
 
 [ -x .cache/venv/bin/pip ] || python3 -m venv .cache/venv
-.cache/venv/bin/pip install --quiet --only-binary :all: -r test/deploy/requirements.txt
+.cache/venv/bin/pip install --quiet --no-compile --only-binary :all: -r test/deploy/requirements.txt
 
 if [ ! -x .cache/kubernetes/bin/helm ]; then
   if ! command -v micromamba >/dev/null; then

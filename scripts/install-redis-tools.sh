@@ -20,7 +20,7 @@ if [ ${#missing[@]} -gt 0 ]; then
 fi
 
 [ -x "$tools/venv/bin/pip" ] || python3 -m venv "$tools/venv"
-"$tools/venv/bin/pip" install --quiet --only-binary :all: -r $clients/requirements.txt
+"$tools/venv/bin/pip" install --quiet --no-compile --only-binary :all: -r $clients/requirements.txt
 mkdir -p "$tools/js"
 cp $clients/{*.mjs,package.json,package-lock.json} "$tools/js"
 npm ci --prefix "$tools/js" --ignore-scripts --no-audit --no-fund --loglevel error

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runKv, startKv } from '../../support/processes/kv-process.js';
+import { startKv } from '../../support/processes/kv-process.js';
 import { WarmStage } from '../../support/processes/warm-stage.js';
 
 const stage = new WarmStage();
@@ -35,8 +35,11 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
+/** Runs in a reused process, which has compiled the simulator already. */
+const kv = (args: readonly string[]) => stage.command(args);
+
 async function document(...args: readonly string[]): Promise<Document['result']> {
-  const run = await runKv(['sim', 'run', ...SHORT, '--json', ...args]);
+  const run = await kv(['sim', 'run', ...SHORT, '--json', ...args]);
   expect(run.code).toBe(0);
   return (JSON.parse(run.stdout) as Document).result;
 }
@@ -44,7 +47,8 @@ async function document(...args: readonly string[]): Promise<Document['result']>
 describe('kv sim run', () => {
   it('produces the same trace for a seed in any process', async () => {
     const first = await document('--seed', '42');
-    const second = await document('--seed', '42');
+    const fresh = await stage.fresh(['sim', 'run', ...SHORT, '--json', '--seed', '42']);
+    const second = (JSON.parse(fresh.stdout) as Document).result;
     expect(first.traceHash).toMatch(/^[0-9a-f]{16}$/);
     expect(second.traceHash).toBe(first.traceHash);
     expect(first).toMatchObject({ seed: 42, seeds: 1, found: 0 });
@@ -54,7 +58,7 @@ describe('kv sim run', () => {
   });
 
   it('runs a range of seeds, each with a different trace', async () => {
-    const { runs, seeds } = await document('--seeds', '7..9');
+    const { runs, seeds } = await document('--seeds', '7..9', '--jobs', '1');
     expect(runs.map(({ seed }) => seed)).toEqual([7, 8, 9]);
     expect(new Set(runs.map(({ traceHash }) => traceHash)).size).toBe(3);
     expect(seeds).toBe(3);
@@ -79,7 +83,7 @@ describe('kv sim run', () => {
   });
 
   it('prints a document per seed and a summary with -o ndjson', async () => {
-    const run = await runKv(['sim', 'run', ...SHORT, '-o', 'ndjson', '--seeds', '7..8']);
+    const run = await kv(['sim', 'run', ...SHORT, '-o', 'ndjson', '--seeds', '7..8']);
     const lines = run.stdout.trimEnd().split('\n');
     const results = lines.map((line) => (JSON.parse(line) as Document).result);
     expect(results).toMatchObject([
@@ -91,16 +95,16 @@ describe('kv sim run', () => {
 
   it('prints the shape that --dcs random chose, with which the seed runs the same', async () => {
     const seed = ['sim', 'run', '--seed', '3', '--minutes', '0.1'];
-    const { stdout } = await runKv([...seed, '--dcs', 'random']);
+    const { stdout } = await kv([...seed, '--dcs', 'random']);
     const [, nodes = '', dcs = ''] = /(\d) nodes in ([23]) data centres/.exec(stdout) ?? [];
-    const again = await runKv([...seed, '--nodes', nodes, '--dcs', dcs]);
+    const again = await kv([...seed, '--nodes', nodes, '--dcs', dcs]);
     expect(again.stdout.split('\n').slice(0, 2)).toEqual(stdout.split('\n').slice(0, 2));
   });
 
   it('runs a scenario file', async () => {
     const file = join(folder, 'one-crash.txt');
     await writeFile(file, 'nodes 3\nclients 2\nminutes 1\n\nat 12s crash n2 for 5s\n');
-    const run = await runKv(['sim', 'run', '--seed', '1', '--faults', file]);
+    const run = await kv(['sim', 'run', '--seed', '1', '--faults', file]);
     expect(run.stdout).toContain('no rule broken');
     expect(run.stdout).toMatch(/faults +crash 1/);
     expect(run.code).toBe(0);
@@ -127,7 +131,7 @@ describe('kv sim run', () => {
       /--faults takes none, light, heavy, or a scenario file; file "nowhere\.txt" not found/,
     ],
   ])('refuses %j in one line', async (args, message) => {
-    const run = await stage.command(['sim', 'run', ...args]);
+    const run = await kv(['sim', 'run', ...args]);
     expect(run.code).toBe(2);
     expect(run.stderr.split('\n')[0]).toMatch(message);
     expect(run.stdout).toBe('');
@@ -136,7 +140,7 @@ describe('kv sim run', () => {
   it('rejects flags that exclude a machine the scenario needs', async () => {
     const file = join(folder, 'small.txt');
     await writeFile(file, 'nodes 5\nminutes 0.5\nat 5s crash n5 for 3s\n');
-    const run = await stage.command(['sim', 'run', '--faults', file, '--nodes', '3']);
+    const run = await kv(['sim', 'run', '--faults', file, '--nodes', '3']);
     expect(run.code).toBe(2);
     expect(run.stderr).toContain('needs n5, but the run has 3 nodes');
   });
@@ -144,7 +148,7 @@ describe('kv sim run', () => {
   it('rejects an invalid scenario with the line number', async () => {
     const file = join(folder, 'bad.txt');
     await writeFile(file, 'nodes 5\nat 12s crash n9 for 5s\n');
-    const run = await stage.command(['sim', 'run', '--faults', file]);
+    const run = await kv(['sim', 'run', '--faults', file]);
     expect(run.code).toBe(2);
     expect(run.stderr).toContain(`${file}: line 2: "n9" is not valid`);
   });
