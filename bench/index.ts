@@ -41,6 +41,7 @@ const ALL = [
   'scan',
   'changes',
   'tls',
+  'release',
 ];
 /** The default set. The others take minutes. */
 const DEFAULTS = ['cluster', 'store', 'allocation', 'start'];

@@ -9,7 +9,7 @@ import { numberOf } from './flags.js';
 import { startCassandra } from './peers/cassandra.js';
 import { NotInstalled, type Contender } from './peers/contender.js';
 import { startEtcd } from './peers/etcd.js';
-import { latencyPlot, type Point } from './peers/latency-plot.js';
+import { latencyPlot, RATES, type Point } from './peers/latency-plot.js';
 import { startValkey } from './peers/valkey.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
@@ -31,7 +31,6 @@ const CASES = [
   [10_240, [256]],
 ] as const;
 const LOADERS = 64;
-const RATES = [250, 500, 1_000, 2_000, 4_000, 8_000];
 const OVERLOADED_MS = 1_000;
 
 interface Options {

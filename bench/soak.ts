@@ -151,9 +151,11 @@ await workload.fill();
 await upkeep.scheduleBackups(backupDir);
 const periods = Math.floor(options.durationMs / periodMs);
 const [samples] = await Promise.all([measure(), upkeep.repair(periods)]);
+print(`kv latency\n${await upkeep.latency(options.durationMs)}`);
 // The first half includes the start, at which the nodes compile their code.
-for (const sinceMs of [options.durationMs, options.durationMs / 2])
-  print(`kv latency\n${await upkeep.latency(sinceMs)}`);
+const explanation = await upkeep.latency(options.durationMs / 2);
+print(`kv latency\n${explanation}`);
+if (options.json) printReport('kv latency for the last half', [{ explanation }], options);
 print('reading every key');
 const unreadKeys = await workload.verify();
 

@@ -3,6 +3,8 @@ export interface Point {
   readonly p99Ms: number;
 }
 
+export const RATES = [250, 500, 1_000, 2_000, 4_000, 8_000];
+
 const [WIDTH, HEIGHT] = [720, 380];
 const AREA = { left: 64, right: 600, top: 44, bottom: 324 };
 const LATENCIES_MS = [1, 10, 100, 1_000];

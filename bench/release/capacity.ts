@@ -1,0 +1,85 @@
+import { count, duration, number, paragraphs, rounded, table } from './markdown.js';
+import { finished, rowsWith, rowWith, type Results } from './results.js';
+
+/** The worked example of docs/capacity.md, counted over all replicas. That page gives the rules. */
+const EXAMPLE = { bytes: 3e15, records: 3e11, writes: 300_000, reads: 1_000_000 };
+/** One of the 300 machines of the design. */
+const MACHINE = { bytes: 1e13, records: 1e9 };
+const MACHINES = Math.ceil(EXAMPLE.bytes / 0.65 / MACHINE.bytes);
+const NODES_CHECKED = 1_200;
+const NODES_MAX = 4_096;
+const INDEX_BYTES_PER_RECORD = 56;
+const [TABLE_BYTES, SEGMENT_BYTES] = [2 * 2 ** 20, 256 * 2 ** 20];
+/** What the busiest node receives when a machine is removed from three racks. */
+const REMOVAL_BYTES = [182e9, 420e9];
+
+/** The passages that are computed from the figures. */
+export const CAPACITY = { machines: () => count(MACHINES), nodes, times };
+
+function nodes(results: Results): string {
+  const held = rowWith(finished(results, 'core'), 'store', 'kv');
+  const [writes, reads] = [number(held.writes), number(held.reads)];
+  if (writes === 0)
+    return 'The measured node held no rate with a p99 below 10 ms, so the number of nodes for this load is not known.';
+  const needed = Math.ceil(Math.max(EXAMPLE.writes / writes, EXAMPLE.reads / reads));
+  const perMachine = Math.ceil(needed / MACHINES);
+  const members = perMachine * MACHINES;
+  const records = EXAMPLE.records / members;
+  const memoryGB = Math.ceil((2 * (2 ** 30 + 8 * records)) / 1e9);
+  const files =
+    EXAMPLE.bytes / members / SEGMENT_BYTES + (records * INDEX_BYTES_PER_RECORD) / TABLE_BYTES;
+  const descriptors = 1_000 * Math.ceil((files + 8 * members) / 1_000);
+  return paragraphs(
+    `One node held ${count(writes)} writes and ${count(reads)} reads a second (M), so that load needs ${count(needed)} nodes. Spread evenly over the machines, they make this cluster (C):`,
+    table(
+      'Machines: | Nodes a machine: | Cores a machine: | Nodes: | Memory a node, GB: | Descriptors a node:',
+      [[MACHINES, perMachine, 2 * perMachine, members, memoryGB, descriptors].map(count)],
+    ),
+    members > NODES_MAX
+      ? `**A ring holds only ${count(NODES_MAX)} nodes, so this load needs faster cores.**`
+      : members > NODES_CHECKED &&
+          `That is more than the ${count(NODES_CHECKED)} nodes that kv has been checked with.`,
+  );
+}
+
+function times(results: Results): string {
+  const moved = 1e6 * number(rowWith(finished(results, 'refill'), 'build', 'this').mbPerSecond);
+  const restore = finished(results, 'restore');
+  const secondsPerGB = number(rowWith(restore, 'way', 'by node')['CPU s/GB']);
+  // Each of the three nodes stores every key.
+  const restored = number(rowWith(restore, 'way', 'kv restore')['keys/s']);
+  const rebuild = rowsWith(finished(results, 'scale'), 'start').findLast((row) => !('disk' in row));
+  const rebuilt = number(rebuild?.keys) / number(rebuild?.start);
+  const row = (task: string, rate: string, seconds: number) => [
+    task,
+    rate,
+    duration(seconds),
+    duration(seconds / 4),
+  ];
+  const removal = REMOVAL_BYTES.map((bytes) => duration(bytes / moved)).join(' to ');
+  return paragraphs(
+    table('Task | Rate of a node (M) | One node a machine | Four nodes a machine', [
+      row(
+        'Join or replace a machine',
+        `[${rounded(moved / 1e6)} MB/s](benchmarks.md#filling-an-empty-node)`,
+        MACHINE.bytes / moved,
+      ),
+      row(
+        'Restore by node, on one core',
+        `[${secondsPerGB} CPU seconds a GB](benchmarks.md#backup-and-restore)`,
+        (secondsPerGB * MACHINE.bytes) / 1e9,
+      ),
+      row(
+        '`kv restore` from a directory',
+        `[${count(restored)} records a second](benchmarks.md#backup-and-restore)`,
+        MACHINE.records / restored,
+      ),
+      row(
+        'Rebuild a whole index',
+        `[${count(rebuilt)} records a second](benchmarks.md#millions-of-records)`,
+        MACHINE.records / rebuilt,
+      ),
+    ]),
+    `Removing a dead machine with four nodes takes ${removal}, if [the busiest node](#racks-and-vnodes) of three racks receives at the rate of a join.`,
+  );
+}

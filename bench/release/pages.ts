@@ -1,0 +1,48 @@
+import { asError } from '../../src/stdx/as-error.js';
+import { CAPACITY } from './capacity.js';
+import { HEADLINES } from './headlines.js';
+import { NAMES } from './plan.js';
+import { finished, NotMeasured, type Results } from './results.js';
+import { peersPlot, TABLES } from './tables.js';
+
+type Passage = (results: Results) => string;
+
+const PLOT = 'docs/images/latency.svg';
+export const PAGES = ['README.md', 'docs/benchmarks.md', 'docs/capacity.md', PLOT];
+
+export const PASSAGES: Readonly<Record<string, Passage>> = {
+  ...HEADLINES,
+  ...TABLES,
+  ...CAPACITY,
+  // A caveat that is deleted, with its markers, once every figure is measured.
+  unmeasured: (results) => {
+    for (const name of NAMES) finished(results, name);
+    return '';
+  },
+};
+
+const MARKED = /(\s*<!-- figures: ([\w-]+) -->\s*)(.*?)(\s*<!-- end -->)/gs;
+
+/**
+ * Rewrites the marked passages of a page. A passage keeps its text while one of its figures has no
+ * result, and if it cannot be written, which `problems` then explains.
+ */
+export function rewrite(page: string, before: string, results: Results) {
+  const problems: string[] = [];
+  const write = (name: string, passage = PASSAGES[name]): string | undefined => {
+    try {
+      if (passage === undefined) throw new Error('there is no such passage');
+      return passage(results);
+    } catch (error) {
+      if (!(error instanceof NotMeasured))
+        problems.push(`${page}, ${name}: ${asError(error).message}`);
+      return undefined;
+    }
+  };
+  if (page === PLOT) return { after: write('plot', peersPlot) ?? before, problems };
+  const after = before.replaceAll(MARKED, (...[, start, name = '', old, end]: string[]) => {
+    const written = write(name) ?? old;
+    return written === '' ? '' : `${start}${written}${end}`;
+  });
+  return { after, problems };
+}

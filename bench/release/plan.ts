@@ -1,0 +1,41 @@
+export interface Figure {
+  /** What follows `npm run bench --`. */
+  readonly command: string;
+  /** An estimate for two cores, with the set-up. */
+  readonly minutes: number;
+  /** Other stores that must be installed. Their versions are recorded. */
+  readonly programs?: readonly string[];
+}
+
+const MISSION = 'mission --share 0.25 --floor-round 2';
+
+/** The figures of a release, in the order in which they are measured. The README quotes the first six. */
+export const FIGURES = {
+  steady: { command: `${MISSION} --minutes 3 --round 20`, minutes: 4.5 },
+  work: {
+    command: `${MISSION} --case scan,backup,collection,restart,repair --minutes 0.5 --round 10 --repeats 2 --data 256MiB`,
+    minutes: 7.5,
+  },
+  plans: {
+    command: `${MISSION} --case join,decommission --minutes 0.3 --round 6 --data 1GiB`,
+    minutes: 4.5,
+  },
+  availability: { command: 'availability --feed --calls 500000', minutes: 20 },
+  soak: { command: 'soak --minutes 60', minutes: 61.5 },
+  scale: { command: 'scale --keys 2000000 --rounds 1 --rebuild', minutes: 5 },
+  core: { command: 'node-share --minutes 0.33 --search-round 5 --data 256MiB', minutes: 3.5 },
+  refill: { command: 'refill --only join --cold --keys 300000', minutes: 4 },
+  restore: { command: 'restore-by-node --merge', minutes: 2.5 },
+  peers: {
+    command: 'peers --only kv,etcd,valkey --seconds 3 --warm-up 5 --keys 10000',
+    minutes: 4,
+    programs: ['etcd', 'valkey-server'],
+  },
+  redis: { command: 'redis --rounds 3', minutes: 1.5, programs: ['valkey-server'] },
+  feed: { command: 'changes --only delay,backlog --pairs 4 --backlog 30000', minutes: 1.5 },
+  paused: { command: 'paused --pause 200ms,1s --rounds 6', minutes: 1 },
+  compression: { command: 'compression --data 32MiB --rounds 1 --round 0.2', minutes: 1 },
+} as const satisfies Record<string, Figure>;
+
+export type FigureName = keyof typeof FIGURES;
+export const NAMES = Object.keys(FIGURES) as readonly FigureName[];

@@ -1,0 +1,185 @@
+import { latencyPlot, RATES, type Point } from '../peers/latency-plot.js';
+import { p99sOf } from './headlines.js';
+import { count, failures, number, paragraphs, rounded, source, table, text } from './markdown.js';
+import { finished, optionOf, rowsWith, rowWith, type Results } from './results.js';
+
+/** The passages that each show one benchmark. */
+export const TABLES = {
+  core,
+  compression,
+  peers,
+  paused,
+  redis,
+  feed,
+  restore,
+  scale,
+  refill,
+  'scale-goal': (results: Results) =>
+    `The largest real node in these measurements held ${count(optionOf(finished(results, 'scale'), '--keys'))} records.`,
+};
+
+function core(results: Results): string {
+  const run = finished(results, 'core');
+  const steady = run.reports.find((report) => report.case === 'steady');
+  if (steady === undefined) throw new Error(`"${run.command}" lacks the case steady`);
+  const rows = (
+    [
+      ['kv', steady.nodeUs, 'all'],
+      ['floor', steady.floorUs, 'floor'],
+    ] as const
+  ).map(([store, us, rounds]) => {
+    const { writes, reads } = rowWith(run, 'store', store);
+    const rate = number(writes) + number(reads);
+    const highest = rate > 0 ? `${count(rate)} a second` : 'none';
+    return [store, `${count(us)} µs`, ...p99sOf(steady, rounds).map(rounded), highest];
+  });
+  return paragraphs(
+    table(
+      'server | CPU for an operation: | write p99 ms: | read p99 ms: | highest rate with a p99 below 10 ms:',
+      rows,
+    ),
+    `${failures([rowWith(run, 'rounds', 'all').failed])} ${source(run)}`,
+  );
+}
+
+function compression(results: Results): string {
+  const run = finished(results, 'compression');
+  const rows = run.reports.map((report) => [
+    text(report.title).replace(/:.*/, ''),
+    ...['disk bytes', 'backup bytes'].map((name) =>
+      number(report.rows.find(({ figure }) => figure === name)?.ratio).toFixed(2),
+    ),
+  ]);
+  return paragraphs(table('values | disk: | backup:', rows), source(run));
+}
+
+function peers(results: Results): string {
+  const run = finished(results, 'peers');
+  const all = rowsWith(run, 'case');
+  const distinct = (field: string) => [...new Set(all.map((row) => text(row[field])))];
+  const stores = distinct('store');
+  const rows = distinct('case').map((name) => [
+    name,
+    ...stores.map((store) => {
+      const row = all.find((one) => one.case === name && one.store === store);
+      return `${count(row?.perSecond)} (${count(row?.nodesCpuUs)})`;
+    }),
+  ]);
+  return paragraphs(
+    table(['operation', ...stores.map((store) => `${store}:`)].join(' | '), rows),
+    `${failures(all.map(({ failed }) => failed))} The versions were ${run.versions.join(' and ')}.\n${source(run)}`,
+  );
+}
+
+export function peersPlot(results: Results): string {
+  const curves = new Map<string, Point[]>();
+  for (const row of rowsWith(finished(results, 'peers'), 'stealPercent')) {
+    const point = { perSecond: number(row.perSecond), p99Ms: number(row.p99Ms) };
+    curves.set(text(row.store), [...(curves.get(text(row.store)) ?? []), point]);
+  }
+  return latencyPlot(curves, RATES);
+}
+
+function paused(results: Results): string {
+  const run = finished(results, 'paused');
+  const all = rowsWith(run, 'pauseMs');
+  const rows = all.map((row) => [
+    count(row.pauseMs),
+    text(row.operation),
+    ...[row.healthyP99Ms, row.pausedP99Ms, row.pausedMaxMs].map(rounded),
+  ]);
+  // Both rows of a pause repeat its failures.
+  const failed = all.filter(({ operation }) => operation === 'get').map((row) => row.failed);
+  return paragraphs(
+    table('pause ms: | operation | p99 ms, healthy: | paused: | slowest ms:', rows),
+    `${failures(failed)} ${source(run)}`,
+  );
+}
+
+function redis(results: Results): string {
+  const run = finished(results, 'redis');
+  const all = rowsWith(run, 'case');
+  const rows = all.map((row) => [
+    text(row.case),
+    count(row.perSecond),
+    rounded(row.p99Ms),
+    ...[row.against ?? '', row.ratio ?? ''].map(text),
+  ]);
+  return paragraphs(
+    table('operation | per second: | p99 ms: | compared with | ratio:', rows),
+    `${failures(all.map(({ failed }) => failed))} ${source(run)}`,
+  );
+}
+
+function feed(results: Results): string {
+  const run = finished(results, 'feed');
+  const delay = rowWith(run, 'delay p50 ms');
+  const [first, , third, snapshot] = rowsWith(run, 'from').map((row) => row['changes/s']);
+  const rows = [
+    [
+      '500 operations a second on 10 KB values, one in six a write',
+      `a change arrives after ${count(delay['delay p50 ms'])} ms, and after ${count(delay['delay p99 ms'])} ms at p99`,
+    ],
+    [
+      'the p99 of those operations',
+      `${rounded(delay['load p99 alone ms'])} ms alone, and ${rounded(delay['with consumer ms'])} ms with one consumer`,
+    ],
+    [
+      'catching up with 1 KB values',
+      `${count(first)} changes a second, and ${count(third)} in the third pass`,
+    ],
+    ['a snapshot of mostly such values', `${count(snapshot)} keys a second`],
+  ];
+  return paragraphs(table('situation | result', rows), source(run));
+}
+
+function restore(results: Results): string {
+  const run = finished(results, 'restore');
+  const [byNode, merged] = [rowWith(run, 'way', 'by node'), rowWith(run, 'way', 'kv restore')];
+  const rows = [byNode, merged].map((row) => [
+    text(row.way),
+    ...[row['keys/s'], row['all µs']].map(count),
+    ...[row['node memory'], row['command memory'] ?? ''].map(text),
+  ]);
+  return paragraphs(
+    table(
+      'restore | keys a second: | CPU for a key, µs: | memory of a node: | of the command:',
+      rows,
+    ),
+    `The nodes stored ${text(byNode['stored GB'])} GB. By node, that took ${text(byNode['CPU s/GB'])} CPU seconds a GB, including the start of the processes.\n${source(run)}`,
+  );
+}
+
+function scale(results: Results): string {
+  const run = finished(results, 'scale');
+  const rows = rowsWith(run, 'start').map((row) => [
+    count(row.keys),
+    text(row.start),
+    ...[row.disk, row.memory].map((size) => text(size ?? '')),
+    ...['hit', 'put'].map((kind) => text(row[`${kind} p50/p99 ms`] ?? '').replace(/.*\//, '')),
+  ]);
+  return paragraphs(
+    table('records: | start | disk: | memory: | get p99 ms: | put p99 ms:', rows),
+    `${failures(rowsWith(run, 'failed').map(({ failed }) => failed))} ${source(run)}`,
+  );
+}
+
+function refill(results: Results): string {
+  const run = finished(results, 'refill');
+  const rows = rowsWith(run, 'build')
+    .filter(({ build }) => build === 'this')
+    .map((row) => [
+      text(row.what),
+      ...[number(row.MB) / 1_000, row.mbPerSecond, row.cpuSecondsPerGB, row.cpuOverFloor].map(
+        rounded,
+      ),
+      `${count(row.peakMemoryMB)} MB`,
+    ]);
+  return paragraphs(
+    table(
+      'work | GB: | MB/s: | CPU seconds for a GB: | CPU ÷ the floor: | most memory of a node:',
+      rows,
+    ),
+    source(run),
+  );
+}
