@@ -34,7 +34,7 @@ import type {
   TickSource,
 } from '../../tui/source.js';
 import { nodeJobs } from '../../wording/job-progress.js';
-import { fetchHot } from '../hot/fetch-hot.js';
+import { explainOlderNode } from '../errors/older-node.js';
 import { jobsOfNode } from '../job/job-list.js';
 import { clusterLatency } from '../latency/fetch-latency.js';
 import { fetchOwners } from '../ring/fetch-owners.js';
@@ -177,7 +177,10 @@ export class DashboardSource implements TickSource {
   }
 
   async hot(query: HotQuery, node: SourceNode | undefined): Promise<HotView> {
-    return await fetchHot(() => this.#query(node, (one, ms) => one.hot(query, ms)));
+    return await explainOlderNode(
+      'hot',
+      this.#query(node, (one, ms) => one.hot(query, ms)),
+    );
   }
 
   async latency(query: LatencyQuery, node: SourceNode | undefined): Promise<LatencyView> {

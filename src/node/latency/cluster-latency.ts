@@ -196,16 +196,16 @@ function evidenceOf(replies: readonly Reply[], at: number, targetMs: number): Ev
   };
 }
 
-interface Question {
+interface FindingOptions {
   readonly sinceMs: number;
   readonly targetMs: number;
   readonly only: string | undefined;
 }
 
-/** Lists each cause once. The present comes first, unless the question is about a longer past. */
+/** Lists each cause once. The present comes first, unless the query covers a longer past. */
 function* findingsOf(
   { replies, worst, worstAgeMs }: Collected,
-  { sinceMs, targetMs, only }: Question,
+  { sinceMs, targetMs, only }: FindingOptions,
 ): Steps<readonly LatencyFinding[]> {
   const silent = replies.flatMap(({ member, failure, late }) =>
     failure === 'silent' ? { node: member.name, figures: late?.figures } : [],
