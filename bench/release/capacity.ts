@@ -8,8 +8,9 @@ const MACHINE = { bytes: 1e13, records: 1e9 };
 const MACHINES = Math.ceil(EXAMPLE.bytes / 0.65 / MACHINE.bytes);
 const NODES_CHECKED = 1_200;
 const NODES_MAX = 4_096;
-const INDEX_BYTES_PER_RECORD = 56;
-const [TABLE_BYTES, SEGMENT_BYTES] = [2 * 2 ** 20, 256 * 2 ** 20];
+/** A node sizes its tables so that a full volume has about this many. */
+const TABLES = 4_000;
+const SEGMENT_BYTES = 256 * 2 ** 20;
 /** What the busiest node receives when a machine is removed from three racks. */
 const REMOVAL_BYTES = [182e9, 420e9];
 
@@ -26,8 +27,7 @@ function nodes(results: Results): string {
   const members = perMachine * MACHINES;
   const records = EXAMPLE.records / members;
   const memoryGB = Math.ceil((2 * (2 ** 30 + 8 * records)) / 1e9);
-  const files =
-    EXAMPLE.bytes / members / SEGMENT_BYTES + (records * INDEX_BYTES_PER_RECORD) / TABLE_BYTES;
+  const files = EXAMPLE.bytes / members / SEGMENT_BYTES + TABLES;
   const descriptors = 1_000 * Math.ceil((files + 8 * members) / 1_000);
   return paragraphs(
     `One node held ${count(writes)} writes and ${count(reads)} reads a second (M), so that load needs ${count(needed)} nodes. Spread evenly over the machines, they make this cluster (C):`,

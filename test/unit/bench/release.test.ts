@@ -64,7 +64,7 @@ describe('the figures of a release', () => {
   it('size the cluster by the rate that one node held', () => {
     const nodesFor = (writes: number, reads: number): string =>
       written('nodes', { core: runOf([{ rows: [{ store: 'kv', writes, reads }] }]) }).after;
-    expect(nodesFor(217, 723).replaceAll(' ', '')).toContain('|462|3|6|1,386|6|25,000|');
+    expect(nodesFor(217, 723).replaceAll(' ', '')).toContain('|462|3|6|1,386|6|24,000|');
     expect(nodesFor(30, 100)).toContain('needs faster cores');
     expect(nodesFor(0, 0)).toContain('not known');
   });
