@@ -93,7 +93,7 @@ function latency(results: Results): string {
           report.noResult === undefined ? verdict : `${verdict}: ${text(report.noResult)}`,
         ],
   );
-  const totals = cases.flatMap(
+  const totals = cases.flatMap<Row>(
     ({ report }) => report?.rows.find((row) => row.rounds === 'all') ?? [],
   );
   return paragraphs(

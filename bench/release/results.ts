@@ -5,7 +5,9 @@ export const RESULTS_PATH = 'bench/release/results.json';
 
 export type Row = Readonly<Record<string, unknown>>;
 /** One line that a benchmark prints with `--json`. */
-export type Report = Row & { readonly rows: readonly Row[] };
+export interface Report extends Row {
+  readonly rows: readonly Row[];
+}
 
 export interface Conditions {
   readonly release: string;
