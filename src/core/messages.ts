@@ -226,6 +226,8 @@ export interface EndpointDigest {
   readonly boot: number;
   /** Highest known version of this endpoint, including the heartbeat. */
   readonly version: number;
+  /** Identifies the nonce and the facts. Present only if `version` is a heartbeat. */
+  readonly factsTag?: number | undefined;
 }
 
 /** A fact that a node publishes about itself. */

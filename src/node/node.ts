@@ -37,6 +37,8 @@ import { wireServices, type NodeServices } from './wiring/node-services.js';
 import { openNode, type OpenedNode } from './wiring/open-node.js';
 
 const REFRESH_MS = 1_000;
+/** An idle node's sequence rises only with its clock ceiling, and is gossiped once in this many refreshes. */
+const IDLE_REFRESHES = 60;
 /** Timeout for announcing shutdown to peers. */
 const ANNOUNCE_MS = 1_000;
 /** Time for the ballot that confirms the metadata of restored nodes. */
@@ -62,6 +64,8 @@ export class KvNode {
   #announcedStop: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
   #hasEnded = false;
+  /** The activity when the sequence was last gossiped, and the refreshes since. */
+  #published = { activity: -1, refreshes: 0 };
   #abstaining: Promise<void> | undefined;
 
   private constructor(opened: OpenedNode) {
@@ -440,7 +444,11 @@ export class KvNode {
   }
 
   #refreshFacts(): void {
-    this.#publishSequence();
+    const activity = this.#opened.hlc.activity(this.#opened.store.sequence());
+    if (activity !== this.#published.activity || ++this.#published.refreshes >= IDLE_REFRESHES) {
+      this.#published = { activity, refreshes: 0 };
+      this.#publishSequence();
+    }
     this.#checkPeersAccept();
     this.#cluster.membership.setFull(this.#opened.reserve.fullness() !== undefined);
   }

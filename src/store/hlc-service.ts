@@ -80,6 +80,8 @@ export class DurableHlc implements HlcService {
   #versionAtMs = -1;
   #ceilingMs: number;
   #reserving = false;
+  #reserves = 0;
+  #uses = 0;
   #failed: KvError | undefined;
   /** Set once `start` is called, by which time the members are known. */
   #follows = false;
@@ -185,6 +187,7 @@ export class DurableHlc implements HlcService {
   }
 
   observe(stamp: Stamp): void {
+    this.#uses += 1;
     this.#hlc.observe(stamp);
     const isNear = stamp.ms + LIMITS.hlcReserveMs / 2 > this.#ceilingMs;
     if (isNear && (this.isCompared() || this.isCounting())) this.#raise();
@@ -198,6 +201,7 @@ export class DurableHlc implements HlcService {
     if (!counts) this.#refuseSkew();
     const heldMs = this.#heldMs(counts ? this.#countedMs() : this.versionMs());
     if (!this.#hlc.canIssue(heldMs, this.#ceilingMs)) throw this.#late();
+    this.#uses += 1;
     const { ms, logical } = this.#hlc.issue(heldMs);
     return { ms, logical, writerHi: this.#writer.hi, writerLo: this.#writer.lo };
   }
@@ -224,6 +228,14 @@ export class DurableHlc implements HlcService {
   /** Whether time is about to reach the ceiling, because the disk has not stored a higher one. */
   isCeilingLate(): boolean {
     return this.#reserving && this.versionMs() + LIMITS.hlcReserveMs / 8 >= this.#ceilingMs;
+  }
+
+  /**
+   * Takes the store's sequence, and returns a number that stays the same while the store writes only
+   * ceilings on which no timestamp relies.
+   */
+  activity(sequence: number): number {
+    return sequence - this.#reserves + this.#uses;
   }
 
   /** Stops issuing timestamps and raising the ceiling. Idempotent. */
@@ -349,6 +361,7 @@ export class DurableHlc implements HlcService {
     this.#parts.store.reserveCeiling(ceilingMs).then(
       () => {
         this.#reserving = false;
+        this.#reserves += 1;
         if (!this.#tasks.isStopping()) this.#ceilingMs = ceilingMs;
       },
       (cause: unknown) => {

@@ -24,7 +24,19 @@ export function newEndpoint({ nodeId, boot, nonce }: Incarnation): EndpointState
 
 /** Returns the endpoint's highest known version, including the heartbeat, or zero. */
 export function versionOf(state: EndpointState): number {
-  return Math.max(state.heartbeat, state.facts.at(-1)?.version ?? 0);
+  return Math.max(state.heartbeat, factsVersionOf(state));
+}
+
+export function factsVersionOf(state: EndpointState): number {
+  return state.facts.at(-1)?.version ?? 0;
+}
+
+/** Returns 30 bits that change with each new fact. They also depend on the nonce, so a clone has others. */
+export function factsTagOf(state: EndpointState): number {
+  let hash = 0;
+  for (let i = 0; i < state.nonce.length; i++)
+    hash = Math.imul(hash ^ state.nonce.charCodeAt(i), 0x0100_0193);
+  return (hash + factsVersionOf(state)) & 0x3fff_ffff;
 }
 
 /** Returns a fact's value, or undefined if the endpoint has not published it. */

@@ -4,6 +4,8 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { assert } from '../../stdx/assert.js';
 import {
   compareIncarnations,
+  factsTagOf,
+  factsVersionOf,
   mergeEndpoints,
   newEndpoint,
   versionOf,
@@ -122,7 +124,9 @@ export class EndpointTable {
 
   #put(state: EndpointState, changedRound: number): void {
     const { nodeId, boot } = state;
-    const digest = { nodeId, boot, version: versionOf(state) };
+    // A node that takes writes has a new fact for each heartbeat, so its tag would rarely match.
+    const factsTag = state.heartbeat > factsVersionOf(state) + 1 ? factsTagOf(state) : undefined;
+    const digest = { nodeId, boot, version: versionOf(state), factsTag };
     const entry = this.#entries.get(nodeId);
     if (entry === undefined) {
       this.#entries.set(nodeId, { state, digest, changedRound });

@@ -7,8 +7,9 @@ export const GOSSIP_ENVELOPE_BYTES = 128;
  * Returns an upper bound on a digest's protobuf size, with one tag per field and varint lengths and
  * numbers.
  */
-export function digestBytes(digest: EndpointDigest): number {
-  return 2 + hexField(digest.nodeId) + numberField(digest.boot) + numberField(digest.version);
+export function digestBytes({ nodeId, boot, version, factsTag }: EndpointDigest): number {
+  const tagBytes = factsTag === undefined ? 0 : 5;
+  return 2 + hexField(nodeId) + numberField(boot) + numberField(version) + tagBytes;
 }
 
 /**

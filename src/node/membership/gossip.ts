@@ -3,7 +3,7 @@ import type { EndpointDelta, EndpointDigest, EndpointFact } from '../../core/mes
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { assert } from '../../stdx/assert.js';
 import { packDeltas, type DeltaRequest } from './delta-packing.js';
-import type { EndpointState } from './endpoint-state.js';
+import { factsTagOf, type EndpointState } from './endpoint-state.js';
 import type { EndpointChange, EndpointTable } from './endpoint-table.js';
 import { digestBytes, GOSSIP_ENVELOPE_BYTES } from './gossip-size.js';
 
@@ -12,6 +12,8 @@ import { digestBytes, GOSSIP_ENVELOPE_BYTES } from './gossip-size.js';
  * known version of each endpoint. Deltas carry newer state in version order, so knowing a version
  * implies knowing all earlier ones. Deltas that do not fit go in later messages: state changes
  * first, the rest by rotation.
+ *
+ * Unlike there, a digest can stand for a delta: see `heartbeatsIn`.
  */
 
 /** A message's starting offset in the table, and its round. */
@@ -62,6 +64,23 @@ export function makeDigests(table: EndpointTable, turn: GossipTurn): Digests {
     nodeId === table.selfId || table.isHot(nodeId, turn.round);
   const ordered = [...rotated.filter(urgent), ...rotated.filter((digest) => !urgent(digest))];
   return { digests: takeDigests(ordered, budget), complete: false };
+}
+
+/**
+ * Returns the new heartbeats of the endpoints whose facts both sides know equally well. These are
+ * exactly the deltas that a request would fetch, so idle nodes need no third step.
+ */
+export function heartbeatsIn(
+  table: EndpointTable,
+  digests: readonly EndpointDigest[],
+): readonly EndpointDelta[] {
+  const deltas: EndpointDelta[] = [];
+  for (const { nodeId, boot, version, factsTag } of digests) {
+    const known = factsTag === undefined ? undefined : table.get(nodeId);
+    if (known?.boot === boot && version > known.heartbeat && factsTag === factsTagOf(known))
+      deltas.push({ nodeId, boot, nonce: known.nonce, heartbeat: version, facts: [] });
+  }
+  return deltas;
 }
 
 /**

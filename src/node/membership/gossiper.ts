@@ -13,6 +13,7 @@ import {
   replyToDigests,
   applyDeltas,
   deltasFor,
+  heartbeatsIn,
   makeDigests,
   type AppliedDeltas,
   type Digests,
@@ -38,13 +39,15 @@ export interface GossiperOptions extends ContextParts<'clock' | 'log' | 'buggify
 
 /**
  * Exchanges endpoint states with random peers in three steps: digests, deltas plus requests, and
- * the requested deltas. At most one exchange runs per peer and the total is bounded, so a slow peer
+ * any requested deltas. At most one exchange runs per peer and the total is bounded, so a slow peer
  * does not delay others and rounds do not pile up.
  */
 export class Gossiper {
   readonly #options: GossiperOptions;
   readonly #exchangingWith = new Set<NodeId>();
   #round = 0;
+  /** The round in which the latest reply arrived. */
+  #repliedRound = -Infinity;
   #stopped = false;
 
   constructor(options: GossiperOptions) {
@@ -74,9 +77,11 @@ export class Gossiper {
   /** Handles the second step of an exchange that `from` started. */
   replyToDigests(received: Digests & { readonly from: NodeId }): ControlReply {
     const { table, metrics, clock, clocks, contacts } = this.#options;
+    const heartbeats = heartbeatsIn(table, received.digests);
+    this.accept(heartbeats, received.from);
     const { deltas, wanted } = replyToDigests(table, received, this.#drawTurn());
     metrics.sentBytes.inc(gossipBytes(wanted, deltas));
-    const news = { received: wanted.length, sent: deltas.length };
+    const news = { received: heartbeats.length + wanted.length, sent: deltas.length };
     contacts.recordExchange({ peer: received.from, inbound: true, error: '', ...news });
     return {
       kind: 'gossip-deltas',
@@ -163,13 +168,14 @@ export class Gossiper {
   async #exchange(peer: NodeId, link: PeerLink): Promise<void> {
     const { table, clock, clocks, metrics, contacts } = this.#options;
     const sentMonoMs = clock.monotonicMs();
-    const digests = makeDigests(table, this.#drawTurn());
+    const digests = this.#digests();
     metrics.sentBytes.inc(gossipBytes(digests.digests, []));
     const request = { kind: 'gossip-digests', wallMs: clock.wallMs(), ...digests } as const;
     const reply = await link.control(request, GOSSIP_LIMITS.exchangeMs);
     if (this.#stopped) return;
     if (reply.kind !== 'gossip-deltas')
       throw new KvError('KV_INTERNAL', `unexpected reply to digests: ${reply.kind}`);
+    this.#repliedRound = this.#round;
     // Another node may have taken over the address. Its gossip is valid, but must not be attributed
     // to `peer`.
     const from = link.remote()?.nodeId ?? peer;
@@ -183,6 +189,13 @@ export class Gossiper {
     if (deltas.length === 0) return;
     metrics.sentBytes.inc(gossipBytes([], deltas));
     await link.control({ kind: 'gossip-deltas', deltas }, GOSSIP_LIMITS.exchangeMs);
+  }
+
+  /** A node that gets no replies omits the tags. Its peers would otherwise keep a deaf node up. */
+  #digests(): Digests {
+    const { digests, complete } = makeDigests(this.#options.table, this.#drawTurn());
+    if (this.#round - this.#repliedRound <= 1) return { digests, complete };
+    return { digests: digests.map((one) => ({ ...one, factsTag: undefined })), complete };
   }
 
   #drawTurn(): GossipTurn {

@@ -1,5 +1,5 @@
 import { KvError } from '../../../src/core/errors.js';
-import { WIRE_VERSION, type Hello } from '../../../src/core/messages.js';
+import { WIRE_VERSION, type ControlRequest, type Hello } from '../../../src/core/messages.js';
 import type {
   ClusterMetadata,
   Member,
@@ -53,6 +53,10 @@ export class GossipCluster {
   /** The buggify branches, shared by all nodes. */
   readonly unlikely = new UnlikelyBranches();
   readonly nodes = new Map<string, GossipNode>();
+  /** The nodes that gossip as releases before 0.6.0 do: they neither send tags nor read them. */
+  readonly earlier = new Set<string>();
+  /** The control requests that have arrived. */
+  requests = 0;
   readonly #names: readonly string[];
   #epoch = 1;
   #removed: ReadonlySet<string> = new Set();
@@ -107,7 +111,7 @@ export class GossipCluster {
           done({ kind: 'failed', code: 'KV_NOT_READY', message: 'only gossip runs here' });
         },
         control: (from, request, remainingMs) =>
-          membership.handleControl(from, request, remainingMs),
+          membership.handleControl(from, this.#arrived(request, [from.name, name]), remainingMs),
         meta: () => Promise.reject(new KvError('KV_NOT_READY', 'only gossip runs here')),
         repair: () => Promise.reject(new KvError('KV_NOT_READY', 'only gossip runs here')),
         refused: () => undefined,
@@ -121,6 +125,13 @@ export class GossipCluster {
     const node = { name, process, transport, membership, metrics, events, peersSeen, epochsSeen };
     this.nodes.set(name, node);
     return node;
+  }
+
+  #arrived(request: ControlRequest, ends: readonly string[]): ControlRequest {
+    this.requests += 1;
+    if (request.kind !== 'gossip-digests' || !ends.some((end) => this.earlier.has(end)))
+      return request;
+    return { ...request, digests: request.digests.map((one) => ({ ...one, factsTag: undefined })) };
   }
 
   kill(name: string): void {

@@ -17,6 +17,7 @@ import {
   replyToDigests,
   applyDeltas,
   deltasFor,
+  heartbeatsIn,
   makeDigests,
 } from '../../../../src/node/membership/gossip.js';
 
@@ -260,5 +261,27 @@ describe('applying deltas', () => {
     const again = stateFact(newEndpoint({ ...known, boot: 41 }), 'status', 'running');
     expect(change(again)).toEqual({ started: true, beat: false, facts: ['status'] });
     expect(applyDeltas(own, [known], 0).changes).toEqual([]);
+  });
+});
+
+describe('the heartbeat in a digest', () => {
+  const known = endpoint(1);
+  const digestsOf = (state: EndpointState) => new EndpointTable(beat(beat(state))).digests();
+
+  it('equals the delta that a request would fetch', () => {
+    const [ahead, behind] = [table(0, 5, { beats: 4 }), table(1, 5)];
+    const fetched = deltasFor(ahead, behind.digests(), { rotation: 0, round: 100 });
+    expect(fetched).toHaveLength(5);
+    expect(heartbeatsIn(behind, ahead.digests())).toEqual(fetched);
+    expect(heartbeatsIn(ahead, ahead.digests())).toEqual([]);
+  });
+
+  it.each([
+    ['follows a fact that the receiver lacks', stateFact(known, 'epoch', '1045')],
+    ['is from another boot', { ...known, boot: 41 }],
+    ['is from a clone', { ...known, nonce: 'e'.repeat(16) }],
+  ])('is not taken if it %s', (_, state) => {
+    expect(heartbeatsIn(table(0, 2), digestsOf(known))).toHaveLength(1);
+    expect(heartbeatsIn(table(0, 2), digestsOf(state))).toEqual([]);
   });
 });

@@ -316,6 +316,11 @@ export interface EndpointDigest {
   readonly boot: number;
   /** Highest known version for the endpoint, including its heartbeat. */
   readonly version: number;
+  /**
+   * Identifies the endpoint's nonce and facts. A receiver that has the same ones takes `version` as
+   * a heartbeat. Releases before 0.6.0 ignore it, and request a delta.
+   */
+  readonly factsTag?: number | undefined;
 }
 
 export interface EndpointFact {
@@ -2499,7 +2504,7 @@ export const ControlReply: MessageFns<ControlReply> = {
 };
 
 function createBaseEndpointDigest(): EndpointDigest {
-  return { nodeId: "", boot: 0, version: 0 };
+  return { nodeId: "", boot: 0, version: 0, factsTag: undefined };
 }
 
 export const EndpointDigest: MessageFns<EndpointDigest> = {
@@ -2512,6 +2517,9 @@ export const EndpointDigest: MessageFns<EndpointDigest> = {
     }
     if (message.version !== 0) {
       writer.uint32(24).uint64(message.version);
+    }
+    if (message.factsTag !== undefined) {
+      writer.uint32(37).fixed32(message.factsTag);
     }
     return writer;
   },
@@ -2551,6 +2559,14 @@ export const EndpointDigest: MessageFns<EndpointDigest> = {
             }
 
             message.version = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 37) {
+              break;
+            }
+
+            message.factsTag = reader.fixed32();
             continue;
           }
         }
