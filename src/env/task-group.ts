@@ -32,6 +32,8 @@ export class TaskGroup {
   constructor(clock: Pick<Clock, 'after' | 'sharedDelayMs'>, parent?: TaskGroup) {
     this.#clock = clock;
     this.#parent = parent;
+    // Keeps the signal's listener, which a lone timer would add and remove for each period.
+    onAbort(this.signal, () => undefined);
     parent?.onStop(() => this.abort());
   }
 

@@ -27,8 +27,8 @@ const STAT_TIMEOUT_MS = 5_000;
 const units = new Map<number, Promise<number | undefined>>();
 
 /** Measures the file system of a path. */
-export async function volumeOf(path: string): Promise<Volume> {
-  return await sizesOf(await statfs(path), async () => {
+export async function volumeOf(path: string, counts = statfs(path)): Promise<Volume> {
+  return await sizesOf(await counts, async () => {
     const { dev } = await stat(path);
     const unit = units.get(dev) ?? statFragmentSize(path);
     units.set(dev, unit);
@@ -72,10 +72,10 @@ export async function statFragmentSize(path: string): Promise<number | undefined
 }
 
 /** Whether a directory's file system has too few inodes for a store to work. False if unknown. */
-export async function lacksInodes(directory: string): Promise<boolean> {
+export async function lacksInodes(directory: string, counts = statfs(directory)): Promise<boolean> {
   const trial = join(directory, 'inode.new');
   try {
-    const { files, ffree } = await statfs(directory);
+    const { files, ffree } = await counts;
     if (files === 0 || ffree !== 0) return files > 0 && ffree > 0 && ffree < MIN_INODES;
     // Some network file systems always report none.
     await writeFile(trial, '');

@@ -7,6 +7,8 @@ import { LIMITS } from '../core/limits.js';
  */
 export const WINDOW_BYTES = 2 * 1024 * 1024;
 
+export const KEEPALIVE_MS = 5_000;
+
 /**
  * Options shared by client and server channels. Keepalive detects a dead host within 15 s. It
  * tolerates a 10 s process pause, which starting a large batch of operations can cause. An idle
@@ -14,7 +16,7 @@ export const WINDOW_BYTES = 2 * 1024 * 1024;
  */
 export const COMMON_OPTIONS: ChannelOptions = {
   'grpc.max_receive_message_length': LIMITS.grpcReceiveBytes,
-  'grpc.keepalive_time_ms': 5_000,
+  'grpc.keepalive_time_ms': KEEPALIVE_MS,
   'grpc.keepalive_timeout_ms': 10_000,
   'grpc.enable_channelz': 0,
   'grpc-node.flow_control_window': WINDOW_BYTES,

@@ -27,8 +27,8 @@ import {
   mutationError,
 } from './connection-error.js';
 import { DialCredentials, type DialSecurity } from './dial-credentials.js';
-import { http2StreamOf } from './frame-channel.js';
-import { pingRarelyWhileIdle } from './idle-pings.js';
+import { http2StreamOf, lowestLayerOf } from './frame-channel.js';
+import { pingRarelyWhileIdle, shareKeepaliveTimers } from './idle-pings.js';
 import type { ResponseParts } from './response-parts.js';
 
 /** A listener's address. */
@@ -115,6 +115,7 @@ export class Connection {
     call.once('metadata', () => {
       const session = (http2StreamOf(call) as Http2Stream | undefined)?.session;
       if (session !== undefined) pingRarelyWhileIdle(session, 'dialler', this.#takePing);
+      shareKeepaliveTimers(lowestLayerOf(call)?.['transport'], this.#clock);
     });
     return call;
   }
@@ -122,6 +123,11 @@ export class Connection {
   /** Makes keepalive check the connection at its next turn. Call it for each request on a stream. */
   pingSoon(): void {
     this.#wantsPing = true;
+  }
+
+  /** Withdraws `pingSoon`. Call it when every request has its reply, which proves as much as a ping. */
+  skipPing(): void {
+    this.#wantsPing = false;
   }
 
   readonly #takePing = (): boolean => {

@@ -130,10 +130,16 @@ export class FrameChannel implements FrameStream {
 
 /** Finds the HTTP/2 stream below the layers of a client or server call. */
 export function http2StreamOf(call: object): Duplex | undefined {
+  const layer = lowestLayerOf(call);
+  return (layer?.['stream'] ?? layer?.['http2Stream']) as Duplex | undefined;
+}
+
+/** Finds the layer of a call that holds its HTTP/2 stream. */
+export function lowestLayerOf(call: object): Readonly<Record<string, unknown>> | undefined {
   let layer: unknown = call;
   for (let depth = 0; depth < 10 && isRecord(layer); depth++) {
     const stream = layer['stream'] ?? layer['http2Stream'];
-    if (stream instanceof Duplex) return stream;
+    if (stream instanceof Duplex) return layer;
     const attempts = layer['underlyingCalls'];
     layer = Array.isArray(attempts)
       ? attempts.at(-1)

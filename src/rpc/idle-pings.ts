@@ -1,4 +1,6 @@
 import type { Http2Session } from 'node:http2';
+import type { Clock } from '../env/clock.js';
+import { KEEPALIVE_MS } from './channel-options.js';
 
 /**
  * One in this many pings is sent: every 45 or 55 s, within the minute after which many load
@@ -7,6 +9,16 @@ import type { Http2Session } from 'node:http2';
 const ONE_IN = { dialler: 9, listener: 11 };
 
 const paced = new WeakSet<Http2Session>();
+
+/**
+ * Moves the keepalive timers of a gRPC server or transport onto the clock's shared wake-ups. There is
+ * one for each connection, and gRPC reads this private field whenever it sets one.
+ */
+export function shareKeepaliveTimers(owner: unknown, clock: Clock): void {
+  if (clock.sharedDelayMs === undefined || typeof owner !== 'object' || owner === null) return;
+  const get = (): number | undefined => clock.sharedDelayMs?.(KEEPALIVE_MS);
+  Object.defineProperty(owner, 'keepaliveTimeMs', { configurable: true, get });
+}
 
 /**
  * Lets few of gRPC's keepalive pings through while a connection is idle, and answers the others

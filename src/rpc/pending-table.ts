@@ -104,7 +104,8 @@ export class PendingTable<T extends Awaited> {
     this.#timer?.cancel();
     this.#timerAtMs = atMs;
     const delayMs = Math.max(STEP_MS, atMs - this.#clock.monotonicMs());
-    this.#timer = this.#clock.after(delayMs, () => {
+    // The reply has usually come by then. If not, an early timer is set again.
+    this.#timer = this.#clock.after(this.#clock.sharedDelayMs?.(delayMs) ?? delayMs, () => {
       this.#expire();
     });
   }

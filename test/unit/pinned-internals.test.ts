@@ -11,7 +11,7 @@ const INTERNALS = [
       'rpc/connection.ts': 'No connection established',
       'rpc/connection-error.ts': 'Channel closed before',
       'server/grpc/grpc-listener.ts': 'http2Servers',
-      'rpc/idle-pings.ts': 'session.ping',
+      'rpc/idle-pings.ts': 'keepaliveTimeMs',
       'rpc/frame-channel.ts': 'nextCall',
       'rpc/response-parts.ts': "on('data'",
       'rpc/wire/frame-slabs.ts': 'serializeMessage',

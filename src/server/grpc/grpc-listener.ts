@@ -8,7 +8,7 @@ import type { Counter, Metrics } from '../../env/metrics.js';
 import { PauseWatch } from '../../env/pause-watch.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { COMMON_OPTIONS } from '../../rpc/channel-options.js';
-import { pingRarelyWhileIdle } from '../../rpc/idle-pings.js';
+import { pingRarelyWhileIdle, shareKeepaliveTimers } from '../../rpc/idle-pings.js';
 import { bindHost, type HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { TlsAcceptor, type TlsSource } from '../tls/tls-acceptor.js';
@@ -42,6 +42,10 @@ const CONNECTION_KINDS = [
   { tls: true, auth: 'password' },
 ] as const;
 
+/** A pause stops the whole process, so its open listeners share one watch. */
+const pauses = new PauseWatch(new SystemClock());
+const open = new Set<GrpcListener>();
+
 /**
  * A gRPC server that manages its own socket. This lets it report a port conflict as a coded error,
  * and drop and count connections that do not speak gRPC. Add services to `server` before calling
@@ -49,7 +53,7 @@ const CONNECTION_KINDS = [
  */
 export class GrpcListener {
   readonly server: Server;
-  readonly pauses = new PauseWatch(new SystemClock());
+  readonly pauses = pauses;
   readonly #log: Logger;
   /** Counts connections closed because of an invalid frame. */
   readonly badFrames: Counter;
@@ -71,6 +75,7 @@ export class GrpcListener {
     this.#injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
     if (windowBytes !== undefined) widenWindow(this.server, windowBytes);
     this.onSession(paceKeepalive);
+    shareKeepaliveTimers(this.server, this.pauses.clock);
     this.#log = env.log.child(`grpc-${name}`);
     this.badFrames = env.metrics.counter({
       name: 'kv_transport_bad_frames_total',
@@ -125,7 +130,8 @@ export class GrpcListener {
     });
     this.#listening = listening;
     return listenOn(listening, address).then((port) => {
-      this.pauses.start();
+      open.add(this);
+      pauses.start();
       return port;
     });
   }
@@ -145,7 +151,7 @@ export class GrpcListener {
   /** Closes all connections. */
   close(): void {
     this.stopAccepting();
-    this.pauses.stop();
+    if (open.delete(this) && open.size === 0) pauses.stop();
     this.server.forceShutdown();
     this.#acceptor.close();
   }

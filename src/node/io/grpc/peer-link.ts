@@ -168,6 +168,7 @@ export class GrpcPeerLink implements ReplaceableLink {
           return;
         }
         this.#silence = undefined;
+        if (!this.#control.isBusy()) this.#controlConnection.skipPing();
         this.#roundTripMs = this.#env.clock.monotonicMs() - startMs;
         if (!(reply instanceof KvError)) {
           resolve(reply);

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { readFile, rm, stat, unlink } from 'node:fs/promises';
+import { readdir, readFile, rm, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asKvError, badUsage, isErrorCode, KvError } from '../../../core/errors.js';
@@ -50,6 +50,8 @@ export function serveRecoveries(parts: RecoveryParts, tasks: TaskGroup): void {
 }
 
 async function serveRequest({ dataDir, users, log }: RecoveryParts): Promise<void> {
+  // A listing costs less than the error of a missing file.
+  if ((await unlessMissing(readdir(dataDir)))?.includes(REQUEST_FILE) !== true) return;
   const path = join(dataDir, REQUEST_FILE);
   const bytes = await unlessMissing(readFile(path));
   if (bytes === undefined) return;

@@ -1,4 +1,4 @@
-import { open, readFile, rm, type FileHandle } from 'node:fs/promises';
+import { open, readFile, rm, type FileHandle, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { KvError } from '../../../core/errors.js';
@@ -190,9 +190,10 @@ export class LevelDisk implements Disk {
   }
 
   async freeBytes(): Promise<number | undefined> {
-    this.#lacksInodes = await lacksInodes(this.#path);
+    const counts = statfs(this.#path);
+    this.#lacksInodes = await lacksInodes(this.#path, counts);
     try {
-      const { totalBytes, freeBytes } = await volumeOf(this.#path);
+      const { totalBytes, freeBytes } = await volumeOf(this.#path, counts);
       return totalBytes === 0 ? undefined : freeBytes;
     } catch {
       // Some file systems do not report free space. The caller shows it as unknown.
