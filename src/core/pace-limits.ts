@@ -3,6 +3,8 @@ const MIB = 1024 * KIB;
 
 /** The classes of background work: their weights in the budget, and their least shares of the time. */
 export const WORK = {
+  /** Admin calls and the computations of a plan. They are brief, and have deadlines. */
+  admin: { weight: 4, least: 0.35 },
   streaming: { weight: 4, least: 0.04 },
   repair: { weight: 2, least: 0.04 },
   hints: { weight: 4, least: 0.04 },
@@ -26,6 +28,8 @@ export const BUDGET = {
   overheadMs: 0.25,
   /** A class owes at most this, because a paused process makes a step seem long. */
   debtMs: 50,
+  /** The part of its time for which a request waits for turns. It then goes on without them. */
+  waitShare: 1 / 4,
   /** The least share of a class at full urgency. */
   urgentShare: 0.5,
   /** The budget's bounds by the setting `favour`. `max` is a share of the time that clients leave. */
@@ -88,7 +92,9 @@ export const PACE = {
   },
   /** What a source serves to all receivers together. */
   source: { bytesPerSecond: 256 * MIB, burstMs: 20 },
-  serialState: { bytesPerSecond: 8 * MIB },
+  /** The hashes that a replica computes in one turn, and the leaves that they cover. */
+  hashes: { pieces: 128, leaves: 16_384 },
+  serialState: { smaller: 8 },
   /** The rate for a node of release 0.5.0 or earlier under full pressure, by its clients' state. */
   unscheduled: { none: Infinity, served: 4 * MIB, late: 2 * MIB },
   /**

@@ -68,9 +68,8 @@ export const STORE_LIMITS = {
   corruptReportMs: 24 * 3_600_000,
   /** How often the scrub position is persisted. */
   scrubNoteMs: 5 * 60_000,
-  /** Table bytes per step of a manual compaction, and its idle ratio. */
+  /** Table bytes per step of a manual compaction. */
   compactPartBytes: 64 * 1024 * 1024,
-  compactIdleRatio: 1,
   /** A verification stops if its status is not polled for this long. */
   verifyLeaseMs: 30_000,
   /** Time limit for counting tombstones. After it, the count is a lower bound. */

@@ -2,6 +2,8 @@ import { BUDGET } from '../core/pace-limits.js';
 import { memoize } from '../stdx/memoize.js';
 import { eachStep, Lazy, type Steps } from '../stdx/steps.js';
 import type { Clock } from './clock.js';
+import type { PacerEnv } from './pacer.js';
+import { inTurn } from './work-scheduler.js';
 
 /** Resolves in a later turn of the event loop, so that waiting requests run first. */
 export function nextTurn(clock: Clock): Promise<void> {
@@ -30,14 +32,31 @@ const queueOf = memoize((_: Clock) => ({ last: Promise.resolve() }));
 export async function inTurns<T>(clock: Clock, steps: Steps<T>): Promise<T> {
   const queue = queueOf(clock);
   for (;;) {
-    const endMs = clock.monotonicMs() + TURN.ms;
-    for (let left = TURN.steps; left > 0; left--) {
-      const step = steps.next();
-      if (step.done === true) return step.value;
-      if (clock.monotonicMs() >= endMs) break;
-    }
+    const step = runTurn(clock, steps);
+    if (step.done === true) return step.value;
     await (queue.last = queue.last.then(() => nextTurn(clock)));
   }
+}
+
+function runTurn<T>(clock: Clock, steps: Steps<T>): IteratorResult<undefined, T> {
+  const endMs = clock.monotonicMs() + TURN.ms;
+  for (let left = TURN.steps; ; left--) {
+    const step = steps.next();
+    if (step.done === true || left === 1 || clock.monotonicMs() >= endMs) return step;
+  }
+}
+
+/** Runs steps that no get or put waits for. Beside clients, they take the scheduler's turns. */
+export async function inBackground<T>(
+  { clock, background }: PacerEnv,
+  steps: Steps<T>,
+  whenIdle = inTurns,
+): Promise<T> {
+  while (background?.isYielding === true) {
+    const step = await inTurn(background, { work: 'admin' }, async () => runTurn(clock, steps));
+    if (step.done === true) return step.value;
+  }
+  return await whenIdle(clock, steps);
 }
 
 /** Runs a computation, one batch in each turn of the event loop. */

@@ -150,7 +150,8 @@ export class WorkScheduler {
         forget?.();
         resolve();
       };
-      const timer = maxWaitMs === Infinity ? undefined : clock.after(maxWaitMs, resume);
+      const timer =
+        maxWaitMs === Infinity ? undefined : clock.after(Math.max(0, maxWaitMs), resume);
       const forget = signal && onAbort(signal, resume);
       account.waiting.add(resume);
       this.#plan();
@@ -176,7 +177,7 @@ export class WorkScheduler {
     const costMs = Math.max(0, Math.min(busyMs, BUDGET.turnMs), busyMs - clientsMs);
     const account = this.#accountOf(work);
     this.#earn();
-    meterOf(this.#parts.clock).worked(work, start.atMs);
+    meterOf(this.#parts.clock).worked(work === 'admin' ? 'upkeep' : work, start.atMs);
     this.#totalMs += costMs;
     account.spentMs += costMs;
     this.#owe(account, usesDisk ? tookMs : costMs * onCore);

@@ -2,7 +2,7 @@ import { KvError } from '../core/errors.js';
 import { PACE } from '../core/pace-limits.js';
 import { nextTurn } from '../env/incremental.js';
 import { Pacer, type PacerEnv } from '../env/pacer.js';
-import { inTurn } from '../env/work-scheduler.js';
+import { inTurn, type TurnRequest } from '../env/work-scheduler.js';
 import { Semaphore } from '../stdx/semaphore.js';
 
 /** What a piece of work has read: index entries, and the bytes of those entries and of values. */
@@ -24,6 +24,8 @@ const ENTRY_BYTES = bytesPerSecond / entriesPerSecond;
 export class ReadLimit {
   /** Everything read so far. */
   readonly total: ReadCost = { entries: 0, bytes: 0 };
+  /** Reads share one queue, so all take the class and urgency of the latest request. */
+  turn: TurnRequest = { work: PACE.repairRead.work };
   readonly #env: PacerEnv;
   readonly #signal: AbortSignal;
   readonly #turns = new Semaphore(TURNS);
@@ -55,8 +57,8 @@ export class ReadLimit {
       startMs = clock.monotonicMs();
       const maxWaitMs = Math.max(0, deadlineMs - startMs) / 2;
       // Only the reads for a repair have a deadline.
-      const kind = deadlineMs === Infinity ? 'upkeep' : PACE.repairRead.work;
-      const turn = { work: kind, signal: this.#signal, maxWaitMs } as const;
+      const kind: TurnRequest = deadlineMs === Infinity ? { work: 'upkeep' } : this.turn;
+      const turn = { signal: this.#signal, maxWaitMs, ...kind };
       return await inTurn(background, turn, () => work(cost));
     } finally {
       this.total.entries += cost.entries;

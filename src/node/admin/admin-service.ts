@@ -27,8 +27,9 @@ import type { OwnersQuery, OwnersView, RingView } from '../../core/views/ring-vi
 import type { RouterReport, RouterReported } from '../../core/views/router-views.js';
 import type { StatusQuery, StatusView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { inBatches, nextTurn } from '../../env/incremental.js';
+import { inBackground, inBatches, nextTurn } from '../../env/incremental.js';
 import { memoize } from '../../stdx/memoize.js';
+import type { Steps } from '../../stdx/steps.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { Inspection } from '../coordinator/inspect.js';
 import type { HotKeys } from '../hot/hot-keys.js';
@@ -60,7 +61,7 @@ import type { StorageAdmin } from '../changes/storage-admin.js';
 import { UserAdmin } from '../changes/user-admin.js';
 
 export interface AdminServiceParts extends ContextParts<
-  'ownId' | 'clock' | 'facts' | 'metadata' | 'liveness' | 'peers'
+  'ownId' | 'clock' | 'background' | 'facts' | 'metadata' | 'liveness' | 'peers'
 > {
   readonly name: string;
   readonly events: EventLog;
@@ -178,12 +179,12 @@ export class AdminService {
     const { clock } = this.#parts;
     const context = await this.#collectReports();
     await prepareShares(context.view, clock);
-    return ringView(context, all ? await inBatches(clock, allRanges(context)) : []);
+    return ringView(context, all ? await this.#compute(allRanges(context)) : []);
   }
 
   /** With `complete`, it lists each observer's view by name if that fits a message. */
   async gossip(complete = false): Promise<GossipView> {
-    return await inBatches(this.#parts.clock, gossipView(await this.#collectReports(), complete));
+    return await this.#compute(gossipView(await this.#collectReports(), complete));
   }
 
   /** Returns the owners of a key. With `offline`, it uses only the ring and queries no replicas. */
@@ -290,7 +291,7 @@ export class AdminService {
     });
     const status = await this.#buildStatus(context);
     if (status.nodes.length > VIEW_LIMITS.completeMembers) await nextTurn(clock);
-    const gossip = await inBatches(clock, gossipView(context, complete));
+    const gossip = await this.#compute(gossipView(context, complete));
     const activity = this.#parts.liveness.activity?.();
     return { status, ring: ringView(context), gossip, activity, events: events.after(afterEvent) };
   }
@@ -302,7 +303,11 @@ export class AdminService {
       context.view.metadata.plan && this.topology.progress(reportsIn(context.results));
     const ranges = rangesView(context);
     await ranges.prepare(clock);
-    return withProgress(await inBatches(clock, statusView(context, ranges.get())), progress);
+    return withProgress(await this.#compute(statusView(context, ranges.get())), progress);
+  }
+
+  #compute<T>(steps: Steps<T>): Promise<T> {
+    return inBackground(this.#parts, steps, inBatches);
   }
 
   /** Whether complete reports are wanted, and fit a message. */

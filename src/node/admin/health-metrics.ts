@@ -2,7 +2,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import type { AlertView, Health } from '../../core/views/status-views.js';
-import { inBatches } from '../../env/incremental.js';
+import { inBackground, inBatches } from '../../env/incremental.js';
 import type { Metrics, Series } from '../../env/metrics.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
 import { linksOf } from '../reports/brief-report.js';
@@ -12,7 +12,7 @@ import { rangesView } from '../views/ranges-view.js';
 import { healthView, type HealthView } from './status-view.js';
 
 export interface HealthMetricsParts extends ContextParts<
-  'ownId' | 'clock' | 'metrics' | 'facts' | 'metadata'
+  'ownId' | 'clock' | 'background' | 'metrics' | 'facts' | 'metadata'
 > {
   readonly liveness: LivenessService & { isFull(nodeId: NodeId): boolean };
   readonly others: Pick<OtherClusters, 'all'>;
@@ -65,7 +65,11 @@ export class HealthMetrics {
     const context = this.#buildContext(view);
     const ranges = rangesView(context);
     await ranges.prepare(clock);
-    this.#status = await inBatches(clock, healthView(context, ranges.get(), NO_DETAILS));
+    this.#status = await inBackground(
+      this.#parts,
+      healthView(context, ranges.get(), NO_DETAILS),
+      inBatches,
+    );
   }
 
   #buildContext(view: ClusterView): ViewContext {

@@ -1,5 +1,5 @@
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
-import { PACE } from '../../core/pace-limits.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { meterOf } from '../../env/latency-meter.js';
 import { inTurn } from '../../env/work-scheduler.js';
 import { Semaphore } from '../../stdx/semaphore.js';
@@ -35,11 +35,13 @@ export class FeedPace {
 
   /** Runs the reads of a full wave in their turn. Each read has a deadline, which bounds the wait. */
   run<T>(read: () => Promise<T>, deadlineMs: number, urgency: number): Promise<T> {
+    return this.#waves.run(() => this.inTurn(read, deadlineMs, urgency));
+  }
+
+  inTurn<T>(read: () => Promise<T>, deadlineMs: number, urgency: number): Promise<T> {
     const { clock, background, utilisation } = this.#parts;
-    return this.#waves.run(() => {
-      if (utilisation() === undefined) return meterOf(clock).work(PACE.feed.work, read);
-      const maxWaitMs = Math.max(0, deadlineMs - clock.monotonicMs()) / 4;
-      return inTurn(background, { work: PACE.feed.work, urgency, maxWaitMs }, read);
-    });
+    if (utilisation() === undefined) return meterOf(clock).work(PACE.feed.work, read);
+    const maxWaitMs = (deadlineMs - clock.monotonicMs()) * BUDGET.waitShare;
+    return inTurn(background, { work: PACE.feed.work, urgency, maxWaitMs }, read);
   }
 }

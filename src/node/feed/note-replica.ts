@@ -19,9 +19,11 @@ import type { NoteLog, NoteRules } from '../../store/api/access.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { Lane } from '../serial/lanes.js';
 import type { ContextParts } from '../services.js';
+import type { FeedPace } from './feed-pace.js';
 
 export interface NoteReplicaParts extends ContextParts<'ownId' | 'clock' | 'metadata' | 'tasks'> {
   readonly notes: NoteLog;
+  readonly pace: FeedPace;
   readonly recovery: Pick<Recovery, 'isOver' | 'lostOnlyFrames' | 'hasLostKey'>;
   readonly serial: { unsettled(): Promise<Iterable<Lane>> };
 }
@@ -125,12 +127,30 @@ export class NoteReplica implements NoteRules {
     for (const unsubscribe of subscriptions) unsubscribe();
   }
 
+  /** Reads a backlog in turns. It is fully urgent at half of the size from which notes are trimmed. */
   async #read(body: NotesRequestBody, after: NotePosition): Promise<Found> {
-    const { notes } = this.#parts;
+    const { notes, pace, clock, metadata } = this.#parts;
+    const { pageEntries, examinedNotes, sizeBytes, replyMs } = FEED_LIMITS;
     const head = await notes.head(body.feed);
+    const read = (max: number): Promise<Found> => this.#examine(body, after, { head, max });
+    if (head - after.number <= pageEntries) return await read(examinedNotes);
+    const { changesBytes = sizeBytes.default } =
+      metadata.current()?.metadata.namespaces.find(({ feed }) => feed?.id === body.feed) ?? {};
+    const unread = (head - after.number) / Math.max(1, head - notes.oldest(body.feed).number);
+    const urgency = (2 * unread * (notes.sizes().get(body.feed) ?? 0)) / changesBytes;
+    const deadlineMs = clock.monotonicMs() + replyMs;
+    return await pace.inTurn(() => read(pace.step(examinedNotes)), deadlineMs, urgency);
+  }
+
+  async #examine(
+    body: NotesRequestBody,
+    after: NotePosition,
+    { head, max }: { readonly head: number; readonly max: number },
+  ): Promise<Found> {
+    const { notes } = this.#parts;
     const entries: NoteEntry[] = [];
     let [until, untilMs, matched, examined, count] = [after, 0, 0, 0, 8];
-    const isFull = (): boolean => matched >= body.limit || examined >= FEED_LIMITS.examinedNotes;
+    const isFull = (): boolean => matched >= body.limit || examined >= max;
     do {
       const page = await notes.read(body.feed, until, Math.min(head, until.number + count));
       if (page.isLost) return { entries: [], until: page.until, untilMs, head, isLost: true };

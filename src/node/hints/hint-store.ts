@@ -140,13 +140,16 @@ export class HintStore {
    */
   async page(
     target: NodeId,
-    { after, sizeBytes }: { readonly after: StoredHint | undefined; readonly sizeBytes: number },
+    {
+      after,
+      sizeBytes,
+      limit = LIMITS.hintPage,
+    }: Readonly<{ after: StoredHint | undefined; sizeBytes: number; limit?: number }>,
   ): Promise<readonly StoredHint[]> {
     const range = hintsFor(target);
     const gte = after === undefined ? range.gte : keyAfter(after.hintKey);
     const page: StoredHint[] = [];
     let left = sizeBytes;
-    const limit = LIMITS.hintPage;
     for await (const { key, value } of this.#parts.store.scan({ gte, lt: range.lt, limit })) {
       const size = sizeOf(key, value);
       if (page.length > 0 && size > left) break;

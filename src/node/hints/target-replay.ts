@@ -262,7 +262,8 @@ export class TargetReplay {
   ): Promise<readonly StoredHint[]> {
     const { hints, target, buggify } = this.#parts;
     const max = buggify('hints.small-batch') ? 1 : sizeBytes;
-    return await hints.page(target, { after, sizeBytes: max });
+    const limit = this.#pacer.step(LIMITS.hintPage);
+    return await hints.page(target, { after, sizeBytes: max, limit });
   }
 
   async #send(page: readonly StoredHint[]): Promise<SentBatch> {

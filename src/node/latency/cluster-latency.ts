@@ -14,7 +14,7 @@ import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import { settingOf } from '../../core/settings.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { inTurns, startedInBatches } from '../../env/incremental.js';
+import { inBackground, startedInBatches } from '../../env/incremental.js';
 import { within } from '../../env/within.js';
 import { formatElapsed } from '../../stdx/figures.js';
 import type { Steps } from '../../stdx/steps.js';
@@ -35,7 +35,9 @@ const LATE_MS = 15_000;
 const QUERIES_AT_ONCE = 8;
 const FINDINGS_MAX = 4;
 
-export interface ClusterLatencyParts extends ContextParts<'ownId' | 'clock' | 'peers'> {
+export interface ClusterLatencyParts extends ContextParts<
+  'ownId' | 'clock' | 'background' | 'peers'
+> {
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   readonly measure: (windows: readonly LatencyWindow[]) => readonly MeasuredWindow[];
@@ -84,7 +86,10 @@ export class ClusterLatency {
       );
     const targetMs = settingOf(view.metadata.settings, 'latency-target');
     const collected = await this.#shared(members, sinceMs, sinceMs > DEFAULT_MS ? only : undefined);
-    const findings = await inTurns(clock, findingsOf(collected, { sinceMs, targetMs, only }));
+    const findings = await inBackground(
+      this.#parts,
+      findingsOf(collected, { sinceMs, targetMs, only }),
+    );
     const shown = collected.replies.filter(({ member }) => member.name === (only ?? member.name));
     const evidence = evidenceOf(shown, 0, targetMs);
     const uncounted = shown.flatMap(({ member, failure }) =>

@@ -3,14 +3,14 @@ import { ringMembers } from '../../core/metadata/replication.js';
 import type { HealingView } from '../../core/rebalance/healing-view.js';
 import { healingPlan } from '../../core/rebalance/topology-plan.js';
 import { isRefusal } from '../../core/views/link-failures.js';
-import { inTurns } from '../../env/incremental.js';
+import { inBackground } from '../../env/incremental.js';
 import { reportsIn, type ClusterReports } from '../reports/cluster-reports.js';
 import type { ContextParts } from '../services.js';
 import { driverOf } from './driver-choice.js';
 import { decideHealing, downMsOf, obstacleOf, type HealFacts } from './heal-decision.js';
 
 export interface HealerParts extends ContextParts<
-  'ownId' | 'clock' | 'log' | 'metadata' | 'liveness' | 'events' | 'tasks'
+  'ownId' | 'clock' | 'background' | 'log' | 'metadata' | 'liveness' | 'events' | 'tasks'
 > {
   readonly reports: Pick<ClusterReports, 'fetch'>;
 }
@@ -61,7 +61,7 @@ export class Healer {
       outage.checkedMs = clock.monotonicMs();
       const about = facts.down.map(({ nodeId }) => nodeId);
       const reported = { ...facts, reports: reportsIn(await reports.fetch(ids, { about })) };
-      await inTurns(clock, obstacleOf(reported).steps());
+      await inBackground(this.#parts, obstacleOf(reported).steps());
       decision = decideHealing(reported);
       outage.checked = decision.shown;
     }

@@ -9,7 +9,7 @@ import { movingRanges } from '../../core/rebalance/owner-ranges.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import { inTurns } from '../../env/incremental.js';
+import { inBackground } from '../../env/incremental.js';
 import { listAt } from '../../stdx/maps.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
@@ -31,7 +31,7 @@ export interface DriverReport extends Pick<
 }
 
 export interface PlanDriverParts extends ContextParts<
-  'ownId' | 'clock' | 'log' | 'metadata' | 'tasks'
+  'ownId' | 'clock' | 'background' | 'log' | 'metadata' | 'tasks'
 > {
   readonly liveness: DriverLiveness & {
     /** Whether a node can no longer apply epochs, even if it is up. */
@@ -228,7 +228,7 @@ export class PlanDriver {
   async #decideReadNew(view: ClusterView, plan: TopologyPlan): Promise<NextStep | undefined> {
     const { liveness, peers } = this.#parts;
     const serves = (id: NodeId) => liveness.stateOf(id) !== 'down' && !liveness.hasFailedLog(id);
-    const away = await inTurns(this.#parts.clock, unfencedOwners(view, serves));
+    const away = await inBackground(this.#parts, unfencedOwners(view, serves));
     if (away.length === 0) return stepTo(plan, 'read-new');
     const names = namesText(away.map((nodeId) => peers.nameOf(nodeId)));
     const why = plan.isFinal === true ? '' : ', and cancelling drops the new replicas';
@@ -240,7 +240,7 @@ export class PlanDriver {
   async #listUnfinishedWork(view: ClusterView, plan: TopologyPlan): Promise<readonly string[]> {
     const { ownId, fetch, peers } = this.#parts;
     const sharers = sharersOf(view.metadata).filter((id) => !this.#parts.hasDriven(plan, id));
-    const gainers = await inTurns(this.#parts.clock, gainersOf(view));
+    const gainers = await inBackground(this.#parts, gainersOf(view));
     const queried = [...new Set([ownId, ...gainers, ...sharers])];
     const reports = await this.#poll.reports(plan, queried, fetch);
     this.#recordProgress(`${plan.id} ${plan.stepEpoch}`, reports);
@@ -269,7 +269,7 @@ export class PlanDriver {
   async #canFinish(view: ClusterView, { stepEpoch }: TopologyPlan): Promise<boolean> {
     const { epochOf } = this.#parts;
     const behind = unfencedOwners(view, (nodeId) => epochOf(nodeId) >= stepEpoch);
-    if ((await inTurns(this.#parts.clock, behind)).length > 0) {
+    if ((await inBackground(this.#parts, behind)).length > 0) {
       this.#waitsFor = 'the owners to apply the step';
       return false;
     }

@@ -10,7 +10,7 @@ import { movingRanges, type OwnedRange } from '../../core/rebalance/owner-ranges
 import type { Owners } from '../../core/rebalance/owners.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
-import { inTurns, nextTurn } from '../../env/incremental.js';
+import { inBackground, nextTurn } from '../../env/incremental.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
@@ -145,7 +145,7 @@ export class PlanFollower {
     const hasEnded = (): boolean => state.signal.aborted;
     const runsOf = origin === undefined ? revisedRuns : gainedRuns;
     for (const namespace of view.metadata.namespaces) {
-      const runs = (await inTurns(this.#parts.clock, runsOf(view, namespace))).get(ownId) ?? [];
+      const runs = (await inBackground(this.#parts, runsOf(view, namespace))).get(ownId) ?? [];
       if (hasEnded()) return;
       if (leavesIn(runs) === 0) continue;
       state.waitsFor = 'clearing stale data from the new ranges';
@@ -159,7 +159,7 @@ export class PlanFollower {
   async #move(view: ClusterView, state: PlanState): Promise<void> {
     const isDriver = this.#isDriver(view);
     const absent = new Set(isDriver ? this.#listAbsent(view) : []);
-    const groups = await inTurns(this.#parts.clock, this.#listOwnGroups(view, isDriver, absent));
+    const groups = await inBackground(this.#parts, this.#listOwnGroups(view, isDriver, absent));
     state.ranges = sumOf(groups);
     state.rangesDone = sumOf(groups.filter((group) => state.has(group.key)));
     const left = groups.filter((group) => !state.has(group.key));

@@ -28,7 +28,7 @@ import type { Requester } from '../../core/security/requester.js';
 import { faultOf, linkFailureOf, remedyText } from '../../core/views/link-failures.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { inTurns, nextTurn } from '../../env/incremental.js';
+import { inBackground, nextTurn } from '../../env/incremental.js';
 import { allSteps, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { joinedView } from '../joined-view.js';
@@ -72,7 +72,9 @@ import {
   textsOf,
 } from './request-refusals.js';
 
-export interface TopologyAdminParts extends ContextParts<'ownId' | 'clock' | 'metadata' | 'peers'> {
+export interface TopologyAdminParts extends ContextParts<
+  'ownId' | 'clock' | 'background' | 'metadata' | 'peers'
+> {
   readonly liveness: Pick<LivenessService, 'stateOf' | 'abstains'>;
   /** Collects the reports of all members that respond. */
   readonly fetch: () => Promise<ReadonlyMap<NodeId, NodeReport>>;
@@ -173,7 +175,7 @@ export class TopologyAdmin {
     const out = isChecked ? namesIn(before, wanted) : [];
     const checkOutage = (view: ClusterView): Steps<void> =>
       refuseOutage(view, out, { ...inputs, wallMs: clock.wallMs() });
-    if (isChecked) await inTurns(clock, checkOutage(this.#current()));
+    if (isChecked) await inBackground(this.#parts, checkOutage(this.#current()));
     if (wanted.action === 'cancel') refuseLossyCancel(before);
     if (isInPlace(wanted)) await refuseUnreadable(this.#parts, before, 'inPlace');
     const begins = request.commit || request.change.action === 'commit';
@@ -187,7 +189,10 @@ export class TopologyAdmin {
     // Check this here too, or a dry run would pass for a change that is later refused.
     await admitFormat(this.#parts, before, { format: formatNeeded(tried, wanted), by });
     if (begins)
-      refuseBlocked(await inTurns(clock, this.#previewOf(tried, inputs, before)), request);
+      refuseBlocked(
+        await inBackground(this.#parts, this.#previewOf(tried, inputs, before)),
+        request,
+      );
     if (request.dryRun) return await this.#viewOf(tried, inputs);
     const { expected = textsOf(tried, tried.plan?.changes) } = request;
     const decide = (view: ClusterView, change: MetadataChange): MetadataChange | undefined => {
@@ -310,7 +315,7 @@ export class TopologyAdmin {
   }
 
   async #viewOf(state: ClusterMetadata, inputs: CheckInputs): Promise<TopologyView> {
-    const preview = await inTurns(this.#parts.clock, this.#previewOf(state, inputs));
+    const preview = await inBackground(this.#parts, this.#previewOf(state, inputs));
     const { reports, stateOf } = inputs;
     const isRunning = state.plan?.id === this.#current().metadata.plan?.id;
     const progress = isRunning ? this.progress(reports) : undefined;

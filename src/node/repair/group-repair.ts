@@ -177,9 +177,7 @@ export class GroupRepairs {
     const paces = group.gainers
       ? this.#streams.of(queried, isFar, abort)
       : this.#streams.ofRepair(group.owners, { rate, bulkRate, isFar }, abort);
-    const pace = (bytes: number): Promise<void> => this.#streams.passState(paces, bytes, abort);
-    const { minRecordBytes } = paces;
-    const steps = { partners: queried, isPurge: watermarkMs > 0, pace, minRecordBytes };
+    const steps = { partners: queried, isPurge: watermarkMs > 0, pace: paces.bulkPace };
     const repair = new RangeRepair(
       { runs, partners, isWhole, watermarkMs, isMoving, gainers, merges: holdsSets(view, group) },
       {

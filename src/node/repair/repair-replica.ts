@@ -1,7 +1,8 @@
 import { KvError } from '../../core/errors.js';
 import { emptyLeaves, xorAt } from '../../core/hash-tree/leaf-hashes.js';
-import { splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import { leavesIn, splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { memberOf } from '../../core/metadata/member-of.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { isMovingToken } from '../../core/rebalance/owners.js';
 import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import type {
@@ -12,6 +13,7 @@ import type {
   RepairRequest,
   SentCopy,
 } from '../../core/repair/repair-messages.js';
+import { sentBytes } from '../../core/repair/repair-size.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import type { PageReply, PageRequest } from '../../core/scan/scan-messages.js';
@@ -47,8 +49,10 @@ import { SourceLimit } from './stream-pace.js';
 /** The share of a request's time that it may wait, which leaves the rest for reading and replying. */
 const WAITING_SHARE = 0.8;
 
-/** The other requests read through the read limit, which takes their turns, or cost next to nothing. */
-const IN_ONE_TURN: ReadonlySet<string> = new Set(['begin', 'hashes', 'scan', 'apply']);
+/** The other requests take a turn for each of their reads, or cost next to nothing. */
+const IN_ONE_TURN: ReadonlySet<string> = new Set(['begin', 'scan', 'apply']);
+
+type InTurn = <T>(step: () => Promise<T>) => Promise<T>;
 
 /** When this process last repaired the slots, on its monotonic clock. */
 export type LastRepairedReply = Pick<
@@ -110,24 +114,44 @@ export class RepairReplica {
    * KV_OVERLOADED
    */
   async handle(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
-    const { clock, background, metadata } = this.#parts;
+    const { clock, background, metadata, hashTree } = this.#parts;
+    const { namespace, body } = request;
+    if (body.kind === 'apply' && background?.isYielding === true && exceedsTurn(body.copies)) {
+      const half = body.copies.length >> 1;
+      const apply = (part: Partial<typeof body>): Promise<RepairReply> =>
+        this.handle({ ...request, body: { ...body, ...part } }, remainingMs);
+      const [, reply] = await Promise.all([
+        apply({ copies: body.copies.slice(0, half) }),
+        apply({ copies: body.copies.slice(half), drops: [] }),
+      ]);
+      return reply;
+    }
     const endMs = clock.monotonicMs() + remainingMs;
+    // All waits count from the arrival, or those in a queue would add up beyond the deadline.
+    const untilMs = clock.monotonicMs() + remainingMs * BUDGET.waitShare;
     const fenced = metadata.current();
     const isMoving = await this.#fence(request, remainingMs);
-    if (!IN_ONE_TURN.has(request.body.kind))
+    if (body.kind === 'page') return await this.#serve(request, remainingMs, isMoving);
+    const turn = this.#turnOf(request, isMoving);
+    const inOwnTurn: InTurn = (step) =>
+      inTurn(background, { maxWaitMs: untilMs - clock.monotonicMs(), ...turn }, step);
+    if (body.kind === 'hashes') return await this.#hashPieces(namespace, body, inOwnTurn);
+    if (!IN_ONE_TURN.has(body.kind)) {
+      hashTree.readLimit.turn = turn;
       return await this.#serve(request, remainingMs, isMoving);
+    }
     const serve = (): Promise<RepairReply> =>
-      inTurn(background, this.#turnOf(request, remainingMs, isMoving), async () => {
+      inOwnTurn(async () => {
         const leftMs = endMs - clock.monotonicMs();
         // The owners may have changed during the wait.
         const moves = metadata.current() === fenced ? isMoving : await this.#fence(request, leftMs);
         return await this.#serve(request, leftMs, moves);
       });
-    return await (request.body.kind === 'scan' ? this.#source.serve(serve) : serve());
+    return await (body.kind === 'scan' ? this.#source.serve(serve) : serve());
   }
 
   /** A copy is urgent if it replaces a lost replica, or if no read waits for this node anyway. */
-  #turnOf({ namespace, body }: RepairRequest, remainingMs: number, isMoving: boolean): TurnRequest {
+  #turnOf({ namespace, body }: RepairRequest, isMoving: boolean): TurnRequest {
     const { metadata, ownId, hasLost } = this.#parts;
     const state = metadata.current()?.metadata;
     const from = slotOf(tokensOf(body)[0] ?? 0);
@@ -143,7 +167,7 @@ export class RepairReplica {
     const urgency = isFilling ? 1 : lacksReplica === true ? 0.5 : 0;
     const restores = body.kind === 'apply' && body.restores === true;
     const work = restores ? 'restore' : isMoving ? 'streaming' : 'repair';
-    return { work, urgency, maxWaitMs: remainingMs / 4 };
+    return { work, urgency };
   }
 
   #load(isMoving: boolean): ClientLoad {
@@ -167,8 +191,6 @@ export class RepairReplica {
         // Never purge moving slots: a gainer has only part of the data and no watermark.
         if (isMoving) return { kind: 'settled', dropped: 0, until: undefined };
         return { kind: 'settled', ...(await this.#settle(namespace, body)) };
-      case 'hashes':
-        return await this.#hashPieces(namespace, body);
       case 'sums':
         return { kind: 'sums', slots: await this.#reader.sums(scope, body) };
       case 'spans':
@@ -201,9 +223,10 @@ export class RepairReplica {
         return { kind: 'completed' };
       case 'mend':
         return this.#requestRepair(namespace, body);
+      case 'hashes':
       case 'notes':
       case 'inherit':
-        throw new KvError('KV_INTERNAL', 'the change feed serves this request');
+        throw new KvError('KV_INTERNAL', 'another handler serves this request');
       case 'page':
         assert(this.#parts.scans !== undefined, 'a whole node serves scans');
         return await this.#parts.scans.handle({ ...request, body }, remainingMs);
@@ -278,16 +301,24 @@ export class RepairReplica {
   async #hashPieces(
     namespace: number,
     { runs, pieces }: { readonly runs: readonly LeafRun[]; readonly pieces: number },
+    inOwnTurn: InTurn,
   ): Promise<RepairReply> {
-    const { hashTree } = this.#parts;
+    const { hashTree, background } = this.#parts;
     const split = splitRuns(runs, pieces);
-    const roots = await hashTree.roots(namespace, split);
-    if (roots === undefined)
-      throw new KvError('KV_NOT_READY', 'this node is still building its hash tree');
-    const hashes = emptyLeaves(roots.length);
-    for (const [i, root] of roots.entries()) xorAt(hashes, i, root);
-    const records = split.map((piece) => hashTree.recordsInLargeSlots(namespace, piece));
-    return { kind: 'hashes', hashes, records: records.some((count) => count > 0) ? records : [] };
+    const hashes = emptyLeaves(split.length);
+    const records: number[] = [];
+    const fitting = Math.ceil((PACE.hashes.leaves * split.length) / leavesIn(runs));
+    const count = background?.isYielding === true ? Math.min(PACE.hashes.pieces, fitting) : pieces;
+    for (let at = 0; at < split.length; at += count)
+      await inOwnTurn(async () => {
+        const some = split.slice(at, at + count);
+        const roots = await hashTree.roots(namespace, some);
+        if (roots === undefined)
+          throw new KvError('KV_NOT_READY', 'this node is still building its hash tree');
+        for (const [i, root] of roots.entries()) xorAt(hashes, at + i, root);
+        for (const piece of some) records.push(hashTree.recordsInLargeSlots(namespace, piece));
+      });
+    return { kind: 'hashes', hashes, records: records.some((held) => held > 0) ? records : [] };
   }
 
   async #apply(
@@ -417,6 +448,13 @@ function tokensOf(body: RepairRequest['body']): readonly number[] {
     case 'apply':
       return [...body.copies, ...body.drops].map(({ dataKey }) => tokenOfData(dataKey));
   }
+}
+
+/** Restores, other data centres and older releases send batches that are too long for one turn. */
+function exceedsTurn(copies: readonly SentCopy[]): boolean {
+  const { turnBytes, recordBytes } = PACE.pages;
+  const bytes = Math.max(sentBytes(copies), copies.length * recordBytes);
+  return copies.length > 1 && bytes > 2 * turnBytes;
 }
 
 /** Throws if a change failed. Finding a newer record, or none, counts as success. */

@@ -36,7 +36,6 @@ export interface StreamPaceParts extends PacerEnv {
 export class StreamPace {
   readonly #parts: StreamPaceParts;
   readonly #own: Pacer;
-  readonly #state: Pacer;
   readonly #writes = new Map<NodeId, Semaphore>();
   /** The pages that each source has yet to send. */
   readonly #asked = new Map<NodeId, number>();
@@ -45,7 +44,6 @@ export class StreamPace {
   constructor(parts: StreamPaceParts) {
     this.#parts = parts;
     this.#own = this.#newPacer(parts.limit);
-    this.#state = this.#newPacer(() => PACE.serialState.bytesPerSecond);
   }
 
   /** Returns the pace of a repair outside a plan. */
@@ -73,12 +71,6 @@ export class StreamPace {
       // Many groups fetch their pages at once.
       ...this.#pageSizes(partners, () => this.#parts.limit() / 4, isFar),
     };
-  }
-
-  /** Slows the handover of Paxos state beside clients. Its requests take no turns on the replicas. */
-  async passState(group: GroupPace, bytes: number, abort: Abort): Promise<void> {
-    await group.bulkPace(bytes);
-    if (group.minRecordBytes() > 0) await pass(this.#state, bytes, abort);
   }
 
   /** Wraps a partner so that all streams together keep few batches in flight to it. */

@@ -134,7 +134,7 @@ export class Handover implements StateHandover {
     run: SlotRun,
     after: Uint8Array | undefined,
   ): Promise<Uint8Array | undefined> {
-    const { partners, pace, minRecordBytes } = this.#scope;
+    const { partners, pace } = this.#scope;
     const pages = await Promise.all(
       partners.map((nodeId) => this.#send(nodeId, { kind, run, after }, 'entries')),
     );
@@ -167,8 +167,7 @@ export class Handover implements StateHandover {
           );
       }),
     );
-    if (bytes > 0)
-      await pace(Math.max(bytes / partners.length, best.size * (minRecordBytes?.() ?? 0)));
+    if (bytes > 0) await pace(bytes / partners.length);
     return until;
   }
 

@@ -1,4 +1,6 @@
 import { KvError } from '../../core/errors.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import { slotOf } from '../../core/ring/token.js';
 import { isAbove } from '../../core/serial/paxos-rules.js';
 import type {
@@ -16,7 +18,9 @@ import {
   type PartitionAddress,
   type StateKey,
 } from '../../core/serial/state-format.js';
+import { inTurn } from '../../env/work-scheduler.js';
 import { compareBytes } from '../../stdx/bytes.js';
+import type { ContextParts } from '../services.js';
 import type { Acceptor } from './acceptor.js';
 import type { BallotGate } from './ballot-gate.js';
 import type { Lanes } from './lanes.js';
@@ -25,7 +29,7 @@ import { isUserId } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import type { StateStore } from './state-store.js';
 
-export interface RangeStateParts {
+export interface RangeStateParts extends ContextParts<'background' | 'metadata'> {
   readonly state: StateStore;
   readonly lanes: Lanes;
   readonly gate: BallotGate;
@@ -45,6 +49,16 @@ export class RangeState {
   /** @throws KvError */
   async handle(namespace: number, request: RangeRequest): Promise<SerialReplyBody> {
     if (request.kind === 'list-open') return await this.#listOpen(namespace, request);
+    const { background, metadata } = this.#parts;
+    const work = metadata.current()?.metadata.plan === undefined ? 'repair' : 'streaming';
+    const maxWaitMs = REPAIR_LIMITS.requestMs * BUDGET.waitShare;
+    return await inTurn(background, { work, maxWaitMs }, () => this.#copy(namespace, request));
+  }
+
+  async #copy(
+    namespace: number,
+    request: Exclude<RangeRequest, { kind: 'list-open' }>,
+  ): Promise<SerialReplyBody> {
     if (request.kind === 'adopt') {
       await Promise.all(request.entries.map((entry) => this.#adopt(entry)));
       return { kind: 'done' };
@@ -53,6 +67,7 @@ export class RangeState {
     const { entries, until } = await this.#parts.state.page(
       stateOfSlots(kind, namespace, request.run),
       request.after,
+      this.#parts.background?.isYielding === true ? 1 / PACE.serialState.smaller : 1,
     );
     if (kind === STATE_KIND.head) for (const entry of entries) await this.#checkHead(entry);
     return { kind: 'entries', entries, until };

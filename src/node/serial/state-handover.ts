@@ -29,6 +29,4 @@ export interface HandoverScope {
   readonly checkpoint: () => void;
   readonly pause: (delayMs: number) => Promise<void>;
   readonly pace: (bytes: number) => Promise<void>;
-  /** The fewest bytes that a head or receipt is charged to `pace`. */
-  readonly minRecordBytes?: () => number;
 }

@@ -8,6 +8,7 @@ import type {
   MetaReply,
   MetaRequest,
 } from '../../core/messages.js';
+import { BUDGET } from '../../core/pace-limits.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
 import { meterOf, type LatencyMeter } from '../../env/latency-meter.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js';
@@ -55,8 +56,22 @@ export class Dispatch implements PeerHandler {
     const refusal = readiness.notReady() ?? cluster.admission.admitRequest(from, 'data');
     if (refusal !== undefined)
       done({ kind: 'failed', code: refusal.code, message: refusal.message });
-    else if (call.forwardTo === undefined) replica.handle(call.request, call.remainingMs, done);
-    else data.writeForwarder.forward(call.forwardTo, call, done);
+    else if (call.forwardTo !== undefined) data.writeForwarder.forward(call.forwardTo, call, done);
+    else if (isHint(call))
+      replica.handle(call.request, call.remainingMs, this.#paidFor(call, done));
+    else replica.handle(call.request, call.remainingMs, done);
+  }
+
+  /** A batch of hints shares one sync, so it is written at once. Late replies slow the next batch. */
+  #paidFor({ remainingMs }: DataCall, done: (reply: DataReply) => void): typeof done {
+    const { background, clock } = this.#parts;
+    if (background?.isYielding !== true) return done;
+    const start = background.begin();
+    return (reply) => {
+      background.charge('hints', start);
+      const leftMs = start.atMs + remainingMs * BUDGET.waitShare - clock.monotonicMs();
+      clock.after(Math.max(0, Math.min(background.delayMs('hints'), leftMs)), () => done(reply));
+    };
   }
 
   async control(from: Hello, request: ControlRequest, remainingMs: number): Promise<ControlReply> {
@@ -133,4 +148,8 @@ export class Dispatch implements PeerHandler {
     const own = this.#parts.owner.clusterId();
     return own !== '' && clusterId !== '' && clusterId !== own;
   }
+}
+
+function isHint({ request }: DataCall): boolean {
+  return request.kind === 'write' && request.background === true && !request.repair;
 }

@@ -31,7 +31,8 @@ export function wireFeed(
 ): FeedServices {
   const { serial } = data;
   const { context } = data.coordinator;
-  const replica = new NoteReplica({ ...node, notes, recovery, serial });
+  const pace = new FeedPace({ ...node, utilisation: () => loadMonitor.utilisationBesideFeeds() });
+  const replica = new NoteReplica({ ...node, notes, pace, recovery, serial });
   notes.start(store, replica);
   return {
     replica,
@@ -44,7 +45,7 @@ export function wireFeed(
       serial,
       scans,
       local: replica,
-      pace: new FeedPace({ ...node, utilisation: () => loadMonitor.utilisationBesideFeeds() }),
+      pace,
     }),
   };
 }

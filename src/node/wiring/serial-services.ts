@@ -58,7 +58,7 @@ export function wireSerial(
   const commits = new CommitQueue(node.clock);
   const paxos = wirePaxosState(node, opened, heal);
   const { state, lanes, gate, filter, acceptor, isOwned } = paxos;
-  const ranges = new RangeState(paxos);
+  const ranges = new RangeState({ ...node, ...paxos });
   const execute = parts.coordinator.executeForwarded.bind(parts.coordinator);
   const replica = new SerialReplica({
     ...node,

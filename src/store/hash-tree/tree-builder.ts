@@ -18,7 +18,7 @@ export interface TreeBuilderParts {
 }
 
 /**
- * Computes unknown pages from their records, one at a time, pausing for as long as it works. A
+ * Computes unknown pages from their records, one at a time, in the scheduler's turns. A
  * failed page is retried only after all the others, because its records may be on a permanently
  * damaged part of the disk.
  */

@@ -3,9 +3,7 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import { DATA_KEYS } from '../../core/version/data-key.js';
 import type { LogFigures } from '../../core/views/log-views.js';
 import type { TokenSpan } from '../../core/views/storage-views.js';
-import type { Clock } from '../../env/clock.js';
-import { meterOf } from '../../env/latency-meter.js';
-import { pause } from '../../env/pause.js';
+import { Pacer, type PacerEnv } from '../../env/pacer.js';
 import type { KeyRange, Storage, StorageFigures } from '../../env/storage.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound } from '../data-range.js';
@@ -13,19 +11,17 @@ import type { StoreEngine } from '../store.js';
 import { tombstoneRanges } from '../tombstones/tombstone-ranges.js';
 import type { JobProgress } from './storage-job.js';
 
-export interface CompactionParts {
+export interface CompactionParts extends PacerEnv {
   readonly engine: StoreEngine;
-  readonly clock: Clock;
 }
 
 /**
  * Reclaims the space of replaced and deleted records. It garbage-collects the log, then compacts
- * the scope's tables in parts, pausing after each for as long as it took. Stopping between parts
- * keeps the work done so far.
+ * the scope's tables in parts. Stopping between parts keeps the work done so far.
  * @throws KvError KV_STORE_FAILED
  */
 export async function compact(
-  { engine, clock }: CompactionParts,
+  { engine, clock, background }: CompactionParts,
   scope: CompactionScope,
   job: JobProgress,
 ): Promise<void> {
@@ -40,14 +36,15 @@ export async function compact(
   );
   job.note({ beforeBytes: await storeBytes(engine) });
   if (log !== undefined) await reclaim({ engine, clock }, log, job);
+  const pace = new Pacer({ clock, background }, { work: 'compaction' });
   for (const part of parts) {
     if (job.signal.aborted) break;
-    const startMs = clock.monotonicMs();
+    const start = pace.begin();
     await engine.compact(part);
-    meterOf(clock).worked('compaction', startMs);
     job.step(part.sizeBytes);
-    const restMs = (clock.monotonicMs() - startMs) * STORE_LIMITS.compactIdleRatio;
-    if (part !== parts.at(-1)) await pause(clock, restMs, job.signal);
+    // A part cannot be cut short, and can take longer than a class may owe.
+    const minMs = pace.isYielding && part !== parts.at(-1) ? clock.monotonicMs() - start.atMs : 0;
+    await pace.rest({ sizeBytes: 0, start, usesDisk: true, minMs }, job.signal);
   }
   job.note({ afterBytes: await storeBytes(engine) });
 }

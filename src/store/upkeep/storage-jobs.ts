@@ -18,7 +18,7 @@ import { NO_JOB, StorageJob, type JobProgress } from './storage-job.js';
 import { verify, type VerifiedTree } from './verification.js';
 
 export interface StorageJobsParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'metrics'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'background' | 'metrics'>;
   readonly tasks: TaskGroup;
   readonly node: string;
   readonly engine: StoreEngine;
@@ -99,7 +99,7 @@ export class StorageJobs {
     const { clock } = env;
     const scope = { namespaces: this.#parts.namespaces(), range };
     if (kind === 'flush') await flush(engine, progress);
-    else if (kind === 'compact') await compact({ engine, clock }, scope, progress);
+    else if (kind === 'compact') await compact({ engine, ...env }, scope, progress);
     else {
       const checkpoint = (): void => {
         if (clock.monotonicMs() - this.#polledMs < STORE_LIMITS.verifyLeaseMs) return;

@@ -30,7 +30,7 @@ const NAMED = 20;
 /**
  * Recomputes a scope's hashes from its records and compares them with the hash tree, in parts. A
  * mismatch stops the store for an index rebuild or, if no rebuild is possible, recomputes the
- * affected pages. The verifier pauses for as long as it works.
+ * affected pages.
  * @throws KvError
  */
 export async function verify(

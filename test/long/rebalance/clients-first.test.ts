@@ -11,7 +11,7 @@ import { inMethod } from '../../support/sim/find-violation.js';
 const JOB = { ...idlePlanJob('p-1', 'done', ''), state: 'running' } as const;
 
 /** Runs a decommission beside 100 reads a second, on nodes whose work takes processor time. */
-async function leaveBesideReads(plant?: () => () => void) {
+async function leaveBesideReads(plant?: () => () => void, bytesPerMs = 50_000) {
   const cluster = await FeedCluster.withFeed(3, {}, (sim) => {
     sim.cpu = { eventMs: 0.1, bytesPerMs: 50_000 };
   });
@@ -37,6 +37,7 @@ async function leaveBesideReads(plant?: () => () => void) {
   await scheduler.advance(2_000);
   const atRestMs = Math.max(...seen.readMs.splice(0).slice(100));
   const undo = plant?.();
+  for (const { process } of cluster.running()) process.cpu = { eventMs: 0.1, bytesPerMs };
   try {
     await cluster.change('n1', { action: 'leave', node: 'n4' }, { commit: true, checks: 'skip' });
     const isDone = await scheduler.reached(
@@ -72,17 +73,7 @@ it('the simulator notices a class without a least share', async () => {
   expect(rules).toContain('work-starved');
 });
 
-it('the simulator notices a class that reports more turns than its share', async () => {
-  const { rules } = await leaveBesideReads(
-    inMethod(
-      WorkScheduler.prototype,
-      'turnsOf',
-      (right) =>
-        function (this: WorkScheduler, work) {
-          const { taken, waiting } = right.call(this, work);
-          return { taken: 1_000 * taken, waiting };
-        },
-    ),
-  );
-  expect(rules).toContain('work-over-budget');
+it('the simulator notices work that waits for no turn', async () => {
+  const plant = inMethod(WorkScheduler.prototype, 'turn', () => () => Promise.resolve());
+  expect((await leaveBesideReads(plant, 1_000)).rules).toContain('work-over-budget');
 });

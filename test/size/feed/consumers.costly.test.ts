@@ -10,6 +10,7 @@ import { pause } from '../../../src/env/pause.js';
 import type { BatchOperation, Storage } from '../../../src/env/storage.js';
 import { TaskGroup } from '../../../src/env/task-group.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import { FeedPace } from '../../../src/node/feed/feed-pace.js';
 import {
   NoteReplica,
   type FeedRequest,
@@ -58,6 +59,7 @@ async function clusterOf(size: number) {
       metadata,
       notes,
       tasks: new TaskGroup(clock),
+      pace: new FeedPace({ clock, utilisation: () => undefined }),
       recovery: { isOver: () => true },
     };
     const replica = new NoteReplica(parts as unknown as NoteReplicaParts);

@@ -10,6 +10,7 @@ import { planCompaction, compact } from '../../../../src/store/upkeep/compaction
 import { StorageJob } from '../../../../src/store/upkeep/storage-job.js';
 import { StorageJobs } from '../../../../src/store/upkeep/storage-jobs.js';
 import { verify } from '../../../../src/store/upkeep/verification.js';
+import { lowestBudget } from '../../../support/cluster/fixed-budget.js';
 import { coordinates, dataKeyOf } from '../../../support/store/store-harness.js';
 import { TreeUnderTest } from '../../../support/store/tree-harness.js';
 
@@ -26,17 +27,18 @@ let messages: string[];
 let memoryBytes: number;
 let tableBytes: number;
 let flushes: number;
+let hasClients: boolean;
 
 beforeEach(async () => {
   under = await TreeUnderTest.open();
-  [compacted, messages] = [[], []];
+  [compacted, messages, hasClients] = [[], [], false];
   [memoryBytes, tableBytes, flushes] = [23 * MIB, 4 * MIB, 0];
   const { clock, metrics } = under;
   const { engine } = under.store;
   tasks = new TaskGroup(clock);
   jobs = new StorageJobs({
     tasks,
-    env: { clock, metrics },
+    env: { clock, metrics, background: lowestBudget(clock, () => hasClients) },
     node: 'n1',
     engine: {
       approximateSize: async () => CELL_BYTES,
@@ -72,14 +74,16 @@ const status = (kind: StorageJobKind) => jobs.handle({ kind, action: 'status', r
 const stop = (kind: StorageJobKind) => jobs.handle({ kind, action: 'stop', range: undefined });
 
 describe('a compaction', () => {
-  it('covers all keys in parts, rests as long as it works and reports progress', async () => {
+  it('covers all keys in parts, rests beside clients and reports progress', async () => {
+    hasClients = true;
     expect(status('compact')).toMatchObject({ state: 'none' });
     start('compact');
     await under.scheduler.advance(10_000);
     const { state, doneParts, parts, doneBytes, totalBytes } = status('compact');
     expect(state).toBe('running');
-    expect(doneParts).toBe(5);
+    expect(doneParts).toBe(3);
     expect(doneBytes / totalBytes).toBeCloseTo(doneParts / parts, 1);
+    hasClients = false;
     await under.scheduler.advance(300_000);
     expect(status('compact')).toMatchObject({ state: 'done', doneParts: parts });
     expect(compacted[0]?.gte).toEqual(Uint8Array.of(0));
@@ -126,7 +130,7 @@ describe('a compaction', () => {
 
   it('stops between parts, and can be restarted', async () => {
     start('compact');
-    await under.scheduler.advance(4_500);
+    await under.scheduler.advance(2_500);
     expect(stop('compact').state).toBe('running');
     await under.scheduler.advance(1_000);
     const stopped = status('compact');
