@@ -35,7 +35,7 @@ export const BUDGET = {
   /** The budget's bounds by the setting `favour`. `max` is a share of the time that clients leave. */
   favour: {
     clients: { min: 0.02, max: 0.1, leastFactor: 0.5 },
-    balanced: { min: 0.05, max: 0.5, leastFactor: 1 },
+    balanced: { min: 0.05, max: 0.3, leastFactor: 1 },
     work: { min: 0.5, max: 1, leastFactor: 1 },
   },
   /** After each sample, the budget halves if clients were late, and otherwise rises by `rise`. */

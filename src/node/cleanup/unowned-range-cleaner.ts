@@ -78,8 +78,8 @@ export class UnownedRangeCleaner {
       removed.inc(records);
     };
     const shared = { store, clock, onRemoved, forgetTimes };
-    // A plan waits for the cleanup that it requests, so that one is urgent.
-    this.#requested = { pace: new Pacer(parts.env, { urgency: 1, ...PACE.cleanup }), ...shared };
+    // A plan waits for the cleanup that it requests, so that one gets more time.
+    this.#requested = { pace: new Pacer(parts.env, { urgency: 0.2, ...PACE.cleanup }), ...shared };
     this.#automatic = { pace: new Pacer(parts.env, PACE.cleanup), ...shared };
     parts.tasks.onStop(() => {
       this.#rest.abort();

@@ -185,7 +185,10 @@ export class PlanFollower {
     const idle = AbortSignal.any([finished.signal, state.signal]);
     const moving = new Set<MovingGroup>();
     let lastStartedMs = this.#parts.clock.monotonicMs();
+    let started = 0;
     const work = async (): Promise<void> => {
+      // A joining node does not know yet whether its sources have clients.
+      if (started++ > 0) await pause(this.#parts.clock, started * START_GAP_MS, idle);
       while (!idle.aborted) {
         const group = queue.pop();
         if (group !== undefined) {
@@ -373,6 +376,8 @@ interface MovingRuns {
   /** Number of ring ranges in the group. */
   readonly ranges: number;
 }
+
+const START_GAP_MS = 5;
 
 /** Maximum slot runs per group. It bounds the work between the points at which a move can stop. */
 const MAX_RUNS = 64;

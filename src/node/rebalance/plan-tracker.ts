@@ -4,16 +4,18 @@ import { ringMembers } from '../../core/metadata/replication.js';
 import { planProgress } from '../../core/rebalance/plan-progress.js';
 import type { PlanProgress, PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
+import { inBackground } from '../../env/incremental.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { safeSum } from '../../stdx/size.js';
 import { allSteps } from '../../stdx/steps.js';
 import { takeEntries, writeWithRetry, type BackgroundStore } from '../../store/api/access.js';
 import { PLAN_PROGRESS_KEY as KEY, seal, unseal } from '../../store/api/format.js';
+import { joinedView } from '../joined-view.js';
 import type { ContextParts } from '../services.js';
 import { gainedBytes, type PlanInputs } from './plan-preview.js';
 
 export interface PlanTrackerParts extends ContextParts<
-  'ownId' | 'clock' | 'log' | 'metadata' | 'liveness' | 'tasks'
+  'ownId' | 'clock' | 'background' | 'log' | 'metadata' | 'liveness' | 'tasks'
 > {
   readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;
   /** Collects the reports of those of the nodes that respond. */
@@ -115,7 +117,11 @@ export class PlanTracker {
     this.#saved ??= await this.#load();
     const live = ringMembers(state).filter(({ nodeId }) => liveness.stateOf(nodeId) === 'up');
     const isWitness = live.slice(0, WITNESSES).some(({ nodeId }) => nodeId === ownId);
-    if (isWitness && turn % Math.ceil(live.length / LIMITS.planReportsAtOnce) === 0)
+    const least = this.#parts.background?.isYielding === true ? 2 : 1;
+    if (
+      isWitness &&
+      turn % Math.max(least, Math.ceil(live.length / LIMITS.planReportsAtOnce)) === 0
+    )
       await this.#pollProgress(state.plan, live);
     await this.#save();
   }
@@ -124,8 +130,14 @@ export class PlanTracker {
   async #pollProgress(plan: TopologyPlan, owners: readonly Member[]): Promise<void> {
     const { fetch } = this.#parts;
     const { gains } = this.#tallyOf(plan.id);
-    if (gains === undefined) this.observe(await fetch(owners.map(({ nodeId }) => nodeId)));
-    else this.#learn(plan, await fetch([...gains.keys()]));
+    if (gains !== undefined) {
+      this.#learn(plan, await fetch([...gains.keys()]));
+      return;
+    }
+    const reports = await fetch(owners.map(({ nodeId }) => nodeId));
+    // The view keeps the moves, which `observe` would compute in one turn.
+    await inBackground(this.#parts, gainedBytes(joinedView(this.#parts.metadata), reports));
+    this.observe(reports);
   }
 
   async #load(): Promise<string> {

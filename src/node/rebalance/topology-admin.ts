@@ -113,11 +113,15 @@ const PLANS: ReadonlySet<TopologyChangeRequest['change']['action']> = new Set([
   'set-racks',
 ]);
 
+/** Beside clients, a plan's progress may be this old, because each view costs a report of every node. */
+const PROGRESS_MS = 2_000;
+
 /** Shows staged and running ring changes, and handles admin requests for them. */
 export class TopologyAdmin {
   readonly #parts: TopologyAdminParts;
   /** The last preview's view. A command previews the same plan several times. */
   #tried: ClusterView | undefined;
+  #shown: { readonly view: TopologyView; readonly atMs: number } | undefined;
 
   constructor(parts: TopologyAdminParts) {
     this.#parts = parts;
@@ -125,8 +129,15 @@ export class TopologyAdmin {
 
   /** @throws KvError KV_NOT_READY if the node has not joined a cluster */
   async view(): Promise<TopologyView> {
+    const { clock, background } = this.#parts;
+    const { epoch, plan } = this.#current().metadata;
+    const [shown, nowMs] = [this.#shown, clock.monotonicMs()];
+    const isFresh = shown?.view.epoch === epoch && nowMs - shown.atMs < PROGRESS_MS;
+    if (isFresh && plan !== undefined && background?.isYielding === true) return shown.view;
     const inputs = await this.#collectInputs();
-    return await this.#viewOf(this.#current().metadata, inputs);
+    const view = await this.#viewOf(this.#current().metadata, inputs);
+    this.#shown = { view, atMs: nowMs };
+    return view;
   }
 
   /** Returns the progress of the running plan, given the reports of all members. */

@@ -6,6 +6,7 @@ import {
   type LeafHashes,
 } from '../../core/hash-tree/leaf-hashes.js';
 import { joinRuns, leavesIn, splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { SlotMap } from '../../core/repair/slot-map.js';
@@ -179,7 +180,9 @@ export class RangeDiff {
     slots: number,
   ): Promise<readonly (readonly LeafRun[])[]> {
     const differing: (readonly LeafRun[])[] = [];
-    for (const runs of joinRuns(larger, slots * REPAIR_LIMITS.hashes)) {
+    const isBusy = (this.#parts.minRecordBytes?.() ?? 0) > 0;
+    const hashes = isBusy ? 2 * PACE.hashes.pieces : REPAIR_LIMITS.hashes;
+    for (const runs of joinRuns(larger, slots * hashes)) {
       this.#parts.checkpoint();
       const pieces = splitRuns(runs, Math.ceil(leavesIn(runs) / slots));
       let found = await this.differing(runs, pieces.length);

@@ -166,12 +166,12 @@ function cutTo(
   within: readonly LeafRun[] | undefined,
 ): readonly LeafRun[] {
   if (within === undefined) return runs;
-  return runs.flatMap((run) =>
-    within.flatMap((one) => {
-      const [from, to] = [Math.max(run.from, one.from), Math.min(run.to, one.to)];
-      return from < to ? [{ from, to }] : [];
-    }),
-  );
+  const cut: LeafRun[] = [];
+  for (const { from, to } of runs)
+    for (const one of within)
+      if (one.from < to && from < one.to)
+        cut.push({ from: Math.max(from, one.from), to: Math.min(to, one.to) });
+  return cut;
 }
 
 /** Looks up the ranges of the current ring that may have slots in the scope, in ring order. */

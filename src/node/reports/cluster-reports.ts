@@ -6,6 +6,7 @@ import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { nextTurn } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
+import { within } from '../../env/within.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { getOrAdd } from '../../stdx/maps.js';
 import type { ContextParts } from '../services.js';
@@ -31,7 +32,8 @@ const REQUEST_TIMEOUT_MS = 1_000;
 /** Watches share reports of this age. Other callers wait at most this long for a round to end. */
 const FRESH_MS = 100;
 
-export type ClusterReportsOptions = ContextParts<'clock' | 'peers'> & ReportReplyParts;
+export type ClusterReportsOptions = ContextParts<'clock' | 'background' | 'peers'> &
+  ReportReplyParts;
 
 /** What a caller needs of the reports. Most of it matters only in a large cluster. */
 export interface ReportsQuery {
@@ -61,6 +63,9 @@ interface ReportRound {
   /** Nodes with equal views share one map, by the packed view. */
   readonly views: Map<string, ReadonlyMap<NodeId, LivenessState>>;
 }
+
+/** Beside clients, a small cluster's next request waits this long for the last reply. */
+const STAGGER_MS = 10;
 
 /** Different queries whose latest reports are kept. */
 const ROUNDS_KEPT = 4;
@@ -127,6 +132,7 @@ export class ClusterReports {
   }
 
   async #fetchAll(ids: readonly NodeId[], round: ReportRound): Promise<ReportResults> {
+    const { clock, background } = this.#options;
     // Build the local report only once, because it takes a few milliseconds.
     const own = resultOf(reportReply(this.#options, round.brief), round);
     const results: Promise<ReportResult>[] = [];
@@ -134,12 +140,15 @@ export class ClusterReports {
       for (const id of ids.slice(results.length, results.length + count))
         results.push(id === own.report.nodeId ? Promise.resolve(own) : this.#fetchOne(id, round));
     };
-    send(VIEW_LIMITS.completeMembers);
+    // Replicas that all report at the same moment would delay every quorum.
+    const isStaggered = background?.isYielding === true && !isLargeCluster(round.members);
+    if (background?.isYielding !== true) send(VIEW_LIMITS.completeMembers);
     if (results.length < ids.length) {
       const sendRest = async (): Promise<void> => {
         while (results.length < ids.length) {
-          await nextTurn(this.#options.clock);
-          send(VIEW_LIMITS.reportsAtOnce);
+          if (isStaggered) await within(clock, STAGGER_MS, Promise.resolve(results.at(-1)));
+          await nextTurn(clock);
+          send(isStaggered ? 1 : VIEW_LIMITS.reportsAtOnce);
         }
         this.#sending = undefined;
       };

@@ -29,7 +29,7 @@ import { isUserId } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import type { StateStore } from './state-store.js';
 
-export interface RangeStateParts extends ContextParts<'background' | 'metadata'> {
+export interface RangeStateParts {
   readonly state: StateStore;
   readonly lanes: Lanes;
   readonly gate: BallotGate;
@@ -40,9 +40,9 @@ export interface RangeStateParts extends ContextParts<'background' | 'metadata'>
 
 /** The replica side of a handover: lists a range's Paxos state, and adopts that of other owners. */
 export class RangeState {
-  readonly #parts: RangeStateParts;
+  readonly #parts: RangeStateParts & ContextParts<'background' | 'metadata'>;
 
-  constructor(parts: RangeStateParts) {
+  constructor(parts: RangeStateParts & ContextParts<'background' | 'metadata'>) {
     this.#parts = parts;
   }
 

@@ -12,6 +12,7 @@ import { BUDGET } from '../../core/pace-limits.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
 import { meterOf, type LatencyMeter } from '../../env/latency-meter.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js';
+import { inTurn } from '../../env/work-scheduler.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { NoteReplica } from '../feed/note-replica.js';
 import type { RepairReplica } from '../repair/repair-replica.js';
@@ -90,7 +91,11 @@ export class Dispatch implements PeerHandler {
     if (refusal !== undefined) throw refusal;
     if (request.kind === 'report' && request.latency !== undefined)
       return { kind: 'latency', windows: this.#parts.data.latency.measure(request.latency) };
-    if (request.kind === 'report') return this.#parts.report(request.brief);
+    if (request.kind === 'report') {
+      const { background, report } = this.#parts;
+      const turn = { work: 'admin', maxWaitMs: remainingMs * BUDGET.waitShare } as const;
+      return await inTurn(background, turn, async () => report(request.brief));
+    }
     if (request.kind === 'hot-counts')
       return { kind: 'hot-counts', periods: this.#parts.data.hot.history.select(request.query) };
     if (request.kind === 'tls-check')

@@ -150,8 +150,10 @@ async function removeEach(
   let removed = 0;
   for (const removal of removals) {
     endWhenCutOff(signal);
-    // Most ranges are empty and a lookup is cheap, so throttle only actual removals.
+    // Most ranges are empty, so a lookup pauses only beside clients.
+    const start = parts.pace.begin();
     const [first] = await takeHeads(parts.store, { ...removal.range, limit: 1 });
+    await parts.pace.rest({ sizeBytes: 0, start }, signal);
     if (first !== undefined) removed += await removeAll(parts, removal, signal);
   }
   return removed;

@@ -38,6 +38,8 @@ async function leaveBesideReads(plant?: () => () => void, bytesPerMs = 50_000) {
   const atRestMs = Math.max(...seen.readMs.splice(0).slice(100));
   const undo = plant?.();
   for (const { process } of cluster.running()) process.cpu = { eventMs: 0.1, bytesPerMs };
+  // A step pays only for the time that passes while it runs.
+  if (bytesPerMs < 50_000) cluster.diskDelayMs = () => 20;
   try {
     await cluster.change('n1', { action: 'leave', node: 'n4' }, { commit: true, checks: 'skip' });
     const isDone = await scheduler.reached(
@@ -68,7 +70,7 @@ it('the same work delays reads if the nodes overlook their clients', async () =>
 
 it('the simulator notices a class without a least share', async () => {
   const { rules } = await leaveBesideReads(
-    inMethod(WorkScheduler.prototype, 'shareOf', () => () => 1e-9),
+    inMethod(WorkScheduler.prototype, 'shareOf', () => (work) => (work === 'streaming' ? 1e-9 : 1)),
   );
   expect(rules).toContain('work-starved');
 });
