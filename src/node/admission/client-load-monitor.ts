@@ -22,9 +22,7 @@ export interface ClientLoadMonitorParts extends Pick<NodeEnv, 'probe'> {
   readonly favour: () => keyof typeof BUDGET.favour;
 }
 
-type Totals = Readonly<
-  Record<'atMs' | 'served' | 'withoutFeeds' | 'busyMs' | 'cpuMs' | 'workMs', number>
->;
+type Totals = Readonly<Record<'atMs' | 'served' | 'withoutFeeds' | 'busyMs' | 'workMs', number>>;
 
 /** Feeds react to the utilisation that they cause. Unaveraged, that would oscillate. */
 const AVERAGE_MS = 2_000;
@@ -38,6 +36,7 @@ const AVERAGE_MS = 2_000;
 export class ClientLoadMonitor {
   readonly #parts: ClientLoadMonitorParts;
   readonly #usualMs: number[] = [];
+  readonly #onCore: () => number | undefined;
   #last: Totals;
   #budget: Budget | undefined;
   #hasOnlyFeeds = true;
@@ -45,6 +44,7 @@ export class ClientLoadMonitor {
 
   constructor(parts: ClientLoadMonitorParts) {
     this.#parts = parts;
+    this.#onCore = recentMean(() => [parts.probe?.thread().cpuMs ?? 0, parts.facts.loopBusyMs()]);
     this.#last = this.#totals();
   }
 
@@ -76,7 +76,6 @@ export class ClientLoadMonitor {
     const [last, now] = [this.#last, this.#totals()];
     const spanMs = now.atMs - last.atMs;
     const perMs = (name: keyof Totals): number => (now[name] - last[name]) / spanMs;
-    const delaysMs = this.#parts.delaysMs.map((read) => read());
     this.#last = now;
     this.#utilisation += (perMs('busyMs') - this.#utilisation) * Math.min(1, spanMs / AVERAGE_MS);
     this.#hasOnlyFeeds = 1000 * perMs('withoutFeeds') < LIMITS.clientRequests;
@@ -84,6 +83,7 @@ export class ClientLoadMonitor {
       this.#budget = undefined;
       return;
     }
+    const delaysMs = this.#parts.delaysMs.map((read) => read());
     const { min, max, leastFactor } = BUDGET.favour[this.#parts.favour()];
     const before = this.#budget?.share ?? min;
     const workShare = perMs('workMs');
@@ -98,7 +98,7 @@ export class ClientLoadMonitor {
     const isUnused = spanMs > 4 * BUDGET.sampleMs || workShare < before / 8;
     const wanted = isLate || isUnused ? before / 2 : before + BUDGET.rise;
     const share = Math.max(min, Math.min(wanted, max * (1 - clientShare)));
-    const onCore = Math.min(1, perMs('cpuMs') / perMs('busyMs')) || 1;
+    const onCore = Math.min(1, this.#onCore() ?? 1) || 1;
     this.#budget = { share, leastFactor, clientShare, onCore, isLate };
   }
 
@@ -124,7 +124,6 @@ export class ClientLoadMonitor {
       served: served(),
       withoutFeeds: servedWithoutFeeds(),
       busyMs: facts.loopBusyMs(),
-      cpuMs: this.#parts.probe?.thread().cpuMs ?? facts.loopBusyMs(),
       workMs: backgroundMs(),
     };
   }

@@ -1,32 +1,49 @@
 import { WORK, type WorkClass } from '../../core/pace-limits.js';
 import type { NodeEnv } from '../../env/env.js';
+import type { Metrics } from '../../env/metrics.js';
 import { WorkScheduler, type Budget } from '../../env/work-scheduler.js';
 
 /** Adds the scheduler of background work to a node's environment, and registers its metrics. */
 export function withScheduler(env: NodeEnv, budget: () => Budget | undefined): NodeEnv {
   const background = new WorkScheduler({ budget, ...env });
-  const byClass = (name: string, help: string, read: (work: WorkClass) => number): void =>
-    env.metrics.seriesFrom({ name, help, labelNames: ['work'] }, () =>
+  const labelNames = ['work'];
+  const byClass = (
+    spec: Parameters<Metrics['seriesFrom']>[0],
+    read: (work: WorkClass) => number,
+  ): void =>
+    env.metrics.seriesFrom(spec, () =>
       (Object.keys(WORK) as WorkClass[]).map((work) => ({ labels: [work], value: read(work) })),
     );
   byClass(
-    'kv_background_thread_seconds_total',
-    "The main thread's time that each class of background work has taken.",
+    {
+      name: 'kv_background_thread_seconds_total',
+      help: "The main thread's time that each class of background work has taken.",
+      labelNames,
+    },
     (work) => background.spentMs(work) / 1000,
   );
   byClass(
-    'kv_background_share',
-    'The share of the time that each class of background work may take now. 1 without clients.',
+    {
+      name: 'kv_background_share',
+      help: 'The share of the time that each class of background work may take now. 1 without clients.',
+      labelNames,
+    },
     (work) => background.shareOf(work),
   );
   byClass(
-    'kv_background_turns_total',
-    'Turns that background work has had beside clients.',
+    {
+      name: 'kv_background_turns_total',
+      help: 'Turns that background work has had beside clients.',
+      labelNames,
+    },
     (work) => background.turnsOf(work).taken,
   );
   byClass(
-    'kv_background_waiting',
-    'Steps of background work that wait for a turn.',
+    {
+      name: 'kv_background_waiting',
+      help: 'Steps of background work that wait for a turn.',
+      labelNames,
+    },
     (work) => background.turnsOf(work).waiting,
   );
   return { ...env, background };

@@ -158,7 +158,7 @@ describe('the jobs view', () => {
     bench.press('j');
     expect(lineOf(bench, /r-7c1e +resumed/)).toMatch(/^>! /);
     expect(text(bench)).toContain('\n ! n4 refused\n');
-    expect(text(bench)).toContain('\n ! throttled to 8.0 MiB/s: n3 is busy\n');
+    expect(text(bench)).toContain('\n ! throttled: n3 is busy\n');
     expect(text(bench)).toContain('\n resumed after a restart of n2\n');
   });
 
