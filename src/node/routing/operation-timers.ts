@@ -63,7 +63,7 @@ export class OperationTimers {
    * one tick late.
    */
   set(timer: OperationTimer, atMs: number): void {
-    this.cancel(timer);
+    this.#remove(timer);
     if (this.#size === 0) this.#cursor = this.#tickOf(this.#clock.monotonicMs());
     const tick = Math.max(Math.ceil(atMs / this.#stepMs), this.#cursor + 1);
     timer.tick = tick;
@@ -75,6 +75,14 @@ export class OperationTimers {
 
   /** Cancels the timer if it is pending. */
   cancel(timer: OperationTimer): void {
+    this.#remove(timer);
+    if (this.#size > 0) return;
+    // Otherwise each sparse read would wake the node once more, for a hedge that it did not need.
+    this.#disarm();
+    this.#wasStalled = false;
+  }
+
+  #remove(timer: OperationTimer): void {
     if (timer.tick === undefined) return;
     this.#slotOf(timer.tick).delete(timer);
     timer.tick = undefined;

@@ -2,7 +2,9 @@ import { createHistogram, performance, type Histogram } from 'node:perf_hooks';
 import { BEAT_MS } from '../../env/clock.js';
 import { SystemClock } from '../../host/system-clock.js';
 
-/** The time between two samples of a loop that has work. */
+/** The time between two samples of a loop that has work. Each is a wake-up, as costly as a request's. */
+const BUSY_PERIOD_MS = 37;
+/** What prom-client's metrics show for a loop without any delay. */
 export const SAMPLE_MS = 10;
 export const NANOSECONDS_PER_MS = 1e6;
 /** A process has work while it uses more than this share of a core, judged over `WINDOW_MS`. */
@@ -18,7 +20,7 @@ let timer: NodeJS.Timeout | undefined;
 
 /**
  * Records how late the event loop runs a timer. All callers share that timer. An idle loop is sampled
- * only when it wakes anyway, because a hundred wake-ups a second would double the cost of an idle node.
+ * only when it wakes anyway.
  */
 export function watchLoopDelay(): LoopDelays {
   const histogram = createHistogram();
@@ -34,7 +36,7 @@ export function watchLoopDelay(): LoopDelays {
 function startSampling(): void {
   const clock = new SystemClock();
   let window = { fromMs: performance.now(), cpuMs: clock.cpuMs(), hadWork: true };
-  let dueMs = window.fromMs + SAMPLE_MS;
+  let dueMs = window.fromMs + BUSY_PERIOD_MS;
   const sample = (): void => {
     const nowMs = performance.now();
     const value = Math.round((SAMPLE_MS + Math.max(0, nowMs - dueMs)) * NANOSECONDS_PER_MS);
@@ -48,9 +50,9 @@ function startSampling(): void {
     }
     // A starved process uses little CPU too, and its delays matter most.
     if (nowMs - dueMs > STALL_MS) window.hadWork = true;
-    const delayMs = window.hadWork ? SAMPLE_MS : clock.sharedDelayMs(BEAT_MS);
+    const delayMs = window.hadWork ? BUSY_PERIOD_MS : clock.sharedDelayMs(BEAT_MS);
     dueMs = nowMs + delayMs;
     timer = hadWork && window.hadWork ? timer?.refresh() : setTimeout(sample, delayMs).unref();
   };
-  timer = setTimeout(sample, SAMPLE_MS).unref();
+  timer = setTimeout(sample, BUSY_PERIOD_MS).unref();
 }

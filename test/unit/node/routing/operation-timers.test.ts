@@ -66,6 +66,16 @@ describe('operation timers', () => {
     expect(scheduler.executed()).toBeLessThanOrEqual(2);
   });
 
+  it('do not wake the node for an operation that has ended', async () => {
+    const { scheduler, clock } = newClock();
+    const timers = new OperationTimers(clock, STEP_MS);
+    const timer = new OperationTimer({ onTimer: () => undefined });
+    timers.set(timer, 10);
+    timers.cancel(timer);
+    await scheduler.advance(1_000);
+    expect(scheduler.executed()).toBe(0);
+  });
+
   it('can be reset from a callback while other timers are pending', async () => {
     const { scheduler, clock } = newClock();
     const timers = new OperationTimers(clock, STEP_MS);
