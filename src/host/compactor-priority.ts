@@ -11,7 +11,7 @@ const NICER_BY = 5;
 /** Set while a node looks out for the thread. Other programs keep their priorities. */
 let searchLog: Logger | undefined;
 
-/** Lets LevelDB's compaction thread yield to requests, once it starts. V8's threads do not (ADR 0015). */
+/** Lets LevelDB's compaction thread yield to requests, once it starts. */
 export function lowerCompactor(log: Logger): void {
   // Only Linux gives each thread a priority of its own.
   if (process.platform === 'linux') searchLog = log;

@@ -15,9 +15,11 @@ import { formatDuration } from '../stdx/duration.js';
 import { namesText } from '../stdx/wording.js';
 import type { HashTree } from '../store/api/access.js';
 import type { AdminService } from './admin/admin-service.js';
+import { paceCompiler, type Optimiser } from './admission/compiler-pace.js';
 import type { BackupService } from './backup/backup-service.js';
 import type { RestoreService } from './backup/restore-service.js';
 import { RestoreSteps } from './backup/restore-steps.js';
+import { rehearseReads } from './coordinator/rehearsal.js';
 import type { HintService } from './hints/hint-service.js';
 import { formatAddresses } from './membership/address-fact.js';
 import { ABSTAINS, FACT } from './membership/fact-names.js';
@@ -179,10 +181,13 @@ export class KvNode {
   /**
    * Warms up for at most `maxMs`, and resolves when the next node may stop. Returns undefined if no
    * client's request has reached the node since its start, so that an idle node is ready at once.
+   * A joining node warms up later, when it gets the clients' writes.
    */
   warmUp(maxMs: number, signal: AbortSignal): Promise<void> | undefined {
     const { clock, facts, log } = this.#context;
-    const served = (): number => this.#services.data.replica.served();
+    const { replica, coordinator } = this.#services.data;
+    const served = (): number => replica.served();
+    if (maxMs > 0) replica.onWrite = rehearseReads(coordinator.context);
     if (maxMs === 0 || served() === 0) return undefined;
     const startMs = clock.monotonicMs();
     this.readiness.isWarmingUp = true;
@@ -193,6 +198,12 @@ export class KvNode {
       const took = formatDuration(clock.monotonicMs() - startMs);
       log.info(end === 'spare' ? `warmed up in ${took}` : `still busy after ${took} of warm-up`);
     });
+  }
+
+  /** Makes the optimising compiler yield to this node's requests, until the node stops. */
+  paceCompiler(optimiser: Optimiser): void {
+    const { replica } = this.#services.data;
+    paceCompiler({ ...this.#context, ...optimiser, served: () => replica.served() });
   }
 
   /** Says why the node seems cut off from its data centre, if it does. */

@@ -54,7 +54,7 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   if (known !== undefined) await confirmLoss?.(known.name, config.dataDir);
   const name = config.name ?? known?.name ?? config.defaultName;
   const log = processLog(config, name);
-  lowerCompactor(log);
+  if (config.backgroundThreads === 'yield') lowerCompactor(log);
   if (namedTilde(settings) !== undefined)
     log.warn(
       `this node's data is in ${config.dataDir}, but ~ now means the home directory: stop the node and move the data to ${settings['data-dir']?.value ?? ''}`,

@@ -1,4 +1,5 @@
 import { asKvError, KvError } from '../../core/errors.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import { stageOf } from '../../core/security/security-state.js';
 import { openNotice, stepsText } from '../../core/security/security-summary.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
@@ -12,6 +13,7 @@ import { collectProcessMetrics } from '../../server/metrics/process-metrics.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { holdStopSignals } from '../../server/process/daemon.js';
 import { notifySystemd } from '../../server/process/notify-systemd.js';
+import { OPTIMISER } from '../../server/process/optimiser.js';
 import type { PinoLogger } from '../../server/process/pino-logger.js';
 import { NodeProcessFacts } from '../../server/process/process-facts.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
@@ -217,7 +219,7 @@ function serve(parts: {
   follow();
   listeners.audit.start(node.name);
   listeners.client.entered();
-  node.metadata.subscribe(() => listeners.client.reviewCallers());
+  followMetadata(node, listeners);
   const ready = readyFacts(config, { ...listeners.addresses, redis: listeners.redisAddress }, node);
   warnOfOpenPorts(node, listeners.tls, log);
   const name = node.metadata.current()?.metadata.clusterName;
@@ -234,6 +236,7 @@ function serve(parts: {
     if (config.readyFile !== undefined) writeReadyFile(config.readyFile, ready);
     whenServingPeers(node, () => notifySystemd(log));
   };
+  if (config.backgroundThreads === 'yield') node.paceCompiler(OPTIMISER);
   const warmUp = node.warmUp(config.warmUpMs, tasks.signal);
   if (warmUp === undefined) reportReady();
   else
@@ -255,6 +258,17 @@ function serve(parts: {
     reportWaiting: (how) => reportWaiting(node, ready.listen, how),
     drain: () => drainNode({ node, listeners, tasks, disk, log }),
   };
+}
+
+function followMetadata({ metadata, nodeId }: KvNode, { client }: Listeners): void {
+  const isJoining = (): boolean =>
+    memberOf(metadata.current()?.metadata ?? { members: [] }, nodeId)?.state === 'joining';
+  let wasJoining = isJoining();
+  metadata.subscribe(() => {
+    client.reviewCallers();
+    if (wasJoining && !isJoining()) client.joined();
+    wasJoining = isJoining();
+  });
 }
 
 function announceRedis(node: KvNode, { redis, redisAddress }: Listeners, config: NodeConfig): void {

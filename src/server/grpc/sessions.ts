@@ -99,8 +99,13 @@ export class Sessions {
 
   /** Starts the warm-up, and closes earlier sessions, so that their clients learn the cluster's id. */
   entered(): void {
-    this.#warmAtMs ??= this.#env.clock.monotonicMs() + LIMITS.warmUpMs;
+    if (this.#warmAtMs === undefined) this.startWarmUp();
     for (const serving of this.#all) if (serving.isBeforeCluster()) serving.end();
+  }
+
+  /** Asks the clients that connect from now on to raise their share of requests gradually. */
+  startWarmUp(): void {
+    this.#warmAtMs = this.#env.clock.monotonicMs() + LIMITS.warmUpMs;
   }
 
   /** Asks the clients of all sessions, or of one connection's, to move. Returns whether there were any. */

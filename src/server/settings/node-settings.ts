@@ -248,6 +248,13 @@ export const NODE_SETTINGS = [
     help: 'longest time that a busy node serves before it lets a rolling restart go on, 0 to 5m',
   },
   {
+    name: 'background-threads',
+    value: 'text',
+    helpValue: 'yield|compete',
+    fallback: 'yield',
+    help: "whether V8's compiler and LevelDB's compactions yield to requests when cores are scarce",
+  },
+  {
     name: 'trust',
     value: 'list',
     helpValue: 'clock,copy',

@@ -126,6 +126,7 @@ const PARSERS = {
   's3-addressing': oneOf(['path', 'virtual'] as const),
   'backup-key-file': parsePath,
   'warm-up': parseWarmUp,
+  'background-threads': oneOf(['yield', 'compete'] as const),
   trust: parseTrust,
   'scrub-interval': parseScrubInterval,
   'gossip-interval': parseGossipInterval,

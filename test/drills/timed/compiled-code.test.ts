@@ -33,7 +33,7 @@ function bailouts(trace: string): readonly string[] {
 }
 
 it('a join keeps the compiled request path of a node and of a client', async () => {
-  const flags = ['--vnodes', '4', '--log-level', 'error'];
+  const flags = ['--vnodes', '4', '--log-level', 'error', '--background-threads', 'compete'];
   const node = stage.run([
     ...TRACED,
     LAUNCHER,

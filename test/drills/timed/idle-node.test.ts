@@ -49,6 +49,13 @@ it("only LevelDB's compaction thread has a lower priority than the main thread",
   expect(threads.filter((id) => getPriority(id) > getPriority(pid))).toHaveLength(1);
 });
 
+it('no thread has a lower priority with --background-threads compete', async () => {
+  const other = await startNode(stage, 'n3', ['--init', '--background-threads', 'compete']);
+  expect((await stage.command(['compact', '-e', other.ready.listen])).code).toBe(0);
+  const threads = readdirSync(`/proc/${other.process.pid}/task`).map(Number);
+  expect(threads.filter((id) => getPriority(id) > getPriority())).toEqual([]);
+});
+
 it('a node serves although the system refuses to change priorities', async () => {
   const refusal = join(stage.dir, 'refusal.cjs');
   writeFileSync(refusal, "require('node:os').setPriority = () => { throw new Error('EPERM'); };");

@@ -76,6 +76,7 @@ export function describeSized(
     'scrub-interval': formatDuration(config.scrubCycleMs),
     'gossip-interval': `${config.gossipIntervalMs / 1000}s`,
     'warm-up': `${config.warmUpMs / 1000}s`,
+    'background-threads': config.backgroundThreads,
     trust: config.trust.join(','),
     'ready-file': config.readyFile === undefined ? '' : resolve(config.readyFile),
     'log-level': config.logLevel,

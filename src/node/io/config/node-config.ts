@@ -60,6 +60,7 @@ export interface NodeConfig extends ServerConfig, BackupAccess {
   readonly gossipIntervalMs: number;
   /** The longest time for which a busy node delays its ready file after a start. */
   readonly warmUpMs: number;
+  readonly backgroundThreads: 'yield' | 'compete';
   readonly trust: readonly ('clock' | 'copy')[];
 }
 
@@ -113,6 +114,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     s3Addressing: raw['s3-addressing']?.value,
     backupKeyFile: raw['backup-key-file']?.value,
     warmUpMs: raw['warm-up']?.value ?? WARM_UP_MS,
+    backgroundThreads: raw['background-threads']?.value ?? 'yield',
     trust: raw.trust?.value ?? [],
     scrubCycleMs: raw['scrub-interval']?.value ?? STORE_LIMITS.scrubCycleMs,
     gossipIntervalMs: raw['gossip-interval']?.value ?? GOSSIP_LIMITS.intervalMs,

@@ -125,6 +125,11 @@ export class GrpcClientServer {
     this.#sessions.entered();
   }
 
+  /** Call when the node's join ends. Clients turn to it only then, perhaps hours after its start. */
+  joined(): void {
+    this.#sessions.startWarmUp();
+  }
+
   /** Call when the metadata changes. Disconnects the callers who are no longer accepted. */
   reviewCallers(): void {
     this.#gate.admitted.review();

@@ -1,0 +1,66 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Replica } from '../../../src/node/replica/replica-service.js';
+import { Acceptor } from '../../../src/node/serial/acceptor.js';
+import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
+import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+
+/** Starts n4, and 100 writes a second to a namespace that holds `keys` keys. */
+async function beforeJoin(namespace: string, keys = 0): Promise<ChangingCluster> {
+  const cluster = await ChangingCluster.of(3, 1, withLittleUpkeep);
+  await createNamespace(cluster, {});
+  for (let i = 0; i < keys; i++)
+    await cluster.execute('n1', { kind: 'put', key: `old${i}`, namespace, level: '' });
+  await cluster.join('n4');
+  const write = (i: number): void => {
+    const key = utf8Encode(`new${i}`);
+    const plain = { level: '', trace: false, ttlMs: undefined, version: undefined };
+    const put = { kind: 'put', namespace, key, value: key, ...plain } as const;
+    cluster.at('n1').node.execute(put, 2_000, () => undefined);
+    cluster.scheduler.after(10, () => write(i + 1));
+  };
+  write(0);
+  await cluster.scheduler.advance(1_000);
+  onTestFinished(() => void vi.restoreAllMocks());
+  return cluster;
+}
+
+it.for([
+  { namespace: 'default', warmUpMs: 1, reads: true },
+  { namespace: NAMESPACE, warmUpMs: 1, reads: true },
+  { namespace: 'default', warmUpMs: 0, reads: false },
+])('a node rehearses reads only while it joins: %o', async ({ namespace, warmUpMs, reads }) => {
+  const cluster = await beforeJoin(namespace);
+  await cluster.at('n4').node.warmUp(warmUpMs, new AbortController().signal);
+  const handle = vi.spyOn(Replica.prototype, 'handle');
+  const readCount = (): number =>
+    handle.mock.calls.filter(
+      ([one]) => one.kind === 'read' || (one.kind === 'serial' && one.body.kind === 'inspect'),
+    ).length;
+  await cluster.change('n1', { action: 'commit' });
+  await cluster.stepped('n4', 'read-new');
+  expect(readCount() > 20).toBe(reads);
+  await cluster.planEnds();
+  await cluster.scheduler.advance(100);
+  handle.mockClear();
+  await cluster.scheduler.advance(500);
+  expect(readCount()).toBe(0);
+});
+
+it('a node with clients adopts Paxos state a few partitions at a time', async () => {
+  const cluster = await beforeJoin(NAMESPACE, 600);
+  await cluster.change('n1', { action: 'commit' });
+  await cluster.planEnds();
+  const adopt = vi.spyOn(Acceptor.prototype, 'adopt');
+  await cluster.change('n1', { action: 'leave', node: 'n4' }, { commit: true, checks: 'skip' });
+  let [total, mostAtOnce] = [0, 0];
+  // The condition runs after each event.
+  await cluster.until(() => {
+    mostAtOnce = Math.max(mostAtOnce, adopt.mock.calls.length - total);
+    total = adopt.mock.calls.length;
+    return cluster.members('n1').includes('n4 removed');
+  });
+  expect(total).toBeGreaterThan(300);
+  expect(mostAtOnce).toBeLessThanOrEqual(64);
+});
