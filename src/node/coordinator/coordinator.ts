@@ -40,7 +40,7 @@ import { TraceRecorder } from '../routing/trace-recorder.js';
 import { WriteFanouts } from '../routing/write-fanout.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 import type { ContextParts, HintSink, ReplicaService } from '../services.js';
-import { CorruptHealer } from './corrupt-healer.js';
+import { CorruptHealer, type HealerParts } from './corrupt-healer.js';
 import { HintedHandoff } from './hinted-handoff.js';
 import { inspectCopies, type Inspection } from './inspect.js';
 import { ReadFlights } from './read-flights.js';
@@ -74,6 +74,7 @@ export interface CoordinatorParts extends ContextParts<
   readonly sketch?: HotSketch | undefined;
   /** Coordinates serial namespaces. It is created later, from this coordinator's `context`. */
   readonly serial?: (() => SerialCoordinator) | undefined;
+  readonly storedHead?: HealerParts['storedHead'];
 }
 
 type Done = (result: ClientResult | KvError) => void;
@@ -150,7 +151,7 @@ export class Coordinator {
     };
     this.#readFlights = new ReadFlights(this.#context);
     this.#writeFlights = new WriteFlights(this.#context, this.#handoff);
-    const healer = new CorruptHealer(this.#context, parts.log, parts.serial);
+    const healer = new CorruptHealer(this.#context, parts);
   }
 
   /** The router, timers and plans that all operations of this node share. */

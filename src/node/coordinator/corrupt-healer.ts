@@ -1,13 +1,17 @@
-import { KvError } from '../../core/errors.js';
+import { isByNode } from '../../core/backup/restore-state.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { compareHeads } from '../../core/version/reconcile.js';
+import { isSetRecord, versionOfRecord } from '../../core/version/record-codec.js';
+import type { StoredRecord } from '../../core/version/record.js';
+import { compareVersions } from '../../core/version/version.js';
 import type { Logger } from '../../env/log.js';
 import { assert } from '../../stdx/assert.js';
 import { backoffMs } from '../../stdx/backoff.js';
-import { toHex } from '../../stdx/bytes.js';
+import { readU32be, toHex } from '../../stdx/bytes.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import type { CorruptCopy, OperationContext } from '../routing/operation-context.js';
 import type { HealingRead, SerialCoordinator } from '../serial/serial-coordinator.js';
@@ -15,6 +19,14 @@ import { ReadOperation, verifyReply, type ReadResult } from './read.js';
 
 /** Delay that buggify injects before healing. */
 const DELAYED_HEAL_MS = 500;
+
+export interface HealerParts {
+  readonly ownId: string;
+  readonly log: Logger;
+  readonly serial?: (() => SerialCoordinator) | undefined;
+  /** Reads what the local index has of a record, unverified. @throws KvError */
+  readonly storedHead?: ((dataKey: Uint8Array) => Promise<Uint8Array | undefined>) | undefined;
+}
 
 /**
  * Replaces corrupt records in the background with the result of a quorum read from the other
@@ -36,13 +48,13 @@ const DELAYED_HEAL_MS = 500;
 export class CorruptHealer {
   readonly #context: OperationContext;
   readonly #log: Logger;
-  readonly #serial: (() => SerialCoordinator) | undefined;
+  readonly #parts: HealerParts;
   readonly #attempts = new HealAttempts();
 
-  constructor(context: OperationContext, log: Logger, serial?: () => SerialCoordinator) {
-    this.#serial = serial;
+  constructor(context: OperationContext, parts: HealerParts) {
+    this.#parts = parts;
     this.#context = context;
-    this.#log = log;
+    this.#log = parts.log;
   }
 
   /**
@@ -67,8 +79,8 @@ export class CorruptHealer {
     const found = this.#context.metadata
       .current()
       ?.metadata.namespaces.find(({ name }) => name === namespace);
-    if (found?.mode === 'serial' && this.#serial !== undefined) {
-      this.#serial().readRecord({ namespace: found.id, key, deadlineMs }, (result) => {
+    if (found?.mode === 'serial' && this.#parts.serial !== undefined) {
+      this.#parts.serial().readRecord({ namespace: found.id, key, deadlineMs }, (result) => {
         this.#replace(copy, deadlineMs, result);
       });
       return;
@@ -130,7 +142,8 @@ export class CorruptHealer {
   /**
    * Heals a large value after the quorum read has failed. The index still has the value's version
    * and checksum, and a record that matches both is the one that was damaged. A single replica can
-   * therefore supply it, in any mode.
+   * therefore supply it, in any mode. After a restore by node, what is left of a small record
+   * identifies it too, as it does for `kv restore`.
    */
   async #restoreByHead({ namespace: name, key, nodeId }: CorruptCopy): Promise<boolean> {
     const { router, hlc } = this.#context;
@@ -144,12 +157,21 @@ export class CorruptHealer {
       new Promise((done) => router.send(to, { request, remainingMs: LIMITS.requestMs }, done));
     const read = { kind: 'read', stamp: hlc.read(), ...about } as const;
     const head = await call(nodeId, { mode: 'digest', ...read });
-    if (head.kind !== 'digest' || head.digest === undefined) return false;
+    const dataKey = encodeDataKey({ token, ...about });
+    const digest = head.kind === 'digest' ? head.digest : undefined;
+    const { ownId, storedHead } = this.#parts;
+    const usesRemains = !digest && nodeId === ownId && found.restore && isByNode(found.restore);
+    const remains = usesRemains === true ? await storedHead?.(dataKey).catch(expected) : undefined;
+    const isDamaged =
+      remains instanceof Uint8Array
+        ? (record: StoredRecord) => isLeftOf(remains, record)
+        : digest && ((record: StoredRecord) => compareHeads(record, digest) === 0);
+    if (isDamaged === undefined) return false;
     const alive = router.aliveOf(plan);
     for (const other of plan.replicas.filter((one, i) => alive[i]! && one.nodeId !== nodeId)) {
       const reply = await call(other.nodeId, { mode: 'value', ...read });
-      const { record } = verifyReply(encodeDataKey({ token, ...about }), reply);
-      if (record === undefined || compareHeads(record, head.digest) !== 0) continue;
+      const { record } = verifyReply(dataKey, reply);
+      if (record === undefined || !isDamaged(record)) continue;
       const write = { kind: 'write', record: record.encoded, repair: true, ...about } as const;
       return (await call(nodeId, write)).kind === 'written';
     }
@@ -171,6 +193,13 @@ export class CorruptHealer {
       this.#log.warn('could not replace a corrupt record', { node, reason: failure });
     }
   }
+}
+
+/** Whether corrupt bytes were this record. Different sibling sets can share a version. */
+function isLeftOf(remains: Uint8Array, record: StoredRecord): boolean {
+  if (remains.length !== record.encoded.length) return false;
+  if (readU32be(remains, remains.length - 4) === record.checksum) return true;
+  return !isSetRecord(record) && compareVersions(versionOfRecord(remains), record.version) === 0;
 }
 
 interface HealBackoff {

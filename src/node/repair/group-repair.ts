@@ -1,3 +1,4 @@
+import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import { watermarkLimitMs } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import { FORWARDING_SINCE } from '../../core/messages.js';
@@ -178,8 +179,10 @@ export class GroupRepairs {
       ? this.#streams.of(queried, isFar, abort)
       : this.#streams.ofRepair(group.owners, { rate, bulkRate, isFar }, abort);
     const steps = { partners: queried, isPurge: watermarkMs > 0, pace: paces.bulkPace };
+    const merges = holdsSets(view, group);
+    const isRestoring = unfinishedByNode(view.metadata) !== undefined;
     const repair = new RangeRepair(
-      { runs, partners, isWhole, watermarkMs, isMoving, gainers, merges: holdsSets(view, group) },
+      { runs, partners, isWhole, watermarkMs, isMoving, gainers, merges, isRestoring },
       {
         nowMs: () => clock.monotonicMs(),
         random: this.#parts.random,

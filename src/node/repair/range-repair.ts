@@ -32,6 +32,9 @@ import { callPartner, type RepairPartner } from './repair-partner.js';
 import { SlotComparison, type SlotDifference } from './slot-comparison.js';
 import { UnreadableCopies } from './unreadable-copies.js';
 
+const RESTORE_ADVICE =
+  ": restore another backup, or cancel the restore's job to accept older values for those keys";
+
 /** The slots to repair, which share one set of owners. */
 export interface RangeRepairPlan {
   readonly runs: readonly LeafRun[];
@@ -51,6 +54,8 @@ export interface RangeRepairPlan {
   readonly isMoving?: boolean | undefined;
   /** The namespace holds sibling sets. */
   readonly merges?: boolean | undefined;
+  /** A restore by node is unfinished. See src/restore/by-node/BY-NODE.md. */
+  readonly isRestoring?: boolean | undefined;
 }
 
 /**
@@ -173,7 +178,9 @@ export class RangeRepair {
       // After a restore all owners wait, and each may hold what heals the others' corrupt records.
       const mayServe = (i: number): boolean =>
         this.#unreadable.hasNoneAt(i) || (lost.length > 1 && begun[i]!.droppedFrame === true);
-      const early = partnerIndexes.filter((i) => isWaiting(i) && mayServe(i));
+      // A node without a part would vote for the older copy from which it was just refilled.
+      const barred = this.#plan.isRestoring === true ? emptied : [];
+      const early = partnerIndexes.filter((i) => isWaiting(i) && mayServe(i) && !barred.includes(i));
       await complete(early, 0);
     }
     await this.#awaitHealing(lost);
@@ -335,7 +342,8 @@ export class RangeRepair {
         }
         const copies = this.#unreadable.count();
         const what = copies === 1 ? 'a record' : `${copies} records`;
-        throw new KvError('KV_CORRUPT', `${what} cannot be read or healed from other replicas yet`);
+        const advice = this.#plan.isRestoring === true ? RESTORE_ADVICE : '';
+        throw new KvError('KV_CORRUPT', `${what} cannot be read or healed from other replicas yet${advice}`);
       }
       await this.#parts.pause(REPAIR_LIMITS.healMs);
       for (const of of this.#unreadable.slots()) await this.#repairSlot(of);

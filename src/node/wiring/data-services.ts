@@ -1,6 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import type { DataKey } from '../../core/version/data-key.js';
 import { ByteBudget } from '../admission/byte-budget.js';
+import { keyAfter, type Store } from '../../store/api/access.js';
 import { RestoreService } from '../backup/restore-service.js';
 import { Coordinator } from '../coordinator/coordinator.js';
 import { HintService } from '../hints/hint-service.js';
@@ -61,6 +62,7 @@ export function wireData(node: NodeContext, opened: OpenedNode, parts: DataParts
     sketch: hot.history.sketch,
     hints: { keep: (missed, done) => late.services.data.hints.keep(missed, done) },
     serial: () => late.services.data.serial.coordinator,
+    storedHead: (dataKey) => storedHead(store, dataKey),
     budget: budget.child(LIMITS.clientQueueBytes),
   });
   const hints = new HintService({
@@ -100,6 +102,12 @@ export function wireData(node: NodeContext, opened: OpenedNode, parts: DataParts
     serial,
     heal,
   };
+}
+
+async function storedHead(store: Store, gte: Uint8Array): Promise<Uint8Array | undefined> {
+  for await (const { head } of store.scanHeads({ gte, lt: keyAfter(gte), limit: 1 }))
+    return head.bytes;
+  return undefined;
 }
 
 function healerOf(

@@ -181,7 +181,7 @@ async function copyPart({ env, lanes: all }: DirectoryRestore, own: BackupLog): 
   const corrupt = await copyLog({ env, files, lanes, segments }).finally(() => files.close());
   if (corrupt > 0)
     env.log.warn(
-      `the part has ${countOf(corrupt, 'corrupt value')}, which reads and the scrub heal from the other replicas: if another replica's copy is lost too, a key may get an older value`,
+      `the part has ${countOf(corrupt, 'corrupt value')}, which the other replicas will heal: check the backup's disk`,
     );
 }
 

@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { SLOT_COUNT } from '../../../src/core/ring/token.js';
@@ -199,6 +199,45 @@ describe('a restore by node', () => {
     const restored = await RestoredCluster.before(backups, id, YEAR_MS);
     expect(await restored.content()).toEqual(expected);
     expect(restored.keysOn('n2')).toHaveLength(20);
+  });
+
+  describe.each([
+    ['lww', 0],
+    ['lww', 3_000],
+    ['siblings', 0],
+    ['serial', 0],
+  ] as const)('a corrupt %s value (padded to %i) beside a missing part', (mode, padding) => {
+    async function damaged(isOnAll: boolean) {
+      const cluster = await loggedCluster(3);
+      await addNamespace(cluster, 'app', { mode });
+      const { client } = cluster.client('c1');
+      const backups = new BackupDir(cluster);
+      const put = async (key: string, value: string): Promise<void> => {
+        await cluster.run(client.put(key, `${value} `.padEnd(padding), { namespace: 'app' }));
+        await cluster.scheduler.advance(25_000);
+      };
+      await put('k', 'older');
+      if (!isOnAll) backups.sealEarly('n1');
+      await put('k', 'newest');
+      await put('other', 'last frame');
+      const id = backups.take();
+      for (const path of backups.filesOf('n2'))
+        writeFileSync(path, readFileSync(path, 'latin1').replaceAll('newest ', 'newest?'), 'latin1');
+      rmSync(backups.folderOf('n3'), { recursive: true });
+      return await RestoredCluster.before(backups, id);
+    }
+
+    it('is healed from a single copy of the same record', async () => {
+      expect((await (await damaged(true)).content())['app/k']).toContain('newest');
+    });
+
+    it('keeps clients away if the only intact copy is older', async () => {
+      const restored = await damaged(false);
+      await restored.bringUp();
+      await restored.scheduler.advance(90_000);
+      expect(restored.serves()).toBe(false);
+      expect(JSON.stringify(restored.machine('n3').log.lines)).toContain('restore another backup');
+    });
   });
 
   it('serves nothing if two replicas are unusable, even if each knows only its own damage', async () => {
