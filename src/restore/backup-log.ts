@@ -22,6 +22,10 @@ export interface BackupLog {
   readonly pathOf: (segment: SegmentName) => string;
   /** Reads exactly `length` bytes of it. @throws KvError */
   readonly read: (segment: SegmentName, position: number, length: number) => Promise<Uint8Array>;
+  /** Like `read`, but fills and returns `bytes`. Only plain files have it. */
+  readonly readInto?:
+    | ((segment: SegmentName, position: number, bytes: Uint8Array) => Promise<Uint8Array>)
+    | undefined;
   /** Finds missing and truncated files without reading them. @throws KvError */
   readonly checkSizes: (segments: readonly SegmentName[]) => Promise<void>;
 }

@@ -6,7 +6,9 @@ import { assert } from '../../stdx/assert.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { copyBytes } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
+import { SpareBuffer } from '../../stdx/spare-buffer.js';
 import {
+  decodeFrame,
   decodeSegmentHeader,
   DirectoryCursor,
   FRAME_HEADER,
@@ -14,12 +16,13 @@ import {
   keyFileName,
   LOG_LIMITS,
   Progress,
+  readFrameHeader,
   SEGMENT_HEADER,
   segmentName,
   type Frame,
   type ProgressEnv,
 } from '../../store/api/format.js';
-import { damagedPart, framesOf, type BackupLog, type SegmentName } from '../backup-log.js';
+import { damagedPart, type BackupLog, type SegmentName } from '../backup-log.js';
 
 interface CopyParts {
   readonly env: ProgressEnv & Pick<NodeEnv, 'disk'>;
@@ -30,6 +33,7 @@ interface CopyParts {
 }
 
 const RETRY = { times: 12, afterMs: 5_000 };
+const WINDOW_BYTES = 4 * 1024 * 1024;
 
 /**
  * Copies and verifies the segments that the log folder lacks, and returns how many corrupt values
@@ -52,21 +56,32 @@ export async function copyLog({ env, files, lanes, segments }: CopyParts): Promi
   if (doneBytes > 0) env.log.info(`resuming: ${formatSize(doneBytes)} are already copied`);
   progress.reach(doneBytes, totalBytes);
   let corruptValues = 0;
-  const idle = [...lanes];
+  const idle = lanes.map((log): Lane => ({
+    log,
+    window: new SpareBuffer(),
+    heads: new SpareBuffer(),
+  }));
   await eachAtOnce(left, lanes.length, async (segment) => {
-    const log = idle.pop();
-    assert(log !== undefined, 'each copy has a lane');
-    const copy = { log, segment, isLast: segment === segments.at(-1) };
+    const lane = idle.pop();
+    assert(lane !== undefined, 'each copy has a lane');
+    const copy = { lane, segment, isLast: segment === segments.at(-1) };
     const corrupt = await copyWithRetry({ env, files }, copy);
-    idle.push(log);
+    idle.push(lane);
     corruptValues += corrupt;
     progress.reach((doneBytes += segment.bytes), totalBytes);
   });
   return corruptValues;
 }
 
-interface SegmentCopy {
+/** New buffers would cost page faults and full garbage collections, so each lane reuses its own. */
+interface Lane {
   readonly log: BackupLog;
+  readonly window: SpareBuffer;
+  readonly heads: SpareBuffer;
+}
+
+interface SegmentCopy {
+  readonly lane: Lane;
   readonly segment: SegmentName;
   readonly isLast: boolean;
 }
@@ -89,35 +104,44 @@ async function copyWithRetry(
 
 /** Also writes the segment's key file, so that the index is built without reading large values again. */
 async function copySegment(files: LogFolder, copy: SegmentCopy): Promise<number> {
-  const { log, segment, isLast } = copy;
+  const { lane, segment, isLast } = copy;
+  const { log } = lane;
   const name = segmentName(segment.number);
   const damaged = (what: string): KvError =>
     damagedPart(log.name, `${log.pathOf(segment)} has ${what}`);
   const header = copyBytes(await log.read(segment, 0, SEGMENT_HEADER));
   if (!hasHeader(segment, header)) throw damaged('a damaged header');
   await files.create(name, new Uint8Array(SEGMENT_HEADER));
-  let written = SEGMENT_HEADER;
-  const read: BackupLog['read'] = async (_segment, position, length) => {
-    assert(position <= written, 'the check reads every byte');
-    const bytes = await log.read(segment, position, length);
-    const added = bytes.subarray(written - position);
-    if (added.length > 0) await files.write(name, written, added);
-    written += added.length;
-    return bytes;
-  };
-  const heads: Uint8Array[] = [];
-  let roomBytes = segment.bytes * LOG_LIMITS.keyFileShare;
-  let corruptValues = 0;
-  for await (const { frame, reader } of framesOf({ ...log, read }, segment)) {
-    const whole = await reader.bytes(frame.position, frame.end - frame.position);
-    const corrupt = corruptValuesIn(frame, whole);
-    // The store would take this frame for a torn write, and drop its other records too.
-    if (corrupt > 0 && isLast && frame.end === segment.bytes) throw damaged('a damaged last frame');
-    corruptValues += corrupt;
-    const head = whole.subarray(0, FRAME_HEADER + frame.directory.length);
-    if ((roomBytes -= head.length) >= 0) heads.push(copyBytes(head));
+  const heads = lane.heads.take(Math.floor(segment.bytes * LOG_LIMITS.keyFileShare));
+  let [headBytes, corruptValues, frameBytes] = [0, 0, 0];
+  for (let from = SEGMENT_HEADER; from < segment.bytes;) {
+    const length = Math.min(segment.bytes - from, Math.max(frameBytes, WINDOW_BYTES));
+    const window = await read(copy, from, length);
+    let at = 0;
+    for (; from + at < segment.bytes; at += frameBytes) {
+      const [rest, position] = [window.subarray(at), from + at];
+      const sizes = readFrameHeader(rest);
+      frameBytes = FRAME_HEADER + (sizes ? sizes.directoryBytes + sizes.bodyBytes : 0);
+      const fits = position + frameBytes <= segment.bytes && window.length === length;
+      if (fits && frameBytes > rest.length) break;
+      const frame =
+        fits && decodeFrame(rest, { segment: segment.number, seed: segment.seed, position });
+      if (!frame) throw damaged(`a damaged frame at byte ${position}`);
+      const corrupt = corruptValuesIn(frame, rest);
+      // The store would take this frame for a torn write, and drop its other records too.
+      if (corrupt > 0 && isLast && frame.end === segment.bytes)
+        throw damaged('a damaged last frame');
+      corruptValues += corrupt;
+      const head = rest.subarray(0, FRAME_HEADER + frame.directory.length);
+      if (headBytes + head.length <= heads.length) heads.set(head, headBytes);
+      headBytes += head.length;
+    }
+    if (at > 0) await files.write(name, from, window.subarray(0, at));
+    from += at;
   }
-  if (roomBytes >= 0 && !isLast) await files.create(keyFileName(segment.number), joined(heads));
+  if (headBytes <= heads.length && !isLast)
+    await files.create(keyFileName(segment.number), heads.subarray(0, headBytes));
+  lane.heads.give(heads);
   await files.write(name, 0, header);
   return corruptValues;
 }
@@ -134,15 +158,16 @@ function corruptValuesIn(frame: Frame, whole: Uint8Array): number {
   return count;
 }
 
-/** A segment may have more frames than a call can have arguments. */
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const part of parts) {
-    bytes.set(part, at);
-    at += part.length;
-  }
-  return bytes;
+/** The result is valid until the lane's next read. */
+async function read(
+  { lane, segment }: SegmentCopy,
+  from: number,
+  length: number,
+): Promise<Uint8Array> {
+  if (lane.log.readInto === undefined) return await lane.log.read(segment, from, length);
+  const window = lane.window.take(length);
+  lane.window.give(window);
+  return await lane.log.readInto(segment, from, window);
 }
 
 function hasHeader({ number, seed }: SegmentName, header: Uint8Array): boolean {

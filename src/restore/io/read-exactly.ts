@@ -21,9 +21,10 @@ let pooledUntilMs = 0;
 export async function readExactly(
   descriptor: number,
   position: number,
-  length: number,
+  wanted: number | Uint8Array,
 ): Promise<Uint8Array> {
-  const bytes = unzeroedBytes(length);
+  const bytes = typeof wanted === 'number' ? unzeroedBytes(wanted) : wanted;
+  const { length } = bytes;
   const startMs = performance.now();
   let at = 0;
   if (length <= INLINE_BYTES && startMs >= pooledUntilMs) {

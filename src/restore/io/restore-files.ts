@@ -22,6 +22,12 @@ export class RestoreFiles {
   logOf(part: StoredPart): BackupLog {
     const { nodeId, name, segments: count, bytes } = part.node;
     const pathOf: BackupLog['pathOf'] = (segment) => segmentPath(part.folder.path, segment);
+    const readInto = (segment: SegmentName, position: number, wanted: number | Uint8Array) => {
+      const path = pathOf(segment);
+      return this.#segments
+        .use(path, 'read', (descriptor) => readExactly(descriptor, position, wanted))
+        .catch(unreadable(name, path));
+    };
     return {
       nodeId,
       name,
@@ -29,12 +35,8 @@ export class RestoreFiles {
       bytes,
       pathOf,
       segments: () => readSegments(part).catch(blaming(name)),
-      read: (segment, position, length) => {
-        const path = pathOf(segment);
-        return this.#segments
-          .use(path, 'read', (descriptor) => readExactly(descriptor, position, length))
-          .catch(unreadable(name, path));
-      },
+      read: readInto,
+      readInto,
       checkSizes: async (segments) => {
         for (const segment of segments) {
           const path = pathOf(segment);
@@ -75,6 +77,7 @@ export class RestoreFiles {
     };
     return {
       ...log,
+      readInto: undefined,
       segments: () => log.segments().catch(markOutage),
       read: (...range) =>
         readNext(...range)

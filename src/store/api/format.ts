@@ -19,6 +19,7 @@ export { valueExpiresAtMs } from '../indexes/record-indexes.js';
 export { decodeLeadMark, LEAD_MARK_MS, type LeadMark } from '../lead-mark.js';
 export { plainValue } from '../log/compression.js';
 export {
+  decodeFrame,
   DirectoryCursor,
   FRAME_HEADER,
   frameEntries,

@@ -26,7 +26,17 @@ async function logOf(part: StoredPart): Promise<BackupLog> {
     if (!existsSync(path)) throw damagedPart(log.name, `${path} is missing`);
     return new Uint8Array(readFileSync(path)).subarray(position, position + length);
   };
-  return { ...log, read, segments: async () => segments, checkSizes: async () => undefined };
+  const readInto: BackupLog['readInto'] = async (segment, position, bytes) => {
+    bytes.set(await read(segment, position, bytes.length));
+    return bytes;
+  };
+  return {
+    ...log,
+    read,
+    readInto,
+    segments: async () => segments,
+    checkSizes: async () => undefined,
+  };
 }
 
 /** Empty simulated machines, which restore one backup by node. */
