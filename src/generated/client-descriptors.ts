@@ -999,6 +999,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"subject","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":5,"jsonName":"subject","proto3Optional":true},
             {"name":"brief","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":6,"jsonName":"brief","proto3Optional":true},
             {"name":"highest_boot","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":7,"jsonName":"highestBoot","proto3Optional":true},
+            {"name":"loading","number":16,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.LoadProgress","oneofIndex":8,"jsonName":"loading","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_condition"},
@@ -1009,6 +1010,21 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_subject"},
             {"name":"_brief"},
             {"name":"_highest_boot"},
+            {"name":"_loading"},
+          ],
+        },
+        {
+          name: "LoadProgress",
+          field: [
+            {"name":"job","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"job"},
+            {"name":"node","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"node"},
+            {"name":"backup","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"backup"},
+            {"name":"step","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"step"},
+            {"name":"share","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"share"},
+            {"name":"left_ms","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"leftMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_left_ms"},
           ],
         },
         {

@@ -17,6 +17,7 @@ import { encodePage } from './hash-tree/tree-page.js';
 import { stateOperation } from './hash-tree/tree-state.js';
 import { entriesOfRecord } from './indexes/record-indexes.js';
 import { SAVED_KEY } from './log/own-keys.js';
+import { Progress, type ProgressEnv } from './log/rebuild/progress.js';
 import { isDataKey } from './log/record-keys.js';
 import { DroppedFrames } from './loss/dropped-frames.js';
 import { noteLoss, type ShardParts } from './loss/open-shard.js';
@@ -65,7 +66,7 @@ export async function adoptLog(
     for (const key of FORGOTTEN_KEYS) await log.set(key, undefined);
     await log.set(WRITER_KEY, seal(WRITER_KEY, env.random.bytes(8)));
     await log.flush();
-    await writeTree(storage, markers.last);
+    await writeTree(env, storage, markers.last);
     await (await DroppedFrames.read(env)).noteRestore();
   } finally {
     await storage.close();
@@ -76,20 +77,29 @@ export async function adoptLog(
  * Computes the whole hash tree in one pass. The background builder would sync each page by itself
  * and rest half of the time, while the cluster waits for it.
  */
-async function writeTree(storage: RecordStorage, sequence: number): Promise<void> {
+async function writeTree(
+  env: ProgressEnv,
+  storage: RecordStorage,
+  sequence: number,
+): Promise<void> {
   const log = new AdoptedLog(storage);
   const write = (page: PageScan): Promise<void> => {
     const key = pageKey(page.watch.id);
     return log.set(key, seal(key, encodePage({ sequence, leaves: page.now() })));
   };
+  const progress = new Progress(env, 'hashing the records');
+  const { neededBytes, savedBytes = 0 } = storage.logFigures();
+  let doneBytes = 0;
   let scan: PageScan | undefined;
   for await (const entry of storage.iterateHeads(DATA_KEYS)) {
     const id = pageIdOfData(entry.key);
     if (scan?.watch.id !== id) {
       if (scan !== undefined) await write(scan);
       scan = new PageScan(new PageWatch(id));
+      progress.reach(doneBytes, neededBytes + savedBytes);
     }
     scan.add(entry);
+    doneBytes += entry.key.length + entry.head.length;
   }
   if (scan !== undefined) await write(scan);
   await log.flush();

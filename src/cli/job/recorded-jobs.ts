@@ -1,9 +1,10 @@
 import type { KvClient } from '../../client/client.js';
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { restartId } from '../../core/metadata/restart-lease.js';
 import type { JobView } from '../../core/views/job-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { recordedJobs, restartJob, restoreId } from '../../wording/job-progress.js';
+import type { FailoverClient } from '../failover-client.js';
 import { changeNamespace } from '../namespace/change-namespace.js';
 import { cleanText } from '../output/show-key.js';
 import { askYes } from '../rebalance/plan-workflow.js';
@@ -14,6 +15,7 @@ import { responsesOf } from '../ring/fetch-ring.js';
 import type { RingResponses } from '../ring/ring-snapshot.js';
 import { pollJob, unknownJob, type FoundJob, type JobCall, type JobDriver } from './found-job.js';
 import { recordsOf } from './job-records.js';
+import { isLoading, loadingJobs } from './loading-nodes.js';
 
 // A command drives a rolling restart or a restore, and the metadata records how far it has come.
 // This file reads the records itself, because an upgrade restarts nodes whose status lacks them.
@@ -37,6 +39,18 @@ async function find({ client, id }: JobCall): Promise<FoundJob> {
   return foundIn(ring, jobIn(ring, id), id);
 }
 
+/** While a restore by node is loading, the slowest of the given nodes stands for it. */
+async function orLoading(call: JobCall, finding: Promise<FoundJob>): Promise<FoundJob> {
+  const found = await finding.catch(expected);
+  const hasFailed = found instanceof KvError;
+  const mayLoad = hasFailed ? found.code === 'KV_NOT_READY' : isLoading(found.progress);
+  const rows = mayLoad ? await loadingJobs(call.client, call.command.endpoints()) : [];
+  const progress = rows.find(({ job }) => job === call.id);
+  if (progress !== undefined) return { progress, result: {}, text: () => '' };
+  if (hasFailed) throw found;
+  return found;
+}
+
 function endedAs(job: JobView, state: 'done' | 'cancelled'): JobView {
   return { ...job, state, step: '', problem: '', leftMs: undefined };
 }
@@ -48,7 +62,7 @@ function following(
   return (call, seen) => {
     const { id } = call;
     let before: RingResponses | undefined;
-    return pollJob(call, seen, async (cluster) => {
+    const look = async (cluster: FailoverClient): Promise<FoundJob> => {
       const ring = await cluster.use(fetchRecords);
       cluster.learn(ring.status);
       // A node that has just restarted may be behind, and lack the record.
@@ -60,7 +74,8 @@ function following(
       if (job?.state === 'unfinished' && job.problem !== '')
         return foundIn(ring, { ...job, state: 'interrupted' }, id);
       return foundIn(ring, job ?? (before && ending(id, before, ring)), id);
-    });
+    };
+    return pollJob(call, seen, (cluster) => orLoading(call, look(cluster)));
   };
 }
 
@@ -113,11 +128,11 @@ const BY_NODE_CANCELLED: Readonly<Record<string, string>> = {
   loading:
     'The cluster will accept clients, but writes and deletes of the parts that are not loaded may be missing.',
   comparing:
-    'The cluster will accept clients, and serve each range once its owners have compared it.',
+    'The cluster will accept clients, and serve each range once its owners have compared it. A corrupt value may heal to an older one.',
 };
 
 export const RESTORE_DRIVER: JobDriver = {
-  find,
+  find: (call) => orLoading(call, find(call)),
   // A complete restore keeps its record.
   follow: following((id, before) =>
     endedAs(foundIn(before, jobIn(before, id), id).progress, 'cancelled'),

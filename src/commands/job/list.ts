@@ -1,8 +1,10 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { listJobs, renderJobRows, withRanges, type JobListing } from '../../cli/job/job-list.js';
+import { isLoading, loadingJobs } from '../../cli/job/loading-nodes.js';
 import type { RenderOptions } from '../../cli/output/render-options.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { endedText } from '../../cli/rebalance/plan-job.js';
+import { expected, KvError } from '../../core/errors.js';
 import { kindAndLine } from '../../wording/job-progress.js';
 import { changesText } from '../../wording/plan-text.js';
 
@@ -20,8 +22,23 @@ export default class JobList extends ClientCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(JobList);
-    const listing = await this.withClient(flags, listJobs);
-    const { topology: view, jobs, recent, missing, warnings } = listing;
+    const { listing, loading } = await this.withClient(flags, async (client) => {
+      const found = await listJobs(client).catch(expected);
+      const mayLoad =
+        found instanceof KvError ? found.code === 'KV_NOT_READY' : found.jobs.some(isLoading);
+      return {
+        listing: found,
+        loading: mayLoad ? await loadingJobs(client, this.endpoints()) : [],
+      };
+    });
+    if (listing instanceof KvError) {
+      if (loading.length === 0) throw listing;
+      const result = { jobs: loading.map(withRanges), staged: [], ended: [], recent: [] };
+      await this.print({ result, text: (options) => renderJobRows(loading, [], options) });
+      return;
+    }
+    const { topology: view, recent, missing, warnings } = listing;
+    const jobs = [...listing.jobs, ...loading];
     await this.print({
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,

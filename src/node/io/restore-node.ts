@@ -1,3 +1,5 @@
+import { NodeLoading } from '../../core/backup/node-loading.js';
+import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NodeEnv } from '../../env/env.js';
@@ -8,6 +10,9 @@ import {
   restoredCluster,
 } from '../../restore/by-node/restored-cluster.js';
 import { findBackup, withParts } from '../../restore/io/open-parts.js';
+import type { ProgressEnv } from '../../store/api/format.js';
+import { LogDisk } from '../../store/api/open.js';
+import { restoreId } from '../../wording/job-progress.js';
 import { readRestoreNote } from '../backup/restore-note.js';
 import { readIdentity, type Identity } from '../identity/identity-file.js';
 import type { PortSecurity } from '../security/io/port-security.js';
@@ -60,7 +65,7 @@ export async function restoredIdentity(
   const certified = tls.directory.current()?.own.cluster;
   const clusterName = config.clusterName ?? certified;
   const choice = { clusterName, hasCertificate: certified !== undefined };
-  const { clusterId } = restoredCluster(summary, choice);
+  const { clusterId, namespaces } = restoredCluster(summary, choice);
   const check = (seen: readonly DescribeView[]): void => {
     for (const view of seen) if (view.clusterId !== clusterId) throw otherCluster(view, id);
     if (note?.hasStarted !== true && !seen.every((view) => expects(view, name)))
@@ -73,7 +78,13 @@ export async function restoredIdentity(
   const confirm = async (): Promise<void> => check(await ask());
   if (config.backupKeyFile !== undefined && backup.parts.some(({ folder }) => !folder.keyId))
     env.log.warn(`backup ${id} is not encrypted, so the key file does not vouch for it`);
-  const parts = { env: { setStartingError, ...env }, options: config.storage, name, summary };
+  const job = restoreId(unfinishedByNode({ namespaces }) ?? { version: '' });
+  const onProgress: ProgressEnv['onProgress'] = (line, step) =>
+    setStartingError(
+      new NodeLoading(`the node is ${line}`, { job, node: name, backup: id, ...step }),
+    );
+  const records = new LogDisk({ onProgress, ...env });
+  const parts = { env: { ...env, onProgress, records }, options: config.storage, name, summary };
   await withParts(backup, (lanes) => restoreDirectory({ lanes, confirm, ...parts, ...choice }));
   setStartingError(new KvError('KV_NOT_READY', 'the node is starting'));
   return await readIdentity(env.disk);

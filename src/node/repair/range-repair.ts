@@ -180,7 +180,9 @@ export class RangeRepair {
         this.#unreadable.hasNoneAt(i) || (lost.length > 1 && begun[i]!.droppedFrame === true);
       // A node without a part would vote for the older copy from which it was just refilled.
       const barred = this.#plan.isRestoring === true ? emptied : [];
-      const early = partnerIndexes.filter((i) => isWaiting(i) && mayServe(i) && !barred.includes(i));
+      const early = partnerIndexes.filter(
+        (i) => isWaiting(i) && mayServe(i) && !barred.includes(i),
+      );
       await complete(early, 0);
     }
     await this.#awaitHealing(lost);
@@ -343,7 +345,10 @@ export class RangeRepair {
         const copies = this.#unreadable.count();
         const what = copies === 1 ? 'a record' : `${copies} records`;
         const advice = this.#plan.isRestoring === true ? RESTORE_ADVICE : '';
-        throw new KvError('KV_CORRUPT', `${what} cannot be read or healed from other replicas yet${advice}`);
+        throw new KvError(
+          'KV_CORRUPT',
+          `${what} cannot be read or healed from other replicas yet${advice}`,
+        );
       }
       await this.#parts.pause(REPAIR_LIMITS.healMs);
       for (const of of this.#unreadable.slots()) await this.#repairSlot(of);

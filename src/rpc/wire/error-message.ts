@@ -1,3 +1,4 @@
+import { NodeLoading } from '../../core/backup/node-loading.js';
 import { ERROR_REASONS, type ErrorFacts } from '../../core/error-reasons.js';
 import { isErrorCode, KvError, type Outcome } from '../../core/errors.js';
 import { olderErrorFacts } from '../../core/older-sentences.js';
@@ -45,6 +46,7 @@ export function errorToMessage(error: KvError): ErrorMessage {
     subject: error.subject,
     brief: error.brief,
     highestBoot: error.highestBoot,
+    loading: error instanceof NodeLoading ? error.progress : undefined,
   };
 }
 
@@ -53,7 +55,8 @@ export function errorToMessage(error: KvError): ErrorMessage {
  * in the text.
  */
 export function errorFromMessage(message: ErrorMessage): KvError {
-  const { condition } = message;
+  const { condition, loading } = message;
+  if (loading !== undefined) return new NodeLoading(message.message, loading);
   const options = {
     outcome: outcomeOf(message.outcome),
     replicas: message.replicas,

@@ -222,7 +222,11 @@ describe('a restore by node', () => {
       await put('other', 'last frame');
       const id = backups.take();
       for (const path of backups.filesOf('n2'))
-        writeFileSync(path, readFileSync(path, 'latin1').replaceAll('newest ', 'newest?'), 'latin1');
+        writeFileSync(
+          path,
+          readFileSync(path, 'latin1').replaceAll('newest ', 'newest?'),
+          'latin1',
+        );
       rmSync(backups.folderOf('n3'), { recursive: true });
       return await RestoredCluster.before(backups, id);
     }

@@ -490,7 +490,23 @@ export interface Error {
     | string
     | undefined;
   /** For KV_ROLLED_BACK and KV_CLONE: the highest boot that the node is known to have reached. */
-  readonly highestBoot?: number | undefined;
+  readonly highestBoot?:
+    | number
+    | undefined;
+  /** For KV_NOT_READY from a node that is loading its part of a backup. */
+  readonly loading?: LoadProgress | undefined;
+}
+
+/** How far a node has come with its part of a restore by node. */
+export interface LoadProgress {
+  readonly job: string;
+  readonly node: string;
+  readonly backup: string;
+  readonly step: string;
+  /** Of the step, from 0 to 1. */
+  readonly share: number;
+  /** The estimated time until the step ends. */
+  readonly leftMs?: number | undefined;
 }
 
 /** The first condition that did not hold, and the state of its key. */
@@ -2974,6 +2990,7 @@ function createBaseError(): Error {
     subject: undefined,
     brief: undefined,
     highestBoot: undefined,
+    loading: undefined,
   };
 }
 
@@ -3023,6 +3040,9 @@ export const Error: MessageFns<Error> = {
     }
     if (message.highestBoot !== undefined) {
       writer.uint32(120).uint64(message.highestBoot);
+    }
+    if (message.loading !== undefined) {
+      LoadProgress.encode(message.loading, writer.uint32(130).fork()).join();
     }
     return writer;
   },
@@ -3158,6 +3178,115 @@ export const Error: MessageFns<Error> = {
             }
 
             message.highestBoot = longToNumber(reader.uint64());
+            continue;
+          }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.loading = LoadProgress.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLoadProgress(): LoadProgress {
+  return { job: "", node: "", backup: "", step: "", share: 0, leftMs: undefined };
+}
+
+export const LoadProgress: MessageFns<LoadProgress> = {
+  encode(message: LoadProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.job !== "") {
+      writer.uint32(10).string(message.job);
+    }
+    if (message.node !== "") {
+      writer.uint32(18).string(message.node);
+    }
+    if (message.backup !== "") {
+      writer.uint32(26).string(message.backup);
+    }
+    if (message.step !== "") {
+      writer.uint32(34).string(message.step);
+    }
+    if (message.share !== 0) {
+      writer.uint32(41).double(message.share);
+    }
+    if (message.leftMs !== undefined) {
+      writer.uint32(49).double(message.leftMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LoadProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLoadProgress() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.job = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.node = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.backup = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.step = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.share = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.leftMs = reader.double();
             continue;
           }
         }

@@ -3,35 +3,53 @@ import type { NodeEnv } from '../../../env/env.js';
 import { formatDuration } from '../../../stdx/duration.js';
 
 const PROGRESS_MS = 5_000;
+const TELL_MS = 250;
 
 export interface ProgressEnv extends Pick<NodeEnv, 'clock' | 'log'> {
   /** Sets the error that clients get until the node serves. */
   readonly setStartingError?: ((error: KvError) => void) | undefined;
+  /** Replaces `setStartingError` for work that is a job. It is called far more often. */
+  readonly onProgress?: ((line: string, progress: StepProgress) => void) | undefined;
+}
+
+interface StepProgress {
+  readonly step: string;
+  readonly share: number;
+  readonly leftMs?: number | undefined;
 }
 
 /** Logs the progress of a rebuild step or of other work at startup, with an estimate of the time left. */
 export class Progress {
   readonly #env: ProgressEnv;
+  readonly #text: string;
   readonly #step: string;
   /** Where this run began, so that work before a restart does not distort the estimate. */
   #start: { readonly ms: number; readonly share: number } | undefined;
   #loggedMs: number;
+  #toldMs = -Infinity;
 
+  /** @param step a step of the rebuild, or a text whose first word names the step */
   constructor(env: ProgressEnv, step: 1 | 2 | string) {
     this.#env = env;
-    this.#step = typeof step === 'string' ? step : `rebuilding the index, step ${step} of 2`;
+    this.#step = step === 1 ? 'sorting' : step === 2 ? 'indexing' : step.split(' ')[0]!;
+    this.#text = typeof step === 'string' ? step : `rebuilding the index, step ${step} of 2`;
     this.#loggedMs = env.clock.monotonicMs();
+    env.onProgress?.(this.#text, { step: this.#step, share: 0 });
   }
 
   reach(done: number, total: number): void {
     const nowMs = this.#env.clock.monotonicMs();
     const share = done / Math.max(1, done, total);
     const start = (this.#start ??= { ms: nowMs, share });
-    if (nowMs - this.#loggedMs < PROGRESS_MS || share <= start.share) return;
+    const { log, onProgress, setStartingError } = this.#env;
+    if (nowMs - this.#toldMs < TELL_MS || share <= start.share) return;
+    this.#toldMs = nowMs;
+    const leftMs = ((nowMs - start.ms) * (1 - share)) / (share - start.share);
+    const line = `${this.#text}: ${Math.floor(share * 100)} %, ${formatDuration(leftMs)} left`;
+    onProgress?.(line, { step: this.#step, share, leftMs: Math.round(leftMs) });
+    if (nowMs - this.#loggedMs < PROGRESS_MS) return;
     this.#loggedMs = nowMs;
-    const left = formatDuration(((nowMs - start.ms) * (1 - share)) / (share - start.share));
-    const line = `${this.#step}: ${Math.floor(share * 100)} %, ${left} left`;
-    this.#env.log.info(line);
-    this.#env.setStartingError?.(new KvError('KV_NOT_READY', `the node is ${line}`));
+    log.info(line);
+    setStartingError?.(new KvError('KV_NOT_READY', `the node is ${line}`));
   }
 }
