@@ -15,9 +15,10 @@ import { Stage } from '../test/support/processes/stage.js';
 import { unusedAddress } from '../test/support/processes/unused-address.js';
 import { DataSet } from './data-set.js';
 import { positiveOf, sizeOf } from './flags.js';
+import { copyAtFloor } from './refill/floor.js';
 import { printReport } from './report.js';
 import { kv, measureRestore, withCluster } from './restore-cost.js';
-import { bytesUnder, cpuSeconds, memoryBytes } from './usage.js';
+import { bytesUnder, cpuSeconds, mainThreadSeconds, memoryBytes } from './usage.js';
 
 const { values: flags } = parseArgs({
   options: {
@@ -61,20 +62,24 @@ async function measure(): Promise<object> {
     await sleep(100);
   }
   const [seconds, cpu] = [(performance.now() - startMs) / 1000, cpuSeconds(pids)];
+  const main = pids.reduce((sum, pid) => sum + mainThreadSeconds(pid), 0);
   const client = new RealCluster(stage).client([endpointOf(seed)]);
   for (let n = 0; n < data.keys; n += Math.ceil(data.keys / 300)) {
-    const { value } = await client.get(data.key(n), { level: 'all' });
+    const { value } = await client.get(data.key(n), { level: 'all', timeoutMs: 60_000 });
     if (value === undefined || !equalBytes(value, data.value(n)))
       throw new Error(`key ${n} is wrong`);
   }
   await client.close();
   await stage.stop('SIGTERM');
   const gb = bytesUnder(dir) / 1e9;
+  const floor = await copyAtFloor(1e9, 10_000);
   return {
     'stored GB': gb.toFixed(2),
     seconds: seconds.toFixed(1),
     'CPU s': cpu.toFixed(1),
     'CPU s/GB': (cpu / gb).toFixed(1),
+    'main s/GB': (main / gb).toFixed(1),
+    'CPU ÷ floor': (cpu / gb / floor.cpuSeconds).toFixed(2),
     'keys/s': Math.round(data.keys / seconds),
     'all µs': Math.round((cpu * 1e6) / data.keys),
     'node memory': formatSize(peakBytes),

@@ -26,6 +26,11 @@ export function coreWaitSeconds(pids: readonly number[]): number {
   }, 0);
 }
 
+/** The CPU seconds of a process's main thread. */
+export function mainThreadSeconds(pid: number): number {
+  return parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8')) / 1e9;
+}
+
 /** Total bytes that the processes read from disk, not from the page cache. */
 export function diskReadBytes(pids: readonly number[]): number {
   const of = (pid: number) => /^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'));
