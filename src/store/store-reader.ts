@@ -20,6 +20,8 @@ export interface ReaderParts {
 interface PendingRead {
   readonly dataKey: Uint8Array;
   readonly deadlineMs: number | undefined;
+  /** Such a read does not fill the cache either, or a repair would fill it with cold values. */
+  readonly skipsCache?: boolean | undefined;
   readonly done: (outcome: ReadOutcome) => void;
   /** Distinguishes a full read from a `PendingHead`. */
   readonly headOnly?: false | undefined;
@@ -55,8 +57,8 @@ export class StoreReader {
   }
 
   /** Calls `done` exactly once, possibly before it returns. */
-  read(pending: PendingQuery, skipsCache = false): void {
-    if (!skipsCache && this.#serveFromCache(pending)) this.#meter.add('hits');
+  read(pending: PendingQuery): void {
+    if (pending.skipsCache !== true && this.#serveFromCache(pending)) this.#meter.add('hits');
     else if (this.#freeReads > 0) this.#start(pending);
     else if (this.#queue.size < STORE_LIMITS.readQueueKeys) this.#queue.push(pending);
     else pending.done({ kind: 'overloaded' });
@@ -128,9 +130,9 @@ export class StoreReader {
     }
   }
 
-  #serveRecord({ dataKey, done }: PendingRead, copy: Raw<Uint8Array>, batches: number): void {
+  #serveRecord({ dataKey, skipsCache, done }: PendingRead, copy: Raw<Uint8Array>, batches: number): void {
     const record = copy === 'unreadable' ? 'corrupt' : copy && decodeRecord(dataKey, copy);
-    if (typeof record === 'object') this.#parts.rules.cache?.offerRecord(dataKey, record, batches);
+    if (typeof record === 'object' && skipsCache !== true) this.#parts.rules.cache?.offerRecord(dataKey, record, batches);
     done(this.#outcomeOf(dataKey, record));
   }
 

@@ -397,15 +397,10 @@ export class Store {
   read(query: RecordQuery, done: (outcome: ReadOutcome) => void): void {
     const error = this.#refusal();
     if (error !== undefined) done({ kind: 'failed', error });
-    else
-      this.#reader.read(
-        {
-          dataKey: encodeDataKey(query),
-          deadlineMs: query.deadlineMs,
-          done,
-        },
-        query.skipsCache,
-      );
+    else {
+      const { deadlineMs, skipsCache } = query;
+      this.#reader.read({ dataKey: encodeDataKey(query), deadlineMs, skipsCache, done });
+    }
   }
 
   /**
@@ -416,16 +411,9 @@ export class Store {
     const error = this.#refusal();
     if (error !== undefined) done({ kind: 'failed', error });
     else {
-      const { deadlineMs } = query;
-      this.#reader.read(
-        {
-          dataKey: encodeDataKey(query),
-          deadlineMs,
-          headOnly: true,
-          done,
-        },
-        query.skipsCache,
-      );
+      const { deadlineMs, skipsCache } = query;
+      const dataKey = encodeDataKey(query);
+      this.#reader.read({ dataKey, deadlineMs, skipsCache, headOnly: true, done });
     }
   }
 

@@ -52,6 +52,16 @@ describe('a store with a record cache', () => {
     expect(await under.textOf()).toBe('(missing)');
   });
 
+  it('does not cache what a repair reads', async () => {
+    const under = await withHotKey();
+    await under.apply({ ms: 2 });
+    await new Promise((done) => under.store.read({ ...coordinates('k'), skipsCache: true }, done));
+    under.gate.steps.length = 0;
+
+    expect(await under.textOf()).toBe('v2');
+    expect(under.gate.steps).toContain('read');
+  });
+
   it('does not cache what a repair or a stream writes', async () => {
     const under = await withHotKey();
     await under.apply({ ms: 2, priority: 'background' });
