@@ -8,6 +8,8 @@ const WAYS = 8;
 const CHUNKS = 32;
 /** From this size on, chunks are allocated at the start. Their pages take no memory until they are used. */
 const RESERVED_CHUNK_BYTES = 2 * 1024 * 1024;
+/** glibc may take a buffer up to this size from freed memory. It then clears every page, which makes it resident. */
+const RECYCLED_BYTES = 32 * 1024 * 1024;
 /** `key length u16 | value length u32 | entry length u32`, followed by the key and the value. */
 const HEADER = 10;
 
@@ -42,8 +44,16 @@ export class ByteCache {
     this.#chunkBytes = this.#usedBytes = Math.ceil(capacityBytes / CHUNKS);
     this.#buckets = Math.max(1, Math.ceil(capacityBytes / entryBytes / WAYS));
     this.#table = new Float64Array(this.#buckets * WAYS * 2);
-    if (this.#chunkBytes >= RESERVED_CHUNK_BYTES)
-      for (let i = 0; i < CHUNKS; i++) this.#chunks.push(new Uint8Array(this.#chunkBytes));
+    if (this.#chunkBytes >= RESERVED_CHUNK_BYTES) this.#reserve(this.#chunkBytes);
+  }
+
+  #reserve(chunkBytes: number): void {
+    const together = chunkBytes > RECYCLED_BYTES ? 1 : CHUNKS;
+    while (this.#chunks.length < CHUNKS) {
+      const buffer = new ArrayBuffer(together * chunkBytes);
+      for (let i = 0; i < together; i++)
+        this.#chunks.push(new Uint8Array(buffer, i * chunkBytes, chunkBytes));
+    }
   }
 
   /** Returns a copy of the value, which may keep a slab of `transientBytes` alive. */
