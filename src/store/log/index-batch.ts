@@ -1,7 +1,7 @@
 import type { BatchOperation, Storage } from '../../env/storage.js';
 
-/** Size at which a batch is full. */
-const BATCH_BYTES = 1024 * 1024;
+/** Size at which a batch is full. The operations of a larger one would outlive scavenges. */
+const BATCH_BYTES = 128 * 1024;
 
 /**
  * Groups index changes into a few unsynced batches. Changes lost in a crash are still in the log.
