@@ -38,6 +38,26 @@ const stage = new Stage(undefined, {
 const dir = resolve(flags.dir ?? join(stage.dir, 'backup'));
 process.once('exit', () => void stage.stop('SIGKILL'));
 
+/** Adds up the CPU seconds for copying, indexing and hashing, the steps that grow with the data. */
+function loadMeter(nodes: readonly { name: string; process: { pid: number } }[]) {
+  const used = { all: 0, main: 0 };
+  const marks = new Set(
+    nodes.flatMap(({ name, process: { pid } }) => [
+      { pid, path: join(stage.dir, name, 'restore.json'), sign: -1 },
+      { pid, path: join(stage.dir, name, 'identity.json'), sign: 1 },
+    ]),
+  );
+  const sample = (): void => {
+    for (const mark of marks) {
+      if (!existsSync(mark.path)) continue;
+      used.all += mark.sign * cpuSeconds([mark.pid]);
+      used.main += mark.sign * mainThreadSeconds(mark.pid);
+      marks.delete(mark);
+    }
+  };
+  return { used, sample };
+}
+
 async function measure(): Promise<object> {
   const seed = await unusedAddress();
   const startMs = performance.now();
@@ -53,16 +73,17 @@ async function measure(): Promise<object> {
   }));
   const pids = nodes.map(({ process }) => process.pid);
   let peakBytes = 0;
+  const load = loadMeter(nodes);
   while (
     !nodes.every(({ process }) => (process.stdout + process.stderr).includes('restore has ended'))
   ) {
     const ended = nodes.find(({ process }) => !process.running);
     if (ended !== undefined) throw new Error(ended.process.stderr);
     peakBytes = Math.max(peakBytes, ...pids.map(memoryBytes));
+    load.sample();
     await sleep(100);
   }
   const [seconds, cpu] = [(performance.now() - startMs) / 1000, cpuSeconds(pids)];
-  const main = pids.reduce((sum, pid) => sum + mainThreadSeconds(pid), 0);
   const client = new RealCluster(stage).client([endpointOf(seed)]);
   for (let n = 0; n < data.keys; n += Math.ceil(data.keys / 300)) {
     const { value } = await client.get(data.key(n), { level: 'all', timeoutMs: 60_000 });
@@ -78,7 +99,8 @@ async function measure(): Promise<object> {
     seconds: seconds.toFixed(1),
     'CPU s': cpu.toFixed(1),
     'CPU s/GB': (cpu / gb).toFixed(1),
-    'main s/GB': (main / gb).toFixed(1),
+    'load s/GB': (load.used.all / gb).toFixed(1),
+    'main thread s/GB': (load.used.main / gb).toFixed(1),
     'CPU ÷ floor': (cpu / gb / floor.cpuSeconds).toFixed(2),
     'keys/s': Math.round(data.keys / seconds),
     'all µs': Math.round((cpu * 1e6) / data.keys),

@@ -7,10 +7,12 @@ import JobShow from '../../../../src/commands/job/show.js';
 import JobWatch from '../../../../src/commands/job/watch.js';
 import NamespaceList from '../../../../src/commands/namespace/list.js';
 import type { BackupJobView } from '../../../../src/core/backup/backup-views.js';
+import { NodeLoading } from '../../../../src/core/backup/node-loading.js';
 import { DEFAULT_NAMESPACE } from '../../../../src/core/metadata/namespaces.js';
 import { packLease } from '../../../../src/core/metadata/restart-lease.js';
 import type { JobView } from '../../../../src/core/views/job-views.js';
 import type { StorageJobView } from '../../../../src/core/views/storage-views.js';
+import { decodeError, encodeError } from '../../../../src/rpc/wire/error-message.js';
 import { NO_JOB } from '../../../../src/store/upkeep/storage-job.js';
 import { BootedCluster } from '../../../support/cluster/booted-cluster.js';
 import { DESCRIBE } from '../../../support/views/every-field.js';
@@ -69,6 +71,18 @@ describe('kv job', () => {
       const { progress } = await resultOf<{ progress: JobView }>(JobShow, [row.job]);
       expect(row).toMatchObject(progress);
     }
+  });
+
+  it('shows the restore of a node that refuses all calls while it copies its part', async () => {
+    const progress = { job: 'restore-9f3a', node: 'n7', step: 'copying', share: 0.4, leftMs: 9e4 };
+    const sent = encodeError(new NodeLoading('copying', { backup: restore.backup, ...progress }));
+    const refuse = () => Promise.reject(decodeError(sent));
+    const nodes = { status: refuse, describe: refuse, namespaces: refuse, topology: refuse };
+    const flags = ['-e', 'n7:7400', '--json'];
+    const list = await runCommand(JobList, flags, { nodes });
+    expect(JSON.parse(list.stdout)).toMatchObject({ result: { jobs: [progress] } });
+    const show = await runCommand(JobShow, [progress.job, ...flags], { nodes });
+    expect(JSON.parse(show.stdout)).toMatchObject({ result: { progress } });
   });
 
   it('says what to do with the kinds that cannot pause', async () => {
