@@ -45,7 +45,6 @@ function nodes(results: Results): string {
 function times(results: Results): string {
   const moved = 1e6 * number(rowWith(finished(results, 'refill'), 'build', 'this').mbPerSecond);
   const restore = finished(results, 'restore');
-  const secondsPerGB = number(rowWith(restore, 'way', 'by node')['CPU s/GB']);
   // Each of the three nodes stores every key.
   const restored = number(rowWith(restore, 'way', 'kv restore')['keys/s']);
   const rebuild = rowsWith(finished(results, 'scale'), 'start').findLast((row) => !('disk' in row));
@@ -56,6 +55,11 @@ function times(results: Results): string {
     duration(seconds),
     duration(seconds / 4),
   ];
+  const byNode = (task: string, field: string) => {
+    const secondsPerGB = number(rowWith(restore, 'way', 'by node')[field]);
+    const rate = `[${secondsPerGB} CPU seconds a GB](benchmarks.md#backup-and-restore)`;
+    return row(task, rate, (secondsPerGB * MACHINE.bytes) / 1e9);
+  };
   const removal = REMOVAL_BYTES.map((bytes) => duration(bytes / moved)).join(' to ');
   return paragraphs(
     table('Task | Rate of a node (M) | One node a machine | Four nodes a machine', [
@@ -64,11 +68,8 @@ function times(results: Results): string {
         `[${rounded(moved / 1e6)} MB/s](benchmarks.md#filling-an-empty-node)`,
         MACHINE.bytes / moved,
       ),
-      row(
-        'Restore by node, on one core',
-        `[${secondsPerGB} CPU seconds a GB](benchmarks.md#backup-and-restore)`,
-        (secondsPerGB * MACHINE.bytes) / 1e9,
-      ),
+      byNode('Restore by node, on one core', 'load s/GB'),
+      byNode('The same, if only the main thread limits it', 'main thread s/GB'),
       row(
         '`kv restore` from a directory',
         `[${count(restored)} records a second](benchmarks.md#backup-and-restore)`,

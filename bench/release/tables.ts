@@ -146,7 +146,7 @@ function restore(results: Results): string {
       'restore | keys a second: | CPU for a key, µs: | memory of a node: | of the command:',
       rows,
     ),
-    `The nodes stored ${text(byNode['stored GB'])} GB. By node, that took ${text(byNode['CPU s/GB'])} CPU seconds a GB, including the start of the processes.\n${source(run)}`,
+    `The nodes stored ${text(byNode['stored GB'])} GB. By node, that took ${text(byNode['CPU s/GB'])} CPU seconds a GB, including the start of the processes: ${text(byNode['CPU ÷ floor'])} times the floor. Loading took ${text(byNode['load s/GB'])} of them, and ${text(byNode['main thread s/GB'])} on the main thread.\n${source(run)}`,
   );
 }
 
