@@ -130,9 +130,14 @@ export class StoreReader {
     }
   }
 
-  #serveRecord({ dataKey, skipsCache, done }: PendingRead, copy: Raw<Uint8Array>, batches: number): void {
+  #serveRecord(
+    { dataKey, skipsCache, done }: PendingRead,
+    copy: Raw<Uint8Array>,
+    batches: number,
+  ): void {
     const record = copy === 'unreadable' ? 'corrupt' : copy && decodeRecord(dataKey, copy);
-    if (typeof record === 'object' && skipsCache !== true) this.#parts.rules.cache?.offerRecord(dataKey, record, batches);
+    if (typeof record === 'object' && skipsCache !== true)
+      this.#parts.rules.cache?.offerRecord(dataKey, record, batches);
     done(this.#outcomeOf(dataKey, record));
   }
 

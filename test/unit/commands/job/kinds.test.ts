@@ -78,7 +78,7 @@ describe('kv job', () => {
     const sent = encodeError(new NodeLoading('copying', { backup: restore.backup, ...progress }));
     const refuse = () => Promise.reject(decodeError(sent));
     const nodes = { status: refuse, describe: refuse, namespaces: refuse, topology: refuse };
-    const flags = ['-e', 'n7:7400', '--json'];
+    const flags = ['--json'];
     const list = await runCommand(JobList, flags, { nodes });
     expect(JSON.parse(list.stdout)).toMatchObject({ result: { jobs: [progress] } });
     const show = await runCommand(JobShow, [progress.job, ...flags], { nodes });
