@@ -40,7 +40,8 @@ function conditions(results: Results): string {
   const groups = new Map<string, string[]>();
   for (const name of NAMES) {
     const run = results[name];
-    if (run === undefined) continue;
+    if (run === undefined || !(run.isFinished || run.reports.some((one) => 'case' in one)))
+      continue;
     const where = `kv ${run.release} (commit \`${run.commit}\`) and Node.js ${run.nodeJs}, on ${run.hardware}`;
     groups.set(where, [...(groups.get(where) ?? []), `\`${name}\``]);
   }

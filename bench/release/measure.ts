@@ -2,7 +2,7 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, totalmem, type } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { delimiter, join, resolve } from 'node:path';
 import { ROOT } from '../../test/support/processes/staged-process.js';
 import { defaultEnvironment } from '../real-cluster.js';
 import type { Figure } from './plan.js';
@@ -99,5 +99,7 @@ export async function measure(
   clearTimeout(deadline);
   signal.removeEventListener('abort', stop);
   const seconds = Math.round((performance.now() - startMs) / 1_000);
-  return { ...head, seconds, ...outcomeOf(readFileSync(`${raw}.jsonl`, 'utf8'), exitCode) };
+  // The results are checked in, so they must not name this checkout.
+  const stdout = readFileSync(`${raw}.jsonl`, 'utf8').replaceAll(resolve(ROOT), '.');
+  return { ...head, seconds, ...outcomeOf(stdout, exitCode) };
 }

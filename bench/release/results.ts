@@ -58,8 +58,10 @@ export function outcomeOf(
 ): Pick<Run, 'reports' | 'isFinished'> {
   const lines = stdout.split('\n').slice(0, -1);
   const reports = lines.filter((line) => line.startsWith('{"')).map((l) => JSON.parse(l) as Report);
-  // `soak` and `availability` also exit with 1 for a miss, which is a result.
-  const verdict = reports.find(({ title }) => title === 'result')?.rows[0];
+  // Benchmarks that end with a verdict also exit with 1 for a miss, which is a result.
+  const verdict = reports
+    .at(-1)
+    ?.rows.find((row) => 'target' in row || 'verdict' in row || 'result' in row);
   const isFinished = verdict === undefined ? exitCode === 0 : verdict.target !== 'unfinished';
   return { reports, isFinished };
 }

@@ -14,6 +14,7 @@ export const TABLES = {
   restore,
   scale,
   refill,
+  members,
   'scale-goal': (results: Results) =>
     `The largest real node in these measurements held ${count(optionOf(finished(results, 'scale'), '--keys'))} records.`,
 };
@@ -136,6 +137,11 @@ function feed(results: Results): string {
 function restore(results: Results): string {
   const run = finished(results, 'restore');
   const [byNode, merged] = [rowWith(run, 'way', 'by node'), rowWith(run, 'way', 'kv restore')];
+  const overFloor = byNode['CPU ÷ floor'];
+  const floor =
+    overFloor === undefined
+      ? ''
+      : `\nThe whole is ${text(overFloor)} times the [floor](internals/benchmarking.md#moving-data), and ${number(overFloor) <= 1.5 ? 'meets' : '**misses**'} the target of 1.5.`;
   const rows = [byNode, merged].map((row) => [
     text(row.way),
     ...[row['keys/s'], row['all µs']].map(count),
@@ -146,7 +152,7 @@ function restore(results: Results): string {
       'restore | keys a second: | CPU for a key, µs: | memory of a node: | of the command:',
       rows,
     ),
-    `The nodes stored ${text(byNode['stored GB'])} GB. By node, that took ${text(byNode['CPU s/GB'])} CPU seconds a GB, including the start of the processes: ${text(byNode['CPU ÷ floor'])} times the floor. Loading took ${text(byNode['load s/GB'])} of them, and ${text(byNode['main thread s/GB'])} on the main thread.\n${source(run)}`,
+    `The nodes stored ${text(byNode['stored GB'])} GB. By node, that took ${text(byNode['CPU s/GB'])} CPU seconds a GB, including the start of the processes. Loading took ${text(byNode['load s/GB'])} of them, and ${text(byNode['main thread s/GB'])} on the main thread.${floor}\n${source(run)}`,
   );
 }
 
@@ -182,4 +188,17 @@ function refill(results: Results): string {
     ),
     source(run),
   );
+}
+
+/** This benchmark's fields are already headings. */
+function members(results: Results): string {
+  const run = finished(results, 'members');
+  const tables = run.reports.map(({ rows }) => {
+    const fields = Object.keys(rows[0] ?? {});
+    return table(
+      fields.map((field, at) => (at === 0 ? field : `${field}:`)).join(' | '),
+      rows.map((row) => fields.map((field) => text(row[field]))),
+    );
+  });
+  return paragraphs(...tables, source(run));
 }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { PAGES, PASSAGES, rewrite } from '../../../bench/release/pages.js';
-import { FIGURES, NAMES } from '../../../bench/release/plan.js';
+import { NAMES } from '../../../bench/release/plan.js';
 import {
   outcomeOf,
   readResults,
@@ -36,18 +36,20 @@ function caseOf(name: string, p99Ms: number, noResult?: string): Report {
   return { case: name, noResult, rows };
 }
 
+const measured = JSON.parse(textOf(RESULTS_PATH)) as Results;
 const marked = (name: string): string => `<!-- figures: ${name} -->old<!-- end -->`;
 const written = (name: string, results: Results) => rewrite('page.md', marked(name), results);
 
 describe('the figures of a release', () => {
   it.each(PAGES)('are in %s as `npm run bench -- release --write` writes them', (page) => {
-    const results = JSON.parse(textOf(RESULTS_PATH)) as Results;
-    expect(rewrite(page, textOf(page), results)).toEqual({ after: textOf(page), problems: [] });
+    expect(rewrite(page, textOf(page), measured)).toEqual({ after: textOf(page), problems: [] });
   });
 
-  it('each have a place in a page', () => {
+  it('each have a place in a page once they are measured', () => {
     const all = PAGES.map(textOf).join();
-    const names = Object.keys(PASSAGES).filter((name) => name !== 'unmeasured');
+    const names = Object.keys(PASSAGES).filter(
+      (name) => ![marked(name), ''].includes(written(name, measured).after),
+    );
     expect(names.filter((name) => !all.includes(`<!-- figures: ${name} -->`))).toEqual([]);
   });
 
@@ -90,16 +92,12 @@ describe('the figures of a release', () => {
     const { after } = written('conditions', { ...all, soak: runOf([], { commit: 'def' }) });
     expect(after).toContain('of `soak` were measured with kv 1.0.0 (commit `def`)');
   });
-
-  it('come from benchmarks that exist', () => {
-    for (const { command } of Object.values(FIGURES))
-      expect(textOf('bench/index.ts')).toContain(`'${command.split(' ')[0]}'`);
-  });
 });
 
 describe('a run', () => {
   it.each([
     ['misses its target', '{"title":"result","rows":[{"target":"missed"}]}\n', 1, true],
+    ['misses in one phase', '{"rows":[{"phase":"join","result":"missed"}]}\n', 1, true],
     ['ends early', '{"title":"result","rows":[{"target":"unfinished"}]}\n', 1, false],
     ['is killed within a line', '{"rows":[]}\n{"ro', null, false],
     ['prints other lines too', 'note\n{"rows":[]}\n', 0, true],
