@@ -3,7 +3,7 @@ import { dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { asError } from '../src/stdx/as-error.js';
 import { ROOT } from '../test/support/processes/staged-process.js';
-import { buildCommit, conditionsNow, measure, versionsOf } from './release/measure.js';
+import { conditionsNow, measure, requireCommitted, versionsOf } from './release/measure.js';
 import { PAGES, rewrite } from './release/pages.js';
 import { FIGURES, NAMES, type Figure, type FigureName } from './release/plan.js';
 import { isCurrent, readResults, record, RESULTS_PATH } from './release/results.js';
@@ -93,7 +93,7 @@ function writePages({ out, file }: Options): void {
 async function measureAll(options: Options, signal: AbortSignal): Promise<void> {
   const names = options.only ?? missing(options);
   for (const name of names) versionsOf(FIGURES[name]);
-  if (!options.isTrial && names.length > 0) buildCommit();
+  if (!options.isTrial && names.length > 0) requireCommitted();
   const conditions = conditionsNow();
   const rawDir = join(options.out, '.cache/release');
   for (const dir of [rawDir, dirname(options.file)]) mkdirSync(dir, { recursive: true });

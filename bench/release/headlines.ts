@@ -185,7 +185,7 @@ The run kept ${text(total.busyCores)} cores busy.`,
 
 function availabilityGoal(results: Results): string {
   const { isMet, tally } = availabilityOf(results);
-  return `${isMet ? 'met' : '**missed**'}. ${tally} while nodes were upgraded, restarted, joined, left and crashed. Calls that the previous release served are not counted.`;
+  return `${isMet ? 'met' : '**missed**'}. ${tally} during upgrades, restarts, joins, decommissions and faults. Calls that the previous release served are not counted.`;
 }
 
 function safetyGoal(results: Results): string {

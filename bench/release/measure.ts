@@ -41,11 +41,10 @@ export function conditionsNow(): Conditions {
   };
 }
 
-/** Builds the commit that the results will name. */
-export function buildCommit(): void {
+/** `npm run bench` has built the sources, so they must be those of the commit that the results name. */
+export function requireCommitted(): void {
   if (git('status', '--porcelain') !== '')
     throw new Error('the sources have changes; commit them, or try the command with --out DIR');
-  execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: ROOT, stdio: 'inherit' });
 }
 
 /** Throws if a program is missing. */
