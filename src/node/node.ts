@@ -39,8 +39,8 @@ import { wireServices, type NodeServices } from './wiring/node-services.js';
 import { openNode, type OpenedNode } from './wiring/open-node.js';
 
 const REFRESH_MS = 1_000;
-/** An idle node's sequence rises only with its clock ceiling, and is gossiped once in this many refreshes. */
-const IDLE_REFRESHES = 60;
+/** An idle node's sequence rises only with its clock ceiling, and is gossiped this rarely. */
+const IDLE_REFRESH_MS = 60_000;
 /** Timeout for announcing shutdown to peers. */
 const ANNOUNCE_MS = 1_000;
 /** Time for the ballot that confirms the metadata of restored nodes. */
@@ -66,8 +66,8 @@ export class KvNode {
   #announcedStop: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
   #hasEnded = false;
-  /** The activity when the sequence was last gossiped, and the refreshes since. */
-  #published = { activity: -1, refreshes: 0 };
+  /** The activity when the sequence was last gossiped, and the time since. */
+  #published = { activity: -1, ageMs: 0 };
   #abstaining: Promise<void> | undefined;
 
   private constructor(opened: OpenedNode) {
@@ -456,8 +456,9 @@ export class KvNode {
 
   #refreshFacts(): void {
     const activity = this.#opened.hlc.activity(this.#opened.store.sequence());
-    if (activity !== this.#published.activity || ++this.#published.refreshes >= IDLE_REFRESHES) {
-      this.#published = { activity, refreshes: 0 };
+    this.#published.ageMs += this.#refreshMs();
+    if (activity !== this.#published.activity || this.#published.ageMs >= IDLE_REFRESH_MS) {
+      this.#published = { activity, ageMs: 0 };
       this.#publishSequence();
     }
     this.#checkPeersAccept();

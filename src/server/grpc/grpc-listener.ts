@@ -130,8 +130,8 @@ export class GrpcListener {
     });
     this.#listening = listening;
     return listenOn(listening, address).then((port) => {
+      if (open.size === 0) pauses.start();
       open.add(this);
-      pauses.start();
       return port;
     });
   }
