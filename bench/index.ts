@@ -38,6 +38,7 @@ const ALL = [
   'import',
   'backup',
   'restore-by-node',
+  'many-nodes',
   'scan',
   'changes',
   'tls',

@@ -5,19 +5,18 @@
 import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { equalBytes } from '../src/stdx/bytes.js';
 import { formatSize } from '../src/stdx/size.js';
 import { RealCluster } from '../test/support/processes/real-cluster.js';
-import { endpointOf, spawnNode } from '../test/support/processes/real-node.js';
+import { endpointOf } from '../test/support/processes/real-node.js';
 import { Stage } from '../test/support/processes/stage.js';
-import { unusedAddress } from '../test/support/processes/unused-address.js';
 import { DataSet } from './data-set.js';
 import { positiveOf, sizeOf } from './flags.js';
 import { copyAtFloor } from './refill/floor.js';
 import { printReport } from './report.js';
 import { kv, measureRestore, withCluster } from './restore-cost.js';
+import { restoreByNode } from './restoring-nodes.js';
 import { bytesUnder, cpuSeconds, mainThreadSeconds, memoryBytes } from './usage.js';
 
 const { values: flags } = parseArgs({
@@ -30,6 +29,7 @@ const { values: flags } = parseArgs({
   },
 });
 
+const NAMES = ['n1', 'n2', 'n3'];
 const data = new DataSet('user', positiveOf('--keys', flags.keys), sizeOf('--value', flags.value));
 const stage = new Stage(undefined, {
   dir: mkdtempSync(join(tmpdir(), 'kv-bench-')),
@@ -39,19 +39,19 @@ const dir = resolve(flags.dir ?? join(stage.dir, 'backup'));
 process.once('exit', () => void stage.stop('SIGKILL'));
 
 /** Adds up the CPU seconds for copying, indexing and hashing, the steps that grow with the data. */
-function loadMeter(nodes: readonly { name: string; process: { pid: number } }[]) {
+function loadMeter() {
   const used = { all: 0, main: 0 };
   const marks = new Set(
-    nodes.flatMap(({ name, process: { pid } }) => [
-      { pid, path: join(stage.dir, name, 'restore.json'), sign: -1 },
-      { pid, path: join(stage.dir, name, 'identity.json'), sign: 1 },
+    NAMES.flatMap((name, at) => [
+      { at, path: join(stage.dir, name, 'restore.json'), sign: -1 },
+      { at, path: join(stage.dir, name, 'identity.json'), sign: 1 },
     ]),
   );
-  const sample = (): void => {
+  const sample = (pids: readonly number[]): void => {
     for (const mark of marks) {
       if (!existsSync(mark.path)) continue;
-      used.all += mark.sign * cpuSeconds([mark.pid]);
-      used.main += mark.sign * mainThreadSeconds(mark.pid);
+      used.all += mark.sign * cpuSeconds([pids[mark.at]!]);
+      used.main += mark.sign * mainThreadSeconds(pids[mark.at]!);
       marks.delete(mark);
     }
   };
@@ -59,30 +59,15 @@ function loadMeter(nodes: readonly { name: string; process: { pid: number } }[])
 }
 
 async function measure(): Promise<object> {
-  const seed = await unusedAddress();
   const startMs = performance.now();
-  const nodes = ['n1', 'n2', 'n3'].map((name, at) => ({
-    name,
-    process: spawnNode(stage, name, [
-      '--restore',
-      dir,
-      at === 0 ? '--listen' : '--join',
-      seed,
-      ...['--peer-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'],
-    ]),
-  }));
-  const pids = nodes.map(({ process }) => process.pid);
   let peakBytes = 0;
-  const load = loadMeter(nodes);
-  while (
-    !nodes.every(({ process }) => (process.stdout + process.stderr).includes('restore has ended'))
-  ) {
-    const ended = nodes.find(({ process }) => !process.running);
-    if (ended !== undefined) throw new Error(ended.process.stderr);
-    peakBytes = Math.max(peakBytes, ...pids.map(memoryBytes));
-    load.sample();
-    await sleep(100);
-  }
+  const load = loadMeter();
+  const onPoll = (running: readonly number[]): void => {
+    peakBytes = Math.max(peakBytes, ...running.map(memoryBytes));
+    load.sample(running);
+  };
+  const { seed, nodes } = await restoreByNode(stage, { dir, names: NAMES, onPoll });
+  const pids = nodes.map(({ pid }) => pid);
   const [seconds, cpu] = [(performance.now() - startMs) / 1000, cpuSeconds(pids)];
   const client = new RealCluster(stage).client([endpointOf(seed)]);
   for (let n = 0; n < data.keys; n += Math.ceil(data.keys / 300)) {

@@ -56,7 +56,7 @@ export class RealCluster {
     launcher?: string,
   ): Promise<RealNode> {
     const flags = [...this.#flags, ...extra];
-    return await this.#adopt(name, spawnNode(this.#stage, name, { flags, launcher }));
+    return await this.adopt(name, spawnNode(this.#stage, name, { flags, launcher }));
   }
 
   /** Starts a stopped node at its earlier addresses, without waiting for it. */
@@ -73,7 +73,7 @@ export class RealCluster {
 
   /** Like `respawn`, but waits until the node has warmed up. */
   async restart(name: string, extra: readonly string[] = [], launcher?: string): Promise<RealNode> {
-    return await this.#adopt(name, this.respawn(name, extra, launcher));
+    return await this.adopt(name, this.respawn(name, extra, launcher));
   }
 
   /** Returns the nodes whose processes are running. */
@@ -154,7 +154,8 @@ export class RealCluster {
     }
   }
 
-  async #adopt(name: string, process: StagedProcess): Promise<RealNode> {
+  /** Waits until a node that was spawned on the same stage serves, and adds it. */
+  async adopt(name: string, process: StagedProcess): Promise<RealNode> {
     const node = await whenReady(this.#stage, name, process);
     this.#nodes.set(name, node);
     return node;
