@@ -26,6 +26,8 @@ export const BUDGET = {
   turnMs: 1,
   /** What each turn costs beyond its measured time: a wake-up, and the messages around it. */
   overheadMs: 0.25,
+  /** What a page of a copy costs on top, for its encoding, its transport and its garbage. */
+  pageMs: 1,
   /** A class owes at most this, because a paused process makes a step seem long. */
   debtMs: 50,
   /** The part of its time for which a request waits for turns. It then goes on without them. */

@@ -30,6 +30,8 @@ export interface TurnRequest {
   readonly work: WorkClass;
   /** From 0 to 1. It raises the class's least share to `BUDGET.urgentShare`. */
   readonly urgency?: number | undefined;
+  /** What the step's large messages cost before and after it, where nothing measures them. */
+  readonly extraMs?: number | undefined;
   /** Either ends the wait early. The caller then goes on without a turn. */
   readonly signal?: AbortSignal | undefined;
   readonly maxWaitMs?: number | undefined;
@@ -134,7 +136,8 @@ export class WorkScheduler {
   }
 
   /** Resolves when the next step may start. */
-  async turn({ work, urgency = 0, signal, maxWaitMs = Infinity }: TurnRequest): Promise<void> {
+  async turn(request: TurnRequest): Promise<void> {
+    const { work, urgency = 0, extraMs = 0, signal, maxWaitMs = Infinity } = request;
     if (!this.isYielding || signal?.aborted === true) return;
     const { clock } = this.#parts;
     const account = this.#accountOf(work);
@@ -146,6 +149,7 @@ export class WorkScheduler {
     await new Promise<void>((resolve) => {
       const resume = (): void => {
         account.waiting.delete(resume);
+        this.#owe(account, extraMs);
         timer?.cancel();
         forget?.();
         resolve();

@@ -187,8 +187,8 @@ export class PlanFollower {
     let lastStartedMs = this.#parts.clock.monotonicMs();
     let started = 0;
     const work = async (): Promise<void> => {
-      // A joining node does not know yet whether its sources have clients.
-      if (started++ > 0) await pause(this.#parts.clock, started * START_GAP_MS, idle);
+      const gapMs = START_GAP_MS[this.#parts.background?.isYielding === true ? 'busy' : 'idle'];
+      if (started++ > 0) await pause(this.#parts.clock, started * gapMs, idle);
       while (!idle.aborted) {
         const group = queue.pop();
         if (group !== undefined) {
@@ -377,7 +377,8 @@ interface MovingRuns {
   readonly ranges: number;
 }
 
-const START_GAP_MS = 5;
+/** Groups start one after another, because their first steps run code that is not compiled yet. */
+const START_GAP_MS = { idle: 5, busy: 400 };
 
 /** Maximum slot runs per group. It bounds the work between the points at which a move can stop. */
 const MAX_RUNS = 64;

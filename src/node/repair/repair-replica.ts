@@ -164,10 +164,12 @@ export class RepairReplica {
           one.kind === 'leave' ? one.isDead : one.kind === 'join' && one.replaces !== undefined,
         )
       : body.kind === 'scan';
-    const urgency = isFilling ? 1 : lacksReplica === true ? 0.5 : 0;
+    const isRefill = isFilling && (!isMoving || lacksReplica === true);
+    const urgency = isRefill ? 1 : lacksReplica === true ? 0.5 : isFilling ? 0.4 : 0;
     const restores = body.kind === 'apply' && body.restores === true;
     const work = restores ? 'restore' : isMoving ? 'streaming' : 'repair';
-    return { work, urgency };
+    const isPage = body.kind === 'scan' || body.kind === 'apply';
+    return { work, urgency, extraMs: isPage && isMoving ? BUDGET.pageMs : 0 };
   }
 
   #load(isMoving: boolean): ClientLoad {
