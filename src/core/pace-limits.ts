@@ -98,7 +98,7 @@ export const PACE = {
   hashes: { pieces: 128, leaves: 16_384 },
   serialState: { smaller: 8 },
   /** The rate for a node of release 0.5.0 or earlier under full pressure, by its clients' state. */
-  unscheduled: { none: Infinity, served: 4 * MIB, late: 2 * MIB },
+  unscheduled: { none: Infinity, served: 4 * MIB, late: 2 * MIB, slowerOutsidePlans: 8 },
   /**
    * A page of a copy holds a share of a second's bytes. Beside clients it holds `turnBytes`, and a
    * record counts for at least `recordBytes`, because small records cost CPU by their number.

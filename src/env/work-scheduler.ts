@@ -112,12 +112,16 @@ export class WorkScheduler {
     for (const other of this.#accounts.values())
       if (other !== own && (other.debtMs > 0 || other.waiting.size > 0))
         weights += WORK[other.work].weight;
-    const urgency = this.#parts.clock.monotonicMs() < own.urgentUntilMs ? own.urgency : 0;
     return Math.max(
       (budget.share * weight) / weights,
       least * budget.leastFactor,
-      urgency * BUDGET.urgentShare,
+      this.urgencyOf(work) * BUDGET.urgentShare,
     );
+  }
+
+  urgencyOf(work: WorkClass): number {
+    const { urgency, urgentUntilMs } = this.#accountOf(work);
+    return this.#parts.clock.monotonicMs() < urgentUntilMs ? urgency : 0;
   }
 
   /** The classes that have lately had to ask for turns, or undefined if there are none. */

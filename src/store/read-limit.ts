@@ -24,8 +24,8 @@ const ENTRY_BYTES = bytesPerSecond / entriesPerSecond;
 export class ReadLimit {
   /** Everything read so far. */
   readonly total: ReadCost = { entries: 0, bytes: 0 };
-  /** Reads share one queue, so all take the class and urgency of the latest request. */
-  turn: TurnRequest = { work: PACE.repairRead.work };
+  #asker: TurnRequest = { work: PACE.repairRead.work };
+  #askedUntilMs = -Infinity;
   readonly #env: PacerEnv;
   readonly #signal: AbortSignal;
   readonly #turns = new Semaphore(TURNS);
@@ -36,6 +36,11 @@ export class ReadLimit {
     this.#env = env;
     this.#signal = signal;
     this.#pacer = new Pacer(env, PACE.repairRead);
+  }
+
+  /** Reads share one queue, so all take the class and urgency of the latest request. */
+  inherit(turn: TurnRequest, untilMs: number): void {
+    [this.#asker, this.#askedUntilMs] = [turn, untilMs];
   }
 
   /**
@@ -56,8 +61,9 @@ export class ReadLimit {
       if (waitMs > 0) await this.#pacer.pass(0, this.#signal);
       startMs = clock.monotonicMs();
       const maxWaitMs = Math.max(0, deadlineMs - startMs) / 2;
-      // Only the reads for a repair have a deadline.
-      const kind: TurnRequest = deadlineMs === Infinity ? { work: 'upkeep' } : this.turn;
+      // A split has no deadline, but a request may wait for it or behind it.
+      const isAwaited = deadlineMs < Infinity || startMs < this.#askedUntilMs;
+      const kind: TurnRequest = isAwaited ? this.#asker : { work: 'upkeep' };
       const turn = { signal: this.#signal, maxWaitMs, ...kind };
       return await inTurn(background, turn, () => work(cost));
     } finally {

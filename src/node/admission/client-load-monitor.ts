@@ -88,7 +88,9 @@ export class ClientLoadMonitor {
     const before = this.#budget?.share ?? min;
     const workShare = perMs('workMs');
     const isUsual = before <= min || workShare < min / 2;
-    const isLate = this.#judge(delaysMs, isUsual ? Math.min(1 / 2, spanMs / BUDGET.usualMs) : 0);
+    const weight = isUsual ? Math.min(1 / 2, spanMs / BUDGET.usualMs) : 0;
+    // The first delays cover the whole time without clients.
+    const isLate = this.#budget !== undefined && this.#judge(delaysMs, weight);
     // Both overestimate: the first on a fast machine, and the second by work that nobody charged.
     const clientShare = Math.min(
       perMs('served') * LIMITS.clientRequestMs,

@@ -22,7 +22,11 @@ export class FeedPace {
 
   /** Returns the keys in a wave, given their number on an idle node. */
   step(keys: number): number {
-    return this.#parts.utilisation() === undefined ? keys : Math.ceil(keys / PACE.feed.smaller);
+    const { utilisation, background } = this.#parts;
+    if (utilisation() === undefined) return keys;
+    // Round trips bound small waves, so more time alone would not save a consumer from its gap.
+    const urgency = background?.urgencyOf('feeds') ?? 0;
+    return Math.ceil(keys * Math.max(1 / PACE.feed.smaller, urgency));
   }
 
   /** Returns how long changes gather before the next page of a consumer that keeps up. */

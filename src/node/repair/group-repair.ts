@@ -103,8 +103,8 @@ export class GroupRepairs {
 
   constructor(parts: GroupRepairParts) {
     this.#parts = parts;
-    this.pace = new RepairPace(parts.clock);
     const { metadata } = parts;
+    this.pace = new RepairPace(parts.clock, () => metadata.current()?.metadata.plan !== undefined);
     this.#streams = new StreamPace({
       ...parts,
       pace: this.pace,

@@ -7,7 +7,7 @@ import type {
   RepairRequestBody,
   RepairReply,
 } from '../../core/repair/repair-messages.js';
-import { repairReplyBytes, sentBytes } from '../../core/repair/repair-size.js';
+import { sentBytes } from '../../core/repair/repair-size.js';
 import type { Clock } from '../../env/clock.js';
 import { yieldText } from '../../wording/repair-text.js';
 import type { RepairPartner } from './repair-partner.js';
@@ -31,6 +31,7 @@ export function slownessOf(
 
 /** A node's last reply counts for this long. */
 const KNOWN_MS = 60_000;
+const NONE = { copies: [] } as const;
 const FULL_SPEED = { bytesPerSecond: PACE.repair.max, share: 1, why: '' };
 
 /**
@@ -42,8 +43,10 @@ export class RepairPace {
   readonly #nodes = new Map<NodeId, PaceOfNode & { readonly atMs: number }>();
   /** When each node without a scheduler has rested enough. */
   readonly #restedMs = new Map<NodeId, number>();
+  readonly #hasPlan: () => boolean;
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(clock: Pick<Clock, 'monotonicMs'>, hasPlan = (): boolean => true) {
+    this.#hasPlan = hasPlan;
     this.#clock = clock;
   }
 
@@ -84,9 +87,7 @@ export class RepairPace {
         try {
           const reply = await partner.call(request);
           if (reply.kind !== 'applied' && reply.kind !== 'scanned') return reply;
-          const bytes =
-            request.kind === 'apply' ? sentBytes(request.copies) : repairReplyBytes(reply);
-          const restMs = this.#noteLoad(nodeId, reply.clients, bytes);
+          const restMs = this.#noteLoad(nodeId, reply.clients, this.#costOf(request, reply));
           if (restMs > 0) await wait(restMs);
           return reply;
         } catch (error) {
@@ -102,6 +103,14 @@ export class RepairPace {
       }
     };
     return { ...partner, call };
+  }
+
+  /** The bytes that an exchange counts for. Small records cost by their number. */
+  #costOf(request: RepairRequestBody, reply: RepairReply): number {
+    const { copies } = request.kind === 'apply' ? request : reply.kind === 'scanned' ? reply : NONE;
+    const bytes = Math.max(sentBytes(copies), copies.length * PACE.pages.recordBytes);
+    const isRepair = request.kind === 'apply' && !this.#hasPlan();
+    return isRepair ? bytes * PACE.unscheduled.slowerOutsidePlans : bytes;
   }
 
   /** Returns how long the driver must pause, because the node's release has no scheduler. */

@@ -137,7 +137,7 @@ export class RepairReplica {
       inTurn(background, { maxWaitMs: untilMs - clock.monotonicMs(), ...turn }, step);
     if (body.kind === 'hashes') return await this.#hashPieces(namespace, body, inOwnTurn);
     if (!IN_ONE_TURN.has(body.kind)) {
-      hashTree.readLimit.turn = turn;
+      hashTree.readLimit.inherit(turn, endMs);
       return await this.#serve(request, remainingMs, isMoving);
     }
     const serve = (): Promise<RepairReply> =>

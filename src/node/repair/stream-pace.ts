@@ -58,6 +58,8 @@ export class StreamPace {
       pace: (bytes) => pass(single, bytes, abort),
       bulkPace: (bytes) => pass(bulk, bytes, abort),
       ...this.#pageSizes(owners, max.bulkRate, max.isFar),
+      // The stream limit applies only to bulk copies.
+      fetchBytes: this.#pageSizes(owners, () => Infinity, max.isFar).fetchBytes,
     };
   }
 

@@ -197,7 +197,7 @@ export class PageGather {
     return {
       copies: page.copies.concat(more.copies.filter(({ dataKey }) => isBelow(dataKey, until))),
       until,
-      restMs: page.restMs + more.restMs,
+      restMs: Math.max(page.restMs, more.restMs),
       clockMs: Math.max(page.clockMs, more.clockMs),
     };
   }

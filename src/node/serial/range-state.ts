@@ -67,10 +67,17 @@ export class RangeState {
     const { entries, until } = await this.#parts.state.page(
       stateOfSlots(kind, namespace, request.run),
       request.after,
-      this.#parts.background?.isYielding === true ? 1 / PACE.serialState.smaller : 1,
+      this.#hasSmallPages() ? 1 / PACE.serialState.smaller : 1,
     );
     if (kind === STATE_KIND.head) for (const entry of entries) await this.#checkHead(entry);
     return { kind: 'entries', entries, until };
+  }
+
+  /** Small pages would starve a handover between data centres. */
+  #hasSmallPages(): boolean {
+    const { background, metadata } = this.#parts;
+    const members = metadata.current()?.metadata.members ?? [];
+    return background?.isYielding === true && members.every(({ dc }) => dc === members[0]?.dc);
   }
 
   async #listOpen(

@@ -47,7 +47,7 @@ export class NodeProcessFacts implements ProcessFacts {
   }
 
   recentLoopDelayMs(): number {
-    const delayMs = lateBy(this.#recent, 98) ?? 0;
+    const delayMs = lateBy(this.#recent, 90) ?? 0;
     this.#recent.reset();
     return delayMs;
   }
