@@ -99,6 +99,8 @@ describe('after wrong clocks are corrected', () => {
       expect(await cluster.run(read(client, 'old'))).toBe('');
       await step(cluster, -byMs);
       await crashAll(cluster);
+      // The clock restarts at its ceiling, which with the step may briefly exceed the skew bound.
+      await cluster.scheduler.advance(2_000);
       await cluster.run(write(client, 'new', { value: 'v', ttlMs: 500 }));
       expect(await cluster.run(read(client, 'new'))).toBe('v');
       expect(await cluster.run(read(client, 'old'))).toBe('');

@@ -193,6 +193,9 @@ describe('a node that accepted data loss', () => {
 describe('a node that lost the tail of its log', () => {
   it('is refused by its peers with an explanation, even with --accept-loss', async () => {
     const cluster = await filled(71);
+    // The tail must hold a write. An idle node rarely gossips the frames of its clock ceiling.
+    await cluster.execute('n1', { kind: 'put', key: 'last', value: 'v', level: 'all' });
+    await cluster.scheduler.advance(3_000);
     cluster.kill('n2');
     const { disk } = cluster.machine('n2');
     loseTail(disk);
