@@ -4,6 +4,7 @@
  * wrong, a living node was called down, or a call or a step failed.
  *
  *     npm run bench -- many-nodes [--hosts 16] [--keys 1000] [--rate 20] [--seconds 10] [--json]
+ *       [--gossip-ms 1000]
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -26,6 +27,7 @@ const { values: flags } = parseArgs({
     keys: { type: 'string', default: '1000' },
     rate: { type: 'string', default: '20' },
     seconds: { type: 'string', default: '10' },
+    'gossip-ms': { type: 'string', default: '1000' },
     json: { type: 'boolean', default: false },
   },
 });
@@ -37,6 +39,7 @@ if (!Number.isInteger(HOSTS) || HOSTS < RACKS) {
 const KEYS = Math.ceil(positiveOf('--keys', flags.keys));
 const RATE = positiveOf('--rate', flags.rate);
 const SECONDS = positiveOf('--seconds', flags.seconds);
+const GOSSIP_MS = positiveOf('--gossip-ms', flags['gossip-ms']);
 /** The time from the last write until a node counts as idle. */
 const REST_MS = 5_000;
 
@@ -103,10 +106,11 @@ async function loadedPhase(name: string, run: Run, work: () => Promise<unknown>)
 
 /** Freezes and resumes a simulated node, as `measure` does to a real one. Returns the medians of three runs. */
 async function predict(members: number): Promise<{ downMs: number; upMs: number }> {
-  const cluster = await GossipCluster.started(members);
+  const cluster = new GossipCluster(members);
+  for (let i = 1; i <= members; i++) cluster.start(`n${i}`, { intervalMs: GOSSIP_MS });
   const [downs, ups]: [number[], number[]] = [[], []];
   for (const name of ['n1', 'n2', 'n3']) {
-    await cluster.scheduler.advance(15_300);
+    await cluster.scheduler.advance(15.3 * GOSSIP_MS);
     cluster.node(name).process.pause();
     downs.push(await cluster.until(() => cluster.allSee('down', [name]), 60_000));
     cluster.node(name).process.resume();
@@ -146,7 +150,7 @@ async function measure({ fleet, load }: Run): Promise<void> {
 
 async function startAndMeasure(hosts: number, nodesPerHost: number): Promise<Run> {
   const names = Array.from({ length: hosts }, (_, i) => nodesOf(i + 1, nodesPerHost)).flat();
-  const run = { fleet: new Fleet(dir), load: new CheckedLoad(KEYS) };
+  const run = { fleet: new Fleet(dir, GOSSIP_MS), load: new CheckedLoad(KEYS) };
   await phase(`${names.length} nodes start`, run, async () => {
     await run.fleet.start(names);
     say(`to watch: kv dashboard -e ${run.fleet.endpoint}`);
@@ -188,7 +192,7 @@ async function backUpAndRestore(run: Run): Promise<void> {
     load.during(fleet.client, RATE, () => fleet.kv('backup', 'create', backup)),
   );
   await fleet.stop();
-  const restored = new Fleet(dir);
+  const restored = new Fleet(dir, GOSSIP_MS);
   await phase('a restore by node', { fleet: restored, load }, async () => {
     await restored.restore(backup, names);
     say(`to watch: kv dashboard -e ${restored.endpoint}`);

@@ -7,6 +7,8 @@ import { clock } from '../closed-loop.js';
 
 const QUORUM = { level: 'quorum' } as const;
 const IN_FLIGHT = 4;
+/** A pass over all keys gives up after this long, so that an overloaded cluster still gets its report. */
+const PASS_MS = 60_000;
 const keyOf = (key: number): Uint8Array => utf8Encode(`key:${key}`);
 const textOf = (key: number, count: number): string => `${count} of ${key}`.padEnd(100, '.');
 
@@ -62,11 +64,14 @@ export class CheckedLoad {
 
   async #eachKey(call: (key: number) => Promise<void>): Promise<void> {
     const { tally } = this.#found;
+    const endMs = clock.monotonicMs() + PASS_MS;
     await eachAtOnce(this.#tried.keys(), IN_FLIGHT, async (key) => {
-      await call(key).then(
-        () => (tally.succeeded += 1),
-        (error: unknown) => tally.fail(error),
-      );
+      if (clock.monotonicMs() > endMs) tally.missed += 1;
+      else
+        await call(key).then(
+          () => (tally.succeeded += 1),
+          (error: unknown) => tally.fail(error),
+        );
     });
   }
 

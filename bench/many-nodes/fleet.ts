@@ -39,8 +39,9 @@ export class Fleet {
   readonly #lives: { readonly name: string; readonly fromMs: number; toMs: number }[] = [];
   #client: KvClient | undefined;
 
-  constructor(parent: string) {
-    this.stage = new Stage(parent, { env: defaultEnvironment() });
+  constructor(parent: string, gossipMs: number) {
+    const env = { ...defaultEnvironment(), KV_NODE_GOSSIP_INTERVAL: `${gossipMs}ms` };
+    this.stage = new Stage(parent, { env });
     this.nodes = new RealCluster(this.stage);
     process.prependOnceListener('exit', () => void this.stage.stop('SIGKILL'));
   }
