@@ -45,7 +45,7 @@ export function repairMetrics(metrics: Metrics, gauges: RepairGauges): RepairMet
   metrics.gaugeFrom(
     {
       name: 'kv_node_repair_bytes_per_second',
-      help: 'Lowest per-node rate limit of the repairs that this node drives; falls only for a busy node of 0.5.0 or earlier.',
+      help: 'Lowest per-node rate limit of the repairs that this node drives; falls while a node is busy.',
     },
     () => slowest()?.bytesPerSecond ?? PACE.repair.max,
   );

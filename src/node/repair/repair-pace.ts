@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { PACE } from '../../core/pace-limits.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type {
   ClientLoad,
@@ -33,6 +33,12 @@ export function slownessOf(
 const KNOWN_MS = 60_000;
 const NONE = { copies: [] } as const;
 const FULL_SPEED = { bytesPerSecond: PACE.repair.max, share: 1, why: '' };
+
+/** The rate that a share of a node's time pays for, at one page in each turn. */
+function rateAt(share: number): number {
+  const turnsPerSecond = (1000 * share) / (BUDGET.turnMs + BUDGET.pageMs + BUDGET.overheadMs);
+  return Math.min(PACE.repair.max, Math.max(1, Math.floor(turnsPerSecond)) * PACE.pages.turnBytes);
+}
 
 /**
  * Remembers what each node, including this one, has said about its clients. A busy node slows a
@@ -129,7 +135,9 @@ export class RepairPace {
   }
 
   #note(nodeId: NodeId, pace: Partial<PaceOfNode>): void {
-    this.#nodes.set(nodeId, { nodeId, atMs: this.#clock.monotonicMs(), ...FULL_SPEED, ...pace });
+    const { share = 1, why = '', bytesPerSecond = rateAt(share) } = pace;
+    const atMs = this.#clock.monotonicMs();
+    this.#nodes.set(nodeId, { nodeId, atMs, bytesPerSecond, share, why });
   }
 
   #of(nodeId: NodeId): PaceOfNode {

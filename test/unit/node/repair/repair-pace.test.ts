@@ -58,6 +58,8 @@ it('reports the node with the lowest share, until its reply is a minute old', as
   await call(APPLY, 'b');
   expect(pace.slowestOfAll()).toMatchObject({ nodeId: 'b', share: 0.04 });
   expect(pace.slowestOfAll()?.why).toContain('4%');
+  expect(pace.slowest(['a'])?.bytesPerSecond).toBe(PACE.repair.max);
+  expect(pace.slowest(['b'])?.bytesPerSecond).toBeLessThan(PACE.repair.max / 4);
   expect(pace.isAnyBusy(['a', 'b'])).toBe(true);
   nowMs += 60_001;
   expect(pace.isAnyBusy(['a', 'b'])).toBe(false);
