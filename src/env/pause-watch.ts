@@ -11,7 +11,7 @@ const BACKLOG_MS = 3_000;
 const READ_TURNS = 3;
 const PAUSES_MAX = 16;
 /** A process is starved if its beats are this late on average. One late beat counts for at most `PAUSE_MS`. */
-const STARVED_MS = 30;
+export const STARVED_MS = 30;
 const LATENESS_WEIGHT = 1 / 8;
 /** A beat that the process's own work delays, such as a garbage collection, counts for at most this. */
 const BUSY_LATE_MS = 4 * STARVED_MS;

@@ -7,6 +7,7 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
+import { StarvationGate } from '../node/admission/starvation-gate.js';
 import { describeNode, nodeAdminCalls } from '../node/node-admin-calls.js';
 import type { KvNode } from '../node/node.js';
 import type { Router } from '../router/router.js';
@@ -73,6 +74,23 @@ function serverOf(target: SimTarget): KvNode | Router {
   return 'node' in target ? target.node : target.router;
 }
 
+const gates = new WeakMap<KvNode, StarvationGate>();
+
+/** As on a real port, the operations of a node's clients pass one gate. */
+function gateOf(target: SimTarget): Pick<StarvationGate, 'execute'> {
+  if (!('node' in target)) return target.router;
+  const { node, process } = target;
+  const gate =
+    gates.get(node) ??
+    new StarvationGate({
+      clock: process,
+      isStarved: () => process.isStarved(),
+      execute: (request, remainingMs, done) => node.execute(request, remainingMs, done),
+    });
+  gates.set(node, gate);
+  return gate;
+}
+
 /** Carries a connection's requests and responses. */
 class SimChannel implements Connection {
   readonly #parts: SimConnectionParts;
@@ -134,7 +152,7 @@ class SimChannel implements Connection {
         bytes: SMALL_BYTES + payloadBytes(request),
         late,
         serve: (target, reply) => {
-          serverOf(target).execute(request, remainingMs, reply);
+          gateOf(target).execute(request, remainingMs, reply);
         },
         bytesOf: (result) => SMALL_BYTES + (resultValueBytes(result) ?? 0),
       },

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../env/clock.js';
+import { STARVED_MS } from '../env/pause-watch.js';
 import { MachineClock } from './machine-clock.js';
 import type { Scheduler } from './scheduler.js';
 
@@ -78,6 +79,11 @@ export class SimProcess implements Clock {
   /** Without a cost the process counts as always busy, so that only the request rate shows its load. */
   loopBusyMs(): number {
     return this.cpu === undefined ? this.monotonicMs() : this.#busyMs;
+  }
+
+  /** Whether the next event has waited long for the thread. */
+  isStarved(): boolean {
+    return this.#scheduler.nowMs() - (this.#ready[0]?.sinceMs ?? Infinity) > STARVED_MS;
   }
 
   /** The longest wait of an event since the last call. */

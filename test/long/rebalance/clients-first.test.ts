@@ -4,6 +4,7 @@ import { WorkScheduler } from '../../../src/env/work-scheduler.js';
 import { ClientLoadMonitor } from '../../../src/node/admission/client-load-monitor.js';
 import { WorkWatch } from '../../../src/sim/run/work-watch.js';
 import { idlePlanJob } from '../../../src/wording/job-progress.js';
+import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { FeedCluster } from '../../support/feed/feed-cluster.js';
 import { keysOf } from '../../support/scan/scan-cluster.js';
 import { inMethod } from '../../support/sim/find-violation.js';
@@ -78,4 +79,14 @@ it('the simulator notices a class without a least share', async () => {
 it('the simulator notices work that waits for no turn', async () => {
   const plant = inMethod(WorkScheduler.prototype, 'turn', () => () => Promise.resolve());
   expect((await leaveBesideReads(plant, 1_000)).rules).toContain('work-over-budget');
+});
+
+it('a simulated node that lacks processor time refuses what it cannot start soon', async () => {
+  const cluster = await BootedCluster.of(3);
+  const { client } = cluster.client('c1');
+  const get = (i: number) => client.get(Uint8Array.of(1, i), { level: 'all' }).catch(String);
+  await cluster.run(get(0));
+  for (const { process } of cluster.running()) process.cpu = { eventMs: 20, bytesPerMs: 50_000 };
+  const results = await cluster.run(Promise.all(Array.from({ length: 200 }, (_, i) => get(i))));
+  expect(results).toContainEqual(expect.stringContaining('short of processor time'));
 });
