@@ -159,12 +159,8 @@ export class RetryState {
     // replicas tells the caller more.
     const isAbsent = error.code === 'KV_UNREACHABLE' || error.code === 'KV_NOT_READY';
     const last = (isAbsent ? this.#explanation : undefined) ?? error;
-    // So it does if the deadline cut off the last attempt of a read.
-    if (
-      last.code === 'KV_READ_TIMEOUT' &&
-      last.replicas.length === 0 &&
-      this.#explanation !== undefined
-    )
+    // So it does if the deadline cut off the last attempt.
+    if (isBareTimeout(last) && this.#explanation !== undefined)
       return inSequence(this.#explanation, last, last);
     const earlier = this.#unknown ?? this.#leftBehind;
     if (earlier === undefined || last.outcome === 'unknown') return last;
@@ -187,6 +183,12 @@ export class RetryState {
       cause,
     });
   }
+}
+
+/** Whether an error says only that no reply came. */
+function isBareTimeout({ code, replicas, outcome, supersededBy, unsafeRetry }: KvError): boolean {
+  if (replicas.length > 0 || supersededBy !== undefined || unsafeRetry !== undefined) return false;
+  return code === 'KV_READ_TIMEOUT' || (code === 'KV_WRITE_TIMEOUT' && outcome === 'unknown');
 }
 
 /** Joins the errors of two attempts, and keeps what the earlier one says about the replicas. */

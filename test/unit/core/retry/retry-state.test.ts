@@ -36,11 +36,23 @@ function failing(rules: Partial<RestampRules> = {}, timeoutMs = 5_000) {
     state.record(error);
     const step = state.next(error, { nowMs, wallMs: NEWER.ms, tookMs });
     if ('delayMs' in step) nowMs += step.delayMs;
-    return { nowMs, ...step };
+    return { nowMs, final: state.finalError(error), ...step };
   };
 }
 
 describe('after an attempt without a reply', () => {
+  it('a write still names the replicas that failed its earlier attempt', () => {
+    const fail = failing();
+    const replicas = [{ node: 'n2', state: 'corrupt' }];
+    fail(new KvError('KV_UNAVAILABLE', 'n2 is corrupt', { replicas }));
+    expect(fail(SILENCE).final).toMatchObject({
+      code: 'KV_WRITE_TIMEOUT',
+      outcome: 'unknown',
+      message: 'n2 is corrupt; then no reply',
+      replicas,
+    });
+  });
+
   it.each([
     ['lww', 'restamp'],
     ['serial', 'give-up'],
