@@ -19,7 +19,8 @@ async function watched(cluster: FeedCluster, work: WorkClass, run: () => Promise
     };
     sample();
     await run();
-    return { share, turns: read('turns_total') - before };
+    // Urgent work may end between two samples.
+    return { share: Math.max(share, read('share')), turns: read('turns_total') - before };
   });
 }
 

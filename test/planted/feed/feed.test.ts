@@ -73,6 +73,6 @@ describe('the simulator catches a change feed', () => {
         return isNew;
       };
     });
-    await expectCaught({ plant, rule: 'feed-went-back', ...RUN });
+    await expectCaught({ plant, rule: 'feed-went-back', ...RUN, seeds: 10 });
   });
 });
