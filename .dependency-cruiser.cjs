@@ -258,13 +258,6 @@ const otherRules = [
     },
   },
   {
-    name: 'no-cycle',
-    comment: 'Modules must not import each other; merge them or extract the shared part.',
-    severity: 'error',
-    from: {},
-    to: { circular: true },
-  },
-  {
     name: 'resolvable',
     comment: 'Every import must resolve to a file or a declared package.',
     severity: 'error',

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
-import { format, resolveConfig } from 'prettier';
+import { format } from 'oxfmt';
 
 /**
  * Generates docs/cli.md from oclif.manifest.json: `npm run gen:docs`. The build writes the manifest,
@@ -22,7 +22,7 @@ const INTRODUCTION = `# Command reference
 \`kv COMMAND --help\` prints the same information. See also [exit codes](errors.md#exit-codes),
 [value formats](configuration.md#value-formats) and [JSON output](configuration.md#json-output).`;
 
-/** Returns the page for a manifest, formatted by Prettier. */
+/** Returns the page for a manifest, formatted. */
 export async function renderCliDocs(manifest) {
   const commands = Object.values(manifest.commands).filter(({ hidden }) => !hidden);
   const groups = COMMON_GROUPS.map((group) => commonGroup(group, commands));
@@ -40,8 +40,7 @@ export async function renderCliDocs(manifest) {
     '## Commands',
     ...commands.flatMap((command) => commandBlocks(command, groups, homes)),
   ];
-  const options = { ...(await resolveConfig(PAGE)), filepath: PAGE };
-  return format(blocks.filter(Boolean).join('\n\n'), options);
+  return (await format(PAGE, blocks.filter(Boolean).join('\n\n'))).code;
 }
 
 /** Finds the flags of a help group that are shared by its commands. A few may redefine one. */

@@ -29,7 +29,7 @@ export function duration(seconds: number): string {
   return hours < 72 ? `${rounded(hours)} hours` : `${rounded(hours / 24)} days`;
 }
 
-/** Lays a table out as Prettier does. A heading that ends in a colon aligns its column right. */
+/** Lays a table out as the formatter does. A heading that ends in a colon aligns its column right. */
 export function table(headings: string, rows: readonly (readonly string[])[]): string {
   const columns = headings.split(' | ').map((heading, at) => {
     const cells = [heading.replace(/:$/, ''), ...rows.map((row) => row[at] ?? '')];

@@ -23,7 +23,8 @@ import type { ClientTransport, Endpoint } from './transport.js';
  * `LOCAL_QUORUM` work too. Other strings compile, but the cluster rejects them.
  */
 export type ConsistencyLevel =
-  (typeof CONSISTENCY_LEVELS)[number] | (string & Record<never, never>);
+  | (typeof CONSISTENCY_LEVELS)[number]
+  | (string & Record<never, never>);
 
 export interface ClientOptions {
   /** Initial nodes to contact. The client discovers the rest from them. */

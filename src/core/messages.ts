@@ -150,7 +150,11 @@ export interface AssignRequest {
 }
 
 export type DataRequest =
-  WriteRequest | ReadRequest | DiscardRequest | AssignRequest | SerialRequest;
+  | WriteRequest
+  | ReadRequest
+  | DiscardRequest
+  | AssignRequest
+  | SerialRequest;
 
 /** The first wire version that forwards writes. */
 export const FORWARDING_SINCE = 5;

@@ -42,7 +42,8 @@ export interface RetentionScope {
   readonly keptFromMs: number;
   /** Tells which restores into the node's own cluster are unfinished. */
   readonly metadata?:
-    Pick<ClusterMetadata, 'clusterId' | 'clusterName' | 'epoch' | 'namespaces'> | undefined;
+    | Pick<ClusterMetadata, 'clusterId' | 'clusterName' | 'epoch' | 'namespaces'>
+    | undefined;
 }
 
 export interface Pruned {

@@ -10,7 +10,11 @@ import type { Action } from '../core/security/rights.js';
  * - `forwarded`: whoever may call the method that the request carries.
  */
 export type Rule<Request = unknown> =
-  Action | 'public' | 'per-operation' | 'forwarded' | ((request: Request) => Need);
+  | Action
+  | 'public'
+  | 'per-operation'
+  | 'forwarded'
+  | ((request: Request) => Need);
 
 export const VIEW: Need = { action: 'view-cluster' };
 

@@ -19,7 +19,8 @@ export interface DialTls {
   readonly key?: string | undefined;
   /** Replaces the host check, for peers. Returns what is wrong with a verified certificate. */
   readonly checkServer?:
-    ((certificate: DetailedPeerCertificate) => TlsProblem | undefined) | undefined;
+    | ((certificate: DetailedPeerCertificate) => TlsProblem | undefined)
+    | undefined;
   /** For peers: explains why the other end hangs up as soon as it has seen the certificate. */
   readonly explainRejection?: (() => TlsProblem) | undefined;
 }

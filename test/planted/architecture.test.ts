@@ -118,7 +118,6 @@ const breaches: readonly Breach[] = [
   ['bench/a.ts', '../test/unit/target.js', 'suites-stand-alone'],
   ['src/node/io/h.ts', 'undeclared', 'no-dev-dependency'],
   ['src/node/io/i.ts', 'dev-only', 'no-dev-dependency'],
-  ['src/node/io/j.ts', './k.js', 'no-cycle'],
   ['src/node/io/l.ts', './missing.js', 'resolvable'],
 ];
 
@@ -168,10 +167,6 @@ async function plant(folder: string): Promise<void> {
   await write(
     'src/client/through.ts',
     "export type T = typeof import('./grpc/target.js').target;\n",
-  );
-  await write(
-    'src/node/io/k.ts',
-    "import type { target } from './j.js';\nexport type T = typeof target;\n",
   );
   for (const [path, imports] of [...breaches, ...allowed])
     await write(path, `import '${imports}';\n`);

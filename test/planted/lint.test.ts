@@ -150,8 +150,9 @@ describe('lint rules', () => {
   });
 });
 
-describe('lint rules that need types', () => {
+describe('lint rules that need types or other files', () => {
   it.each<readonly [what: string, rule: string, text: string]>([
+    ['a cycle through a type', 'no-cycle', "import './other.js';\nexport type T = 1;\n"],
     ['a floating promise', 'no-floating-promises', 'async function f(): Promise<void> {}\nf();\n'],
     [
       'an async function whose result is ignored',
@@ -178,6 +179,10 @@ describe('lint rules that need types', () => {
     onTestFinished(() => rmSync(folder, { recursive: true }));
     writeFileSync(join(folder, 'tsconfig.json'), '{ "compilerOptions": { "lib": ["es2023"] } }');
     writeFileSync(join(folder, 'planted.ts'), `/* eslint-disable */\n${text}`);
+    writeFileSync(
+      join(folder, 'other.ts'),
+      "import type { T } from './planted.js';\nexport type U = T;\n",
+    );
     const args = ['node_modules/oxlint/bin/oxlint', '--config', '.oxlintrc.json', folder];
 
     const { status, stdout } = spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });

@@ -20,7 +20,8 @@ export interface JobSetup {
 
 /** A load of all jobs together. */
 export type Load = { readonly durationMs: number } & (
-  { readonly rate: number } | { readonly concurrency: number }
+  | { readonly rate: number }
+  | { readonly concurrency: number }
 );
 
 /** A job's results since its phase began. */

@@ -28,7 +28,7 @@ const BOUNDS_MS = [0.1, 1, 10, 100, 1e3, 1e4, 1e5, 1e6].flatMap((ms) => [ms, 2 *
 const MAX_BUSY = 0.85;
 /** Late starts matter if they exceed the timers' resolution and this share of the p99. */
 const MAX_DELAY = { ms: 2, share: 1 / 3 };
-const LATENCIES = [['MEAN', 'meanMs'], ['P50', 'p50Ms'], ['P95', 'p95Ms'], ['P99', 'p99Ms'], ['P99.9', 'p999Ms'], ['MAX', 'maxMs']] as const; // prettier-ignore
+const LATENCIES = [['MEAN', 'meanMs'], ['P50', 'p50Ms'], ['P95', 'p95Ms'], ['P99', 'p99Ms'], ['P99.9', 'p999Ms'], ['MAX', 'maxMs']] as const; // oxfmt-ignore
 const COLUMNS: readonly Column<Row>[] = [
   { title: 'OPERATION', cell: (row) => row.kind },
   { title: 'COUNT', align: 'right', cell: (row) => String(row.count) },

@@ -24,7 +24,8 @@ export interface ScheduleState {
   readonly last?: LastBackup | undefined;
   /** The latest of the failures since the last success. */
   readonly failure?:
-    { readonly atMs: number; readonly count: number; readonly problem: string } | undefined;
+    | { readonly atMs: number; readonly count: number; readonly problem: string }
+    | undefined;
   /** The newest `keep` backups that finished on all their nodes, oldest first. */
   readonly kept: readonly string[];
 }

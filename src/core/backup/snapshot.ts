@@ -94,7 +94,12 @@ interface StreamedKeys {
  * of the bytes.
  */
 export type RestoreStep =
-  'searching' | 'reading' | 'merging' | 'resuming' | 'writing' | 'verifying';
+  | 'searching'
+  | 'reading'
+  | 'merging'
+  | 'resuming'
+  | 'writing'
+  | 'verifying';
 
 /** Reports progress. It may throw to stop the restore. */
 export type OnProgress = (step: RestoreStep, done: number, total: number) => void;

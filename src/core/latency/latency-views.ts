@@ -21,7 +21,12 @@ export const WORK_KINDS = [
 export type WorkKind = (typeof WORK_KINDS)[number];
 
 export type StallCause =
-  'long turn' | 'collection' | 'full collection' | 'no CPU' | 'paused' | 'disk read';
+  | 'long turn'
+  | 'collection'
+  | 'full collection'
+  | 'no CPU'
+  | 'paused'
+  | 'disk read';
 
 export type SlowCause =
   | ('cpu-quota' | 'cpu-steal' | 'cpu-shortage' | 'thread-full' | 'garbage-collection' | 'paused')

@@ -58,7 +58,8 @@ export function restartRecordOf({
   name,
   defaultTtlMs = 0,
 }: Pick<Namespace, 'name'> & { readonly defaultTtlMs?: number | undefined }):
-  RestartRecord | undefined {
+  | RestartRecord
+  | undefined {
   const [, by, since, holder] = NAME.exec(name) ?? [];
   if (holder === undefined) return undefined;
   const state = Math.floor(defaultTtlMs / POSITIONS);

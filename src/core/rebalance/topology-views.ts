@@ -66,7 +66,15 @@ export interface PlanNamespaceView {
 /** A precondition for starting a plan. `maintenance` and `nodes` only warn. */
 export interface PlanCheck {
   readonly name:
-    'running' | 'dead' | 'maintenance' | 'quorum' | 'up' | 'copies' | 'nodes' | 'disk' | 'release';
+    | 'running'
+    | 'dead'
+    | 'maintenance'
+    | 'quorum'
+    | 'up'
+    | 'copies'
+    | 'nodes'
+    | 'disk'
+    | 'release';
   readonly passed: boolean;
   readonly message: string;
   /** Present if the check failed for lack of `DcDecisions`. It blocks unless checks are skipped. */

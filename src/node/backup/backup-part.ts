@@ -74,7 +74,8 @@ export class BackupPart {
   #failure: Error | undefined;
   #hold: SegmentHold | undefined;
   #sealed:
-    (Pick<SealedLog, 'segments'> & { readonly metadata?: ClusterMetadata | undefined }) | undefined;
+    | (Pick<SealedLog, 'segments'> & { readonly metadata?: ClusterMetadata | undefined })
+    | undefined;
   #manifest: Manifest | undefined;
   /** The nodes that the committed manifest leaves out. Undefined until the commit. */
   #absent: readonly AbsentNode[] | undefined;

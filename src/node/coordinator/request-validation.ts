@@ -39,7 +39,8 @@ const UPGRADE_CHECK_MS = 1_000;
 export class RequestValidator {
   readonly #parts: RequestValidatorParts;
   #namespaces:
-    { readonly all: readonly Namespace[]; readonly byName: Map<string, Namespace> } | undefined;
+    | { readonly all: readonly Namespace[]; readonly byName: Map<string, Namespace> }
+    | undefined;
   #redisUntilMs = -Infinity;
 
   constructor(parts: RequestValidatorParts) {

@@ -18,7 +18,8 @@ export interface ProberOptions {
 }
 
 export type ProbeResult =
-  { readonly alive: true } | { readonly alive: false; readonly indirect: number };
+  | { readonly alive: true }
+  | { readonly alive: false; readonly indirect: number };
 
 /** Extra time for the round trip to the node that performs an indirect probe. */
 const RELAY_MS = 100;

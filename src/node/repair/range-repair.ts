@@ -92,7 +92,8 @@ export interface RangeRepairParts {
   readonly requireEnough?: ((begun: readonly BegunReply[]) => void) | undefined;
   /** Set for a plan's transfer. Throws if it must wait for these partners' corrupt records. */
   readonly skipCorrupt?:
-    ((holders: readonly number[], lost: readonly number[]) => void) | undefined;
+    | ((holders: readonly number[], lost: readonly number[]) => void)
+    | undefined;
   /** Set for a serial namespace. */
   readonly handover?: StateHandover | undefined;
   /** Throws if the repair is aborted. Called between slots. */

@@ -85,7 +85,8 @@ export interface RepairReplicaParts extends ContextParts<
   readonly clients: () => ClientLoad;
   /** Serves the pages of clients' scans, which are fenced like repairs. */
   readonly scans?:
-    { handle(request: PageRequest, remainingMs: number): Promise<PageReply> } | undefined;
+    | { handle(request: PageRequest, remainingMs: number): Promise<PageReply> }
+    | undefined;
   /** Schedules a repair of the slots and returns when they were last repaired. */
   readonly requestRepair: (
     namespace: number,

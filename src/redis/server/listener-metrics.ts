@@ -6,7 +6,12 @@ import type { Listener } from './listener.js';
 
 /** Why the listener closed a connection that its client wanted to keep. */
 export type CloseReason =
-  'limit' | 'not_ready' | 'protocol' | 'stalled' | 'login_ended' | 'no_login';
+  | 'limit'
+  | 'not_ready'
+  | 'protocol'
+  | 'stalled'
+  | 'login_ended'
+  | 'no_login';
 
 /** A script can return any prefix, so only these become labels. */
 const PREFIXES = [

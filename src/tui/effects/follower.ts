@@ -46,7 +46,8 @@ export class Follower {
   /** The node being watched or about to be tried. */
   #target: SourceNode | undefined;
   #lost:
-    { readonly node: string | undefined; readonly sinceMs: number; reason: string } | undefined;
+    | { readonly node: string | undefined; readonly sinceMs: number; reason: string }
+    | undefined;
   readonly #tried = new Set<string>();
 
   constructor(options: FollowerOptions) {

@@ -108,7 +108,14 @@ type Still =
   | 'confirmation'
   | 'interval';
 type Shown =
-  'freeze' | 'lookup' | 'notice' | 'severity' | 'toggle' | 'traffic' | 'sheet' | 'browse';
+  | 'freeze'
+  | 'lookup'
+  | 'notice'
+  | 'severity'
+  | 'toggle'
+  | 'traffic'
+  | 'sheet'
+  | 'browse';
 type Moving = Exclude<Action, { type: Still | Shown }>;
 
 /** Applies a navigation action. */

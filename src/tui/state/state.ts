@@ -147,7 +147,8 @@ export interface Browse {
   readonly error?: string | undefined;
   /** Set while the rows are the keys that change, newest first. */
   readonly feed?:
-    { readonly cursor?: string | undefined; readonly hasSkipped?: boolean } | undefined;
+    | { readonly cursor?: string | undefined; readonly hasSkipped?: boolean }
+    | undefined;
   /** The replicas and the value of one row. A string is an error. */
   readonly detail?: {
     readonly id: string;

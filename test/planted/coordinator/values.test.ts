@@ -9,7 +9,9 @@ import { WriteBatch } from '../../../src/store/write-batch.js';
 import { CUT_OFF, expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 
 type Mistake =
-  'a tombstone is no copy' | 'nothing expires' | 'an unconfirmed write is reported as not applied';
+  | 'a tombstone is no copy'
+  | 'nothing expires'
+  | 'an unconfirmed write is reported as not applied';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
