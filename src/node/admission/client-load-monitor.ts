@@ -96,7 +96,7 @@ export class ClientLoadMonitor {
       perMs('served') * LIMITS.clientRequestMs,
       Math.max(0, perMs('busyMs') - workShare),
     );
-    // A budget that nobody has used is untested, so new work starts low.
+    // An unused budget shrinks, because nothing has shown that clients can bear it.
     const isUnused = spanMs > 4 * BUDGET.sampleMs || workShare < before / 8;
     const wanted = isLate || isUnused ? before / 2 : before + BUDGET.rise;
     const share = Math.max(min, Math.min(wanted, max * (1 - clientShare)));
