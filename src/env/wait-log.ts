@@ -47,8 +47,10 @@ export class WaitLog {
     for (let at = this.#count - 1; at >= Math.max(0, this.#count - SLOTS); at--) {
       const slot = at % SLOTS;
       const endMs = this.#figures[3 * slot + 2] ?? 0;
-      if (this.#figures[3 * slot] !== token || endMs > untilMs) continue;
-      if (endMs <= request.startMs) break;
+      const isOwn = this.#figures[3 * slot] === token;
+      // Only a router's `routing` is noted after its end.
+      if (endMs <= request.startMs && (isOwn || this.#kinds[slot] !== 'routing')) break;
+      if (!isOwn || endMs > untilMs) continue;
       untilMs = Math.max(request.startMs, this.#figures[3 * slot + 1] ?? 0);
       const [kind = 'other', node = ''] = [this.#kinds[slot], this.#nodes[slot]];
       path.push({ kind, node, startMs: untilMs, endMs });

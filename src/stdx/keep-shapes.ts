@@ -10,14 +10,13 @@ export function keepShapes(...samples: readonly object[]): void {
 }
 
 type FieldOf<T> = T extends unknown ? keyof T : never;
+export type AllFields<T> = Record<FieldOf<T>, unknown>;
 
 /**
  * Returns a function that copies values into one shape, however they were made. `blank` returns a
  * literal with every field.
  */
-export function oneShape<T extends object>(
-  blank: () => Record<FieldOf<T>, undefined>,
-): (value: T) => T {
+export function oneShape<T extends object>(blank: () => AllFields<T>): (value: T) => T {
   // V8 also discards code when a field first changes, or first holds a number.
   const sample = blank();
   for (const field of Object.keys(sample)) Reflect.set(sample, field, 0);

@@ -9,7 +9,7 @@ import { assert } from '../stdx/assert.js';
 import { Deferred } from '../stdx/deferred.js';
 import { whenReady, type Eventually } from '../stdx/eventually.js';
 import { MutationQueue } from './mutation-queue.js';
-import { shapedMutation, type Mutation, type PendingMutation } from './mutation.js';
+import type { Mutation, PendingMutation } from './mutation.js';
 import { unreadable } from './read-many.js';
 import type { Derivation, RecordChange } from './record-change.js';
 import type { SequenceMarkers } from './sequence-markers.js';
@@ -97,8 +97,7 @@ export class StoreWriter {
    * Queues a mutation for an upcoming batch. Calls `done` exactly once, immediately if the mutation
    * is rejected.
    */
-  enqueue(given: PendingMutation, priority: Mutation['priority']): void {
-    const pending = shapedMutation(given);
+  enqueue(pending: PendingMutation, priority: Mutation['priority']): void {
     assertPending(pending);
     if (this.#failed !== undefined) pending.done({ kind: 'failed', error: this.#failed });
     else if (!this.#queue.push(pending, priority)) pending.done({ kind: 'overloaded' });

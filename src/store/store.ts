@@ -26,15 +26,17 @@ import { DroppedFrames } from './loss/dropped-frames.js';
 import { advised, openShard, type ShardParts } from './loss/open-shard.js';
 import { noteRun } from './loss/run-note.js';
 import { MeasuredSize } from './measured-size.js';
-import type {
-  ApplyOutcome,
-  CheckedRecord,
-  Mutation,
-  ReadOutcome,
-  RecordQuery,
-  Swap,
-  SystemWrite,
-  Update,
+import {
+  shapedMerge,
+  shapedMutation,
+  type ApplyOutcome,
+  type CheckedRecord,
+  type Mutation,
+  type ReadOutcome,
+  type RecordQuery,
+  type Swap,
+  type SystemWrite,
+  type Update,
 } from './mutation.js';
 import { QUEUE_OVERHEAD, queuedBytesOf } from './mutation-queue.js';
 import { PurgeWatermarks } from './purge-watermarks.js';
@@ -251,7 +253,17 @@ export class Store {
       if (error !== undefined) done({ kind: 'failed', error });
       else
         this.#writer.enqueue(
-          { kind: 'merge', dataKey, record, repair, reportsNew, deadlineMs, sizeBytes, done },
+          shapedMerge({
+            dataKey,
+            record,
+            compressed: undefined,
+            isAbsent: undefined,
+            repair,
+            reportsNew,
+            deadlineMs,
+            sizeBytes,
+            done,
+          }),
           priority,
         );
     }
@@ -290,17 +302,17 @@ export class Store {
       if (error !== undefined) done({ kind: 'failed', error });
       else
         this.#writer.enqueue(
-          {
-            kind: 'merge',
+          shapedMerge({
             dataKey,
             record,
             compressed,
             isAbsent,
             repair: false,
+            reportsNew: undefined,
             deadlineMs,
             sizeBytes,
             done,
-          },
+          }),
           priority,
         );
     };
@@ -326,7 +338,7 @@ export class Store {
       const dataKey = encodeDataKey(change);
       const sizeBytes = dataKey.length + change.sizeBytes + QUEUE_OVERHEAD;
       this.#writer.enqueue(
-        { kind: 'update', dataKey, update, deadlineMs, sizeBytes, heldBytes, done },
+        shapedMutation({ kind: 'update', dataKey, update, deadlineMs, sizeBytes, heldBytes, done }),
         priority,
       );
     }
@@ -347,7 +359,7 @@ export class Store {
       const { expected, deadlineMs, refuses } = change;
       const sizeBytes = dataKey.length + (by?.encoded.length ?? 0) + QUEUE_OVERHEAD;
       const pending = { dataKey, expected, by, deadlineMs, refuses, sizeBytes, done };
-      this.#writer.enqueue({ kind: 'swap', ...pending }, 'background');
+      this.#writer.enqueue(shapedMutation({ kind: 'swap', ...pending }), 'background');
     }
   }
 
@@ -360,7 +372,15 @@ export class Store {
       let sizeBytes = sizeOf(operations) + QUEUE_OVERHEAD;
       for (const { record } of records ?? []) sizeBytes += record.encodedBytes;
       this.#writer.enqueue(
-        { kind: 'system', operations, records, deadlineMs, refuses, sizeBytes, done },
+        shapedMutation({
+          kind: 'system',
+          operations,
+          records,
+          deadlineMs,
+          refuses,
+          sizeBytes,
+          done,
+        }),
         priority,
       );
     }
@@ -533,7 +553,10 @@ export class Store {
     if (operations.length > 0)
       await new Promise((done) => {
         const pending = { operations, deadlineMs: undefined, refuses: undefined, done };
-        this.#writer.enqueue({ kind: 'system', sizeBytes: sizeOf(operations), ...pending }, 'live');
+        this.#writer.enqueue(
+          shapedMutation({ kind: 'system', sizeBytes: sizeOf(operations), ...pending }),
+          'live',
+        );
       });
     await this.#storage.close();
     await this.#damageNoted;

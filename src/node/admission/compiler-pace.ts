@@ -26,6 +26,8 @@ const PERIOD_MS = 1_000;
 const SCARCE = { share: 0.02, forMs: 10_000 };
 /** The least part of a period in which the compiler takes jobs. */
 const LEAST_SHARE = 0.01;
+/** From this many requests a second, faster code soon saves more time than compiling it takes. */
+const FREE_RATE = 1_000;
 
 /**
  * Makes the optimising compiler yield to requests while cores are scarce. It then takes jobs only in a
@@ -56,7 +58,7 @@ export function paceCompiler(parts: CompilerPaceParts): void {
     last = now;
     hold(false);
     if (perMs('waitMs') >= SCARCE.share) scarceUntilMs = now.atMs + SCARCE.forMs;
-    if (now.served < parts.freeRequests) return;
+    if (now.served < parts.freeRequests || 1000 * perMs('served') >= FREE_RATE) return;
     if (now.atMs > scarceUntilMs || 1000 * perMs('served') < LIMITS.clientRequests) return;
     // Waits do not count as load, or the compiler would earn more time by causing them.
     const busy = Math.max(0, perMs('busyMs') - perMs('waitMs')) / (1 - perMs('waitMs'));

@@ -13,7 +13,7 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
-import { shapedReply } from '../../core/reply-shape.js';
+import { digestReply, shapedReply, valueReply, writtenReply } from '../../core/reply-shape.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { SerialRequest } from '../../core/serial/serial-messages.js';
 import { highestOf, type HlcService } from '../../core/version/hlc.js';
@@ -58,11 +58,11 @@ export interface ReplicaParts extends ContextParts<'ownId' | 'clock' | 'metadata
 }
 
 /** Unlike a superseded record, a refused set may hold news, so its hint must not be dropped. */
-const SET_REFUSED: DataReply = {
+const SET_REFUSED: DataReply = shapedReply({
   kind: 'failed',
   code: 'KV_UNAVAILABLE',
   message: 'the set has a value from before the purge watermark; repair the key',
-};
+});
 
 type Done = (reply: DataReply) => void;
 
@@ -107,10 +107,15 @@ export class Replica implements ReplicaService {
     return this.#hintReceivedMs;
   }
 
-  handle(request: DataRequest, remainingMs: number, respond: Done): void {
-    const done: Done = (reply) => respond(shapedReply(reply));
+  handle(request: DataRequest, remainingMs: number, done: Done): void {
     if (remainingMs <= 0) {
-      done({ kind: 'failed', code: 'timeout', message: 'the request expired before it started' });
+      done(
+        shapedReply({
+          kind: 'failed',
+          code: 'timeout',
+          message: 'the request expired before it started',
+        }),
+      );
       return;
     }
     const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs;
@@ -129,7 +134,7 @@ export class Replica implements ReplicaService {
     }
     const token = tokenOf(request.key);
     if (!this.#owns(view, request, token)) {
-      done({ kind: 'fenced', epoch: view.metadata.epoch });
+      done(shapedReply({ kind: 'fenced', epoch: view.metadata.epoch }));
       return;
     }
     this.#serve(request, { view, token, deadlineMs }, done);
@@ -139,7 +144,7 @@ export class Replica implements ReplicaService {
     const { serial } = this.#parts;
     if (request.key.length > 0) this.#served += 1;
     if (request.body.kind === 'accept') this.#countWrite(request, 0);
-    if (serial !== undefined) serial(request, deadlineMs, done);
+    if (serial !== undefined) serial(request, deadlineMs, (reply) => done(shapedReply(reply)));
     else done(failure(new KvError('KV_WRONG_MODE', 'this replica serves no serial namespaces')));
   }
 
@@ -254,7 +259,7 @@ export class Replica implements ReplicaService {
       const moved = this.#fenceIfMoved(admitted.view);
       if (moved !== undefined) done(moved);
       else if (outcome.kind !== 'assigned') done(this.#toRefusal(outcome));
-      else done({ kind: 'value', record: outcome.record.encoded, stamp: this.#parts.hlc.read() });
+      else done(valueReply(outcome.record.encoded, this.#parts.hlc.read()));
     });
   }
 
@@ -267,7 +272,7 @@ export class Replica implements ReplicaService {
   #fenceIfMoved(view: ClusterView): DataReply | undefined {
     const now = this.#parts.metadata.current()?.metadata;
     if (now === undefined || now.placementEpoch <= view.metadata.epoch) return undefined;
-    return { kind: 'fenced', epoch: now.epoch };
+    return shapedReply({ kind: 'fenced', epoch: now.epoch });
   }
 
   #discard(
@@ -285,7 +290,7 @@ export class Replica implements ReplicaService {
     } as const;
     this.#parts.store.swap(change, (outcome) => {
       const isDone = outcome.kind === 'written';
-      done(isDone ? { kind: 'written', stamp: this.#parts.hlc.read() } : this.#toRefusal(outcome));
+      done(isDone ? writtenReply(this.#parts.hlc.read()) : this.#toRefusal(outcome));
     });
   }
 
@@ -316,9 +321,7 @@ export class Replica implements ReplicaService {
   #confirmWrite(record: Uint8Array, isNew: true | undefined, isRecovering: boolean): DataReply {
     const { hlc } = this.#parts;
     hlc.observe(versionOfRecord(record));
-    const stamp = hlc.read();
-    if (isRecovering) return { kind: 'written', stamp, isRecovering };
-    return isNew === true ? { kind: 'written', stamp, isNew } : { kind: 'written', stamp };
+    return writtenReply(hlc.read(), isNew, isRecovering);
   }
 
   /** Builds the reply for a change that was not applied. */
@@ -327,9 +330,9 @@ export class Replica implements ReplicaService {
     switch (outcome.kind) {
       case 'superseded':
         hlc.observe(outcome.version);
-        return { kind: 'superseded', version: outcome.version, stamp: hlc.read() };
+        return shapedReply({ kind: 'superseded', version: outcome.version, stamp: hlc.read() });
       case 'corrupt':
-        return { kind: 'corrupt' };
+        return shapedReply({ kind: 'corrupt' });
       case 'overloaded':
         return overloaded('writes');
       case 'failed':
@@ -381,16 +384,15 @@ export class Replica implements ReplicaService {
         const { record } = outcome;
         hlc.observe(record.version);
         if (mode !== 'value' || !('encoded' in record))
-          return { kind: 'digest', digest: digestOf(record), stamp: hlc.read(), expiredMs };
+          return digestReply(digestOf(record), hlc.read(), expiredMs);
         this.#countBytes(record.encoded);
-        return { kind: 'value', record: record.encoded, stamp: hlc.read(), expiredMs };
+        return valueReply(record.encoded, hlc.read(), expiredMs);
       }
       case 'missing':
-        if (mode === 'value')
-          return { kind: 'value', record: undefined, stamp: hlc.read(), expiredMs };
-        return { kind: 'digest', digest: undefined, stamp: hlc.read(), expiredMs };
+        if (mode === 'value') return valueReply(undefined, hlc.read(), expiredMs);
+        return digestReply(undefined, hlc.read(), expiredMs);
       case 'corrupt':
-        return { kind: 'corrupt' };
+        return shapedReply({ kind: 'corrupt' });
       case 'overloaded':
         return overloaded('reads');
       case 'failed':
@@ -412,13 +414,13 @@ function refusalOf({ key }: WriteRequest, view: ClusterView): KvError | undefine
 }
 
 function failure({ code, message }: KvError): DataReply {
-  return { kind: 'failed', code, message };
+  return shapedReply({ kind: 'failed', code, message });
 }
 
 function overloaded(what: string): DataReply {
-  return {
+  return shapedReply({
     kind: 'failed',
     code: 'KV_OVERLOADED',
     message: `too many ${what} are waiting for the store`,
-  };
+  });
 }

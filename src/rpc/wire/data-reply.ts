@@ -1,6 +1,12 @@
 import { isErrorCode } from '../../core/errors.js';
 import type { DataReply, RecordDigest } from '../../core/messages.js';
-import { shapedReply, stampIn } from '../../core/reply-shape.js';
+import {
+  digestReply,
+  shapedReply,
+  stampIn,
+  valueReply,
+  writtenReply,
+} from '../../core/reply-shape.js';
 import type { Stamp, Version } from '../../core/version/version.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
@@ -100,7 +106,7 @@ export function readDataReply(reader: ProtoReader): NumberedReply<DataReply> {
     isRecovering: false,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
-  return { id: fields.id, reply: shapedReply(replyOf(fields)) };
+  return { id: fields.id, reply: replyOf(fields) };
 }
 
 interface ReplyFields {
@@ -175,23 +181,19 @@ function readField(reader: ProtoReader, tag: number, fields: ReplyFields): void 
 
 function replyOf(fields: ReplyFields): DataReply {
   const kind = KINDS[fields.kind];
+  if (kind === 'written') return writtenReply(stampOf(fields), fields.isNew, fields.isRecovering);
+  if (kind === 'value') return valueReply(fields.record, stampOf(fields), fields.expiredMs);
+  if (kind === 'digest') return digestReply(digestOf(fields), stampOf(fields), fields.expiredMs);
+  return shapedReply(otherReplyOf(kind, fields));
+}
+
+function otherReplyOf(
+  kind: Exclude<(typeof KINDS)[number], 'written' | 'value' | 'digest'> | undefined,
+  fields: ReplyFields,
+): DataReply {
   switch (kind) {
-    case 'written':
-      if (fields.isRecovering) return { kind, stamp: stampOf(fields), isRecovering: true };
-      return fields.isNew
-        ? { kind, stamp: stampOf(fields), isNew: true }
-        : { kind, stamp: stampOf(fields) };
     case 'superseded':
       return { kind, version: versionOf(fields), stamp: stampOf(fields) };
-    case 'value':
-      return { kind, record: fields.record, stamp: stampOf(fields), expiredMs: fields.expiredMs };
-    case 'digest':
-      return {
-        kind,
-        digest: digestOf(fields),
-        stamp: stampOf(fields),
-        expiredMs: fields.expiredMs,
-      };
     case 'corrupt':
       return { kind };
     case 'fenced':

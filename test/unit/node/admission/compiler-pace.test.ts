@@ -54,6 +54,7 @@ it.for([
   ['with free cores', { waiting: 0.001 }],
   ['once cores are free again', { untilMs: 5_000 }],
   ['during its free requests', { freeRequests: 20_000 }],
+  ['at a high rate, although the node also waits for its peers', { perSecond: 3_000, busy: 0.6 }],
   ['on a saturated node', { busy: 0.9 }],
 ] as const)('the compiler is not held %s', async ([, change]) => {
   expect(await openShare(change)).toBe(1);
