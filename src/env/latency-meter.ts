@@ -56,6 +56,8 @@ export class LatencyMeter {
   /** When the next check for a stall is due. Input may be handled before a late check runs. */
   checkDueMs = Infinity;
   #latestStall: Stall | undefined = undefined;
+  /** Requests since the thread watch last took the count. */
+  requests = 0;
   /** Called at the next request, and then forgotten. */
   onRequest: (() => void) | undefined = undefined;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -68,6 +70,7 @@ export class LatencyMeter {
   /** Notes that the node has requests, as a coordinator or as a replica. */
   requested(): void {
     const { onRequest } = this;
+    this.requests += 1;
     if (onRequest === undefined) return;
     this.onRequest = undefined;
     onRequest();

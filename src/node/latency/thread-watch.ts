@@ -9,6 +9,11 @@ import type { ThreadProbe } from '../../env/thread-probe.js';
  * come quickly and slow down again, which measures stalls that repeat.
  */
 const BEAT = { minMs: 4, maxMs: 113, growth: 1.4 };
+/**
+ * Requests pay for the quick beats. On a crowded machine every beat is late, and the beats of nodes that
+ * serve almost nothing would keep it crowded.
+ */
+const QUICK_BEATS = { first: 32, perRequest: 4, max: 256 };
 const STALL_MS = 5;
 const TIMER_RESOLUTION_MS = 1;
 /** The quota and steal are read only after the thread has lost this share of its time. */
@@ -21,11 +26,12 @@ const LOST_SHARE = 0.05;
  */
 export class ThreadWatch {
   readonly #clock: Clock;
-  readonly #probe: ThreadProbe;
+  readonly #probe: Pick<ThreadProbe, 'thread' | 'withheld'>;
   readonly #meter: LatencyMeter;
   readonly #stallSeconds: Observer;
   #timer: Timer | undefined;
   #intervalMs = BEAT.maxMs;
+  #quickBeats = QUICK_BEATS.first;
   #dueMs = 0;
   #last = { atMs: 0, cpuMs: 0, waitMs: 0, blockedMs: 0 };
   #withheld: ReturnType<ThreadProbe['withheld']> | undefined;
@@ -34,7 +40,11 @@ export class ThreadWatch {
   #usualCpuShare = 0;
   #collection: Stall | undefined;
 
-  constructor(clock: Clock, probe: ThreadProbe, stallSeconds: Observer) {
+  constructor(
+    clock: Clock,
+    probe: Pick<ThreadProbe, 'thread' | 'withheld'>,
+    stallSeconds: Observer,
+  ) {
     this.#clock = clock;
     this.#probe = probe;
     this.#meter = meterOf(clock);
@@ -134,11 +144,19 @@ export class ThreadWatch {
     if (cause !== 'disk read') meter.add('lagArea', lateMs * (intervalMs + lateMs / 2));
     // The stall began at some time before the beat was due.
     if (isStall) this.#count(lateMs + Math.min(lateMs, intervalMs / 2), cause);
-    this.#intervalMs = isStall
-      ? BEAT.minMs
-      : Math.min(BEAT.maxMs, Math.ceil(intervalMs * BEAT.growth));
+    const wantedMs = isStall ? BEAT.minMs : Math.ceil(intervalMs * BEAT.growth);
+    this.#intervalMs = this.#affordable(wantedMs);
     this.#schedule();
   };
+
+  #affordable(intervalMs: number): number {
+    const { perRequest, max } = QUICK_BEATS;
+    this.#quickBeats = Math.min(max, this.#quickBeats + perRequest * this.#meter.requests);
+    this.#meter.requests = 0;
+    if (intervalMs >= BEAT.maxMs || this.#quickBeats === 0) return BEAT.maxMs;
+    this.#quickBeats -= 1;
+    return intervalMs;
+  }
 
   #count(lengthMs: number, cause: StallCause): void {
     const meter = this.#meter;
