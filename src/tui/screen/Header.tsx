@@ -38,7 +38,7 @@ export function Header({ state }: StateProps): ReactNode {
       <>
         <Name cluster={status.cluster} viewedFrom={status.viewedFrom} />
         {'  '}
-        <Word {...healthSpan(status.health)} />
+        <Word {...verdictSpan(state, status)} />
       </>
     );
     return banner || <Rule title={title ?? 'kv'} note={<Clock state={state} />} />;
@@ -47,7 +47,7 @@ export function Header({ state }: StateProps): ReactNode {
     <Stack>
       <Box paddingRight={1}>
         <Fitting flexGrow={1} flexBasis={0} columnGap={columns >= MIN_WIDE_COLUMNS ? 2 : 1}>
-          {status ? <Totals status={status} columns={columns} /> : <Text role="bold">kv</Text>}
+          {status ? <Totals state={state} status={status} /> : <Text role="bold">kv</Text>}
         </Fitting>
         <Clock state={state} />
       </Box>
@@ -84,7 +84,13 @@ function Name({ cluster, viewedFrom }: Pick<StatusView, 'cluster' | 'viewedFrom'
   );
 }
 
-function Totals({ status, columns }: { readonly status: StatusView; readonly columns: number }) {
+/** An old verdict must not pass for the present one. */
+function verdictSpan(state: State, { health }: StatusView): Span {
+  return isStale(state) ? span('UNKNOWN', 'warn') : healthSpan(health);
+}
+
+function Totals({ state, status }: StateProps & { readonly status: StatusView }) {
+  const { columns } = state.size;
   const change = changeSpan(status);
   const refused = refusedWritesText(status);
   // On narrow screens, plan progress replaces the latencies. Fixed thresholds keep fields from
@@ -99,7 +105,7 @@ function Totals({ status, columns }: { readonly status: StatusView; readonly col
   return (
     <>
       <Name cluster={status.cluster} viewedFrom={status.viewedFrom} />
-      <Word {...healthSpan(status.health)} />
+      <Word {...verdictSpan(state, status)} />
       {refused !== '' && <Text role="bad">{refused}</Text>}
       {change && <Word {...change} />}
       {operation('r', status.reads)}

@@ -268,6 +268,7 @@ describe('as time passes, the display', () => {
     });
     bench.wait(4);
     expect(text(bench)).toContain('lost n1 4s, trying n2   data 4.4s old');
+    expect(text(bench).split('\n')[0]).toContain('UNKNOWN');
     const body = frame(bench.state, THEMES.colour).slice(3, -2).join('');
     expect(new Set(body.match(/(?<=\x1b\[)\d+/g))).toEqual(new Set(['2', '22']));
   });
