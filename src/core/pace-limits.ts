@@ -101,9 +101,16 @@ export const PACE = {
   unscheduled: { none: Infinity, served: 4 * MIB, late: 2 * MIB, slowerOutsidePlans: 8 },
   /**
    * A page of a copy holds a share of a second's bytes. Beside clients it holds `turnBytes`, and a
-   * record counts for at least `recordBytes`, because small records cost CPU by their number.
+   * record counts for at least `recordBytes`, because small records cost CPU by their number. Within a
+   * data centre it holds at most `nearBytes`: V8 runs a full collection once buffers have grown by 64 MiB.
    */
-  pages: { perSecond: 32, minBytes: 16 * KIB, turnBytes: 64 * KIB, recordBytes: KIB },
+  pages: {
+    perSecond: 32,
+    minBytes: 16 * KIB,
+    turnBytes: 64 * KIB,
+    nearBytes: 512 * KIB,
+    recordBytes: KIB,
+  },
   /** A large store may exceed this rate, up to twice the rate that its cycle needs. */
   scrub: { work: 'scrub', bytesPerSecond: 8 * MIB, smaller: 4 },
   expiry: { work: 'expiry', bytesPerSecond: 16 * MIB },

@@ -99,13 +99,13 @@ export class StreamPace {
     isFar: boolean,
   ): Pick<GroupPace, 'pageBytes' | 'fetchBytes' | 'minRecordBytes'> {
     const { pace, background } = this.#parts;
-    const { perSecond, minBytes, turnBytes, recordBytes } = PACE.pages;
+    const { perSecond, minBytes, turnBytes, nearBytes, recordBytes } = PACE.pages;
     // Small pages would starve a copy between data centres.
     const isSmall = (): boolean =>
       !isFar && (background?.isYielding === true || pace.isAnyBusy(nodeIds));
     const pageBytes = (): number =>
       Math.min(
-        isSmall() ? turnBytes : REPAIR_LIMITS.batchBytes,
+        isSmall() ? turnBytes : isFar ? REPAIR_LIMITS.batchBytes : nearBytes,
         Math.max(minBytes, Math.ceil(rate() / perSecond)),
       );
     return {
