@@ -16,7 +16,7 @@ export interface Watched {
   socket(): Socket | undefined;
   /** Whether a call awaits a reply. */
   isWaiting(): boolean;
-  /** Whether the node is known to lack processor time. That explains its silence, and a dial would cost it dearly. */
+  /** Whether either side is known to lack processor time. That explains the silence, and a dial would cost it dearly. */
   isStarved?(): boolean;
   /** How much the node may have to read before it sends anything, given what the watch saw sent. */
   aheadBytes(sentBytes: number): number;

@@ -6,7 +6,7 @@ import type { Random } from '../env/random.js';
 import type { RedialPacer } from '../env/redial-pacer.js';
 import type { LinkFailure } from '../env/transport.js';
 import { formatAddress } from '../stdx/address.js';
-import { Backoff } from '../stdx/backoff.js';
+import { Backoff, type BackoffLimits } from '../stdx/backoff.js';
 import { isConnectionLost } from './connection-error.js';
 import type { Connection, FrameCall } from './connection.js';
 import { FrameChannel } from './frame-channel.js';
@@ -45,6 +45,8 @@ export interface StreamEnv {
   readonly datesFrames?: boolean | undefined;
   /** Shared by the streams to all servers. */
   readonly redials?: RedialPacer | undefined;
+  /** A longer backoff after refused connections, for an owner that calls `wake`. */
+  readonly refusedBackoff?: BackoffLimits | undefined;
 }
 
 /**
@@ -57,6 +59,7 @@ export class StreamLink {
   readonly #clock: Clock;
   readonly #redials: Pick<Clock, 'after'>;
   readonly #backoff: Backoff;
+  readonly #refusedBackoff: Backoff;
   #state: StreamState = 'idle';
   #call: FrameCall | undefined;
   #channel: FrameChannel | undefined;
@@ -71,6 +74,9 @@ export class StreamLink {
     this.#clock = env.clock;
     this.#redials = env.redials ?? env.clock;
     this.#backoff = new Backoff(env.random);
+    this.#refusedBackoff = env.refusedBackoff
+      ? new Backoff(env.random, env.refusedBackoff)
+      : this.#backoff;
     this.#lastError = this.#unreachable('not connected');
   }
 
@@ -105,6 +111,7 @@ export class StreamLink {
     this.#timer = undefined;
     this.#state = 'ready';
     this.#backoff.reset();
+    this.#refusedBackoff.reset();
     return this.#channel;
   }
 
@@ -118,10 +125,20 @@ export class StreamLink {
     if (this.#state !== 'broken') this.#brokenSinceMs = this.#clock.monotonicMs();
     this.#state = 'broken';
     this.#lastError = error;
-    this.#timer = this.#redials.after(this.#backoff.nextMs(), () => {
+    const backoff = error.reason === 'refused' ? this.#refusedBackoff : this.#backoff;
+    this.#timer = this.#redials.after(backoff.nextMs(), () => {
       this.#dial();
     });
     this.#owner.broken(error);
+  }
+
+  /** Ends the backoff after a refused connection, because the server has shown that it runs. */
+  wake(): void {
+    if (this.#state !== 'broken' || this.#lastError.reason !== 'refused') return;
+    this.#refusedBackoff.reset();
+    if (this.#call !== undefined) return;
+    this.#timer?.cancel();
+    this.#timer = this.#redials.after(0, () => this.#dial());
   }
 
   /** Closes the link permanently. */

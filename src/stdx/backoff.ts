@@ -1,7 +1,7 @@
 import { assert } from './assert.js';
 
 /** The first and the longest delay. */
-interface BackoffLimits {
+export interface BackoffLimits {
   readonly baseMs: number;
   readonly maxMs: number;
 }

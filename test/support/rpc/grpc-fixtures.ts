@@ -73,7 +73,11 @@ export interface OpenPeer {
 }
 
 /** Opens a peer that admits every node and sends the same reply to every request. */
-export async function openPeer(name: string, clock = new SystemClock()): Promise<OpenPeer> {
+export async function openPeer(
+  name: string,
+  clock = new SystemClock(),
+  at: PeerAddress = LOOPBACK,
+): Promise<OpenPeer> {
   const env = realEnv();
   const transport = new GrpcTransport({ ...env, clock });
   const node: OpenPeer['node'] = {
@@ -94,7 +98,7 @@ export async function openPeer(name: string, clock = new SystemClock()): Promise
       ({ kind: 'applied', queuedBytes: 0, clients: { state: 'none', pressure: 0 } }) as const,
   };
   transport.start(handler, () => hello);
-  const port = await transport.listen(LOOPBACK);
+  const port = await transport.listen(at);
   const address = { host: LOOPBACK.host, port };
   return { transport, address, metrics: env.metrics, listener: 'peer', node };
 }

@@ -8,7 +8,7 @@ import type { Clock } from '../../../env/clock.js';
 import type { Random } from '../../../env/random.js';
 import { RedialPacer } from '../../../env/redial-pacer.js';
 import type { LinkOptions, ReplaceableLink } from '../../../env/tls.js';
-import type { PeerAddress, PeerHandler, PeerLink, Transport } from '../../../env/transport.js';
+import type { PeerAddress, PeerHandler, Transport } from '../../../env/transport.js';
 import { WINDOW_BYTES } from '../../../rpc/channel-options.js';
 import { GrpcListener, type ListenerEnv } from '../../../server/grpc/grpc-listener.js';
 import type { Inbound } from '../../../server/tls/tls-inbound.js';
@@ -33,7 +33,7 @@ export interface GrpcTransportEnv extends ListenerEnv {
 export class GrpcTransport implements Transport {
   readonly #env: GrpcTransportEnv;
   readonly #listener: GrpcListener;
-  readonly #links = new Set<PeerLink>();
+  readonly #links = new Set<GrpcPeerLink>();
   readonly #redials: RedialPacer;
   readonly #traffic: PeerTraffic;
   #node: PeerNode | undefined;
@@ -65,8 +65,12 @@ export class GrpcTransport implements Transport {
     this.#node = {
       handler,
       hello,
-      authenticate: (call, sender) =>
-        this.#env.gate?.refuse(this.#listener.connectionOf(call), sender),
+      authenticate: (call, sender) => {
+        const refusal = this.#env.gate?.refuse(this.#listener.connectionOf(call), sender);
+        if (refusal === undefined)
+          for (const link of this.#links) if (link.address.nodeId === sender.nodeId) link.wake();
+        return refusal;
+      },
     };
   }
 
@@ -83,6 +87,7 @@ export class GrpcTransport implements Transport {
       clock: this.#env.clock,
       random: this.#env.random,
       redials: this.#redials,
+      isStarved: () => this.#listener.pauses.isStarved,
       badFrames: this.#listener.badFrames,
       hello: node.hello,
       admit: (remote: Hello) => node.handler.admit(remote),
@@ -100,7 +105,7 @@ export class GrpcTransport implements Transport {
         if (address.nodeId !== undefined) this.#traffic.watch(socket, address.nodeId);
       },
     };
-    const link: ReplaceableLink = new GrpcPeerLink(address, env, () => this.#links.delete(link));
+    const link: GrpcPeerLink = new GrpcPeerLink(address, env, () => this.#links.delete(link));
     this.#links.add(link);
     return link;
   }

@@ -39,6 +39,8 @@ import { RepairStreams } from './repair-streams.js';
 export interface PeerLinkEnv extends PeerStreamEnv {
   /** Returns the identity checks for one connection. */
   dial(): PeerDial | undefined;
+  /** Whether this process lacks processor time. Every peer then seems slow. */
+  readonly isStarved: () => boolean;
   /** Called with each TCP socket that connects. */
   readonly onSocket: (socket: Socket) => void;
 }
@@ -51,12 +53,15 @@ interface LocalFailure {
 const DATA: PeerStreamKind<DataRequest, DataReply, DataReply> = {
   path: PeerService.data.path,
   codec: dataCodec,
+  refusedBackoff: { baseMs: 1_000, maxMs: 30_000 },
   failed: (code, message) => ({ kind: 'failed', code, message }),
 };
 
 const CONTROL: PeerStreamKind<ControlRequest, ControlReply | KvError, LocalFailure> = {
   path: PeerService.control.path,
   codec: controlCodec,
+  // A node from an old image cannot dial later members. They must reach it within `dialledWithinMs`.
+  refusedBackoff: { baseMs: 1_000, maxMs: 4_000 },
   failed: (code, message) => ({
     localError: new KvError(code === 'timeout' ? 'KV_READ_TIMEOUT' : code, message),
   }),
@@ -89,7 +94,9 @@ export class GrpcPeerLink implements ReplaceableLink {
   /** The connection of each unary call in progress. */
   readonly #calling: Connection[] = [];
   /** The control requests that timed out since the last reply or hello. */
-  #silence: { count: number; readonly firstMs: number; lastMs: number } | undefined;
+  #silence:
+    | { count: number; readonly firstMs: number; lastMs: number; error?: KvError }
+    | undefined;
 
   constructor(address: PeerAddress, env: PeerLinkEnv, closed: () => void) {
     this.address = address;
@@ -110,6 +117,15 @@ export class GrpcPeerLink implements ReplaceableLink {
   connect(): void {
     this.#data.connect();
     this.#control.connect();
+  }
+
+  /**
+   * Call it at a hello from the peer, in either direction. Dials to a dead rack are costly, so a port on
+   * which nothing listens is otherwise dialled rarely.
+   */
+  wake(): void {
+    this.#data.wake();
+    this.#control.wake();
   }
 
   isBusy(): boolean {
@@ -236,10 +252,10 @@ export class GrpcPeerLink implements ReplaceableLink {
     const silence = this.#silence;
     if (silence === undefined || silence.count < SILENT_REQUESTS) return undefined;
     if (this.#env.clock.monotonicMs() - silence.lastMs > SILENCE_KEPT_MS) return undefined;
-    const error = new KvError('KV_UNREACHABLE', `${formatAddress(this.address)}: no response`, {
+    silence.error ??= new KvError('KV_UNREACHABLE', `${formatAddress(this.address)}: no response`, {
       reason: 'no-response',
     });
-    return { error, sinceMs: silence.firstMs };
+    return { error: silence.error, sinceMs: silence.firstMs };
   }
 
   #createConnection(receiveBytes?: number): Connection {
@@ -257,6 +273,7 @@ export class GrpcPeerLink implements ReplaceableLink {
   ): PeerStream<Q, R, F> {
     const admit = (remote: Hello): KvError | undefined => {
       this.#silence = undefined;
+      this.wake();
       return this.#admit(connection, remote) ?? (expected && refuseOtherNode(expected, remote));
     };
     const watched = {
@@ -265,6 +282,7 @@ export class GrpcPeerLink implements ReplaceableLink {
       socket: () => connection.socket(),
       isWaiting: (): boolean => stream.isBusy() || this.#calling.includes(connection),
       mayBeBalanced: false,
+      isStarved: this.#env.isStarved,
       aheadBytes: (sentBytes: number) => Math.min(sentBytes, LIMITS.sessionMessageBytes),
       probe: () => void responds(connection),
       dialTrial: () => {

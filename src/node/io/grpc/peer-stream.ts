@@ -22,6 +22,7 @@ import {
   type PeerCodec,
 } from '../../../rpc/wire/peer-frame.js';
 import type { ProtoWriter } from '../../../rpc/wire/proto-writer.js';
+import type { BackoffLimits } from '../../../stdx/backoff.js';
 
 /** An upper bound on the encoded size of a replica that a request is forwarded to. */
 const TARGET_BYTES = 48;
@@ -50,6 +51,7 @@ export interface PeerStreamKind<Q, R, F> {
   readonly codec: PeerCodec<Q, R>;
   /** The most bytes of unsent requests. Default: `peerQueueBytes`. */
   readonly queueBytes?: number;
+  readonly refusedBackoff?: BackoffLimits;
   /** Builds the reply to a request that the peer did not answer. */
   readonly failed: (code: ErrorCode | 'timeout', message: string) => F;
 }
@@ -121,7 +123,10 @@ export class PeerStream<Q, R, F> {
         this.#write(writer, pending);
       },
     });
-    this.#link = new StreamLink(connection, this.#createOwner(), env);
+    this.#link = new StreamLink(connection, this.#createOwner(), {
+      refusedBackoff: kind.refusedBackoff,
+      ...env,
+    });
   }
 
   state(): LinkState {
@@ -146,6 +151,10 @@ export class PeerStream<Q, R, F> {
 
   connect(): void {
     this.#link.connect();
+  }
+
+  wake(): void {
+    this.#link.wake();
   }
 
   /** Call it for each request. An idle connection is rarely pinged, and may have died unnoticed. */
