@@ -13,7 +13,7 @@ import { restoreByNode } from '../restoring-nodes.js';
 export const RACKS = 3;
 export const NODES_PER_HOST = 3;
 /** The longest wait for one step. */
-const STEP_MS = 180_000;
+const STEP_MS = 600_000;
 /** All hosts share this machine's cores, so more starts at once would starve the running nodes. */
 const STARTS_AT_ONCE = 2;
 const BALLAST_BYTES = 64 * 1024 * 1024;
@@ -132,7 +132,7 @@ export class Fleet {
 
   /** Runs a command on the cluster. @throws Error if it fails or takes too long */
   async kv(...args: readonly string[]): Promise<void> {
-    const command = this.stage.kv([...args, '-e', this.endpoint, '--timeout', '1m']);
+    const command = this.stage.kv([...args, '-e', this.endpoint, '--timeout', '5m']);
     const timer = setTimeout(() => command.signal('SIGKILL'), STEP_MS);
     const { code } = await command.ended;
     clearTimeout(timer);
@@ -143,7 +143,7 @@ export class Fleet {
 
   async healthy(): Promise<void> {
     const count = String(this.living().length);
-    await this.kv('status', '--until', 'healthy', '--nodes', count);
+    await this.kv('status', '--until', 'healthy', '--nodes', count, '--interval', '5s');
   }
 
   async stop(): Promise<void> {

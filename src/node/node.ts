@@ -388,6 +388,7 @@ export class KvNode {
     const steps = new RestoreSteps({
       ...this.#context,
       isEmpty: this.#opened.directory.restored?.stage === 'empty',
+      facts: this.#cluster.membership,
       hints: data.hints,
       workers: data.restore.workers,
       recovery: () => repair.cycle.report().recovery,

@@ -16,6 +16,7 @@ import { pageIdOfData, pageKey, PAGES } from './hash-tree/tree-keys.js';
 import { encodePage } from './hash-tree/tree-page.js';
 import { stateOperation } from './hash-tree/tree-state.js';
 import { entriesOfRecord } from './indexes/record-indexes.js';
+import { KeyCounts } from './key-counts.js';
 import { SAVED_KEY } from './log/own-keys.js';
 import { Progress, type ProgressEnv } from './log/rebuild/progress.js';
 import { isDataKey } from './log/record-keys.js';
@@ -74,8 +75,8 @@ export async function adoptLog(
 }
 
 /**
- * Computes the whole hash tree in one pass. The background builder would sync each page by itself
- * and rest half of the time, while the cluster waits for it.
+ * Computes the whole hash tree and the key counts in one pass. The background builder would sync each
+ * page by itself and rest half of the time, while the cluster waits for it.
  */
 async function writeTree(
   env: ProgressEnv,
@@ -89,6 +90,7 @@ async function writeTree(
   };
   const progress = new Progress(env, 'hashing the records');
   const { neededBytes, savedBytes = 0 } = storage.logFigures();
+  const counts = KeyCounts.fromNothing(storage);
   let doneBytes = 0;
   let scan: PageScan | undefined;
   for await (const entry of storage.iterateHeads(DATA_KEYS)) {
@@ -98,12 +100,13 @@ async function writeTree(
       scan = new PageScan(new PageWatch(id));
       progress.reach(doneBytes, neededBytes + savedBytes);
     }
-    scan.add(entry);
+    counts.add(entry.key, scan.add(entry), 1);
     doneBytes += entry.key.length + entry.head.length;
   }
   if (scan !== undefined) await write(scan);
   await log.flush();
-  await storage.write([stateOperation({ since: sequence, next: Infinity })], { sync: true });
+  const tree = stateOperation({ since: sequence, next: Infinity });
+  await storage.write([tree, ...counts.extraOperations(sequence)], { sync: true });
 }
 
 /** Replaces whatever was copied by a store that has lost all its data. @throws KvError */

@@ -47,6 +47,13 @@ export class KeyCounts implements Derivation {
     this.#storage = storage;
   }
 
+  /** Returns counts that need no walk, for a caller that passes every record to `add` itself. */
+  static fromNothing(storage: RecordStorage): KeyCounts {
+    const counts = new KeyCounts(storage);
+    counts.#next = undefined;
+    return counts;
+  }
+
   /** Loads the counts of a storage whose last batch was `last`. */
   static async open(storage: RecordStorage, last: number): Promise<KeyCounts> {
     const counts = new KeyCounts(storage);
@@ -91,8 +98,8 @@ export class KeyCounts implements Derivation {
       if (typeof before === 'string') this.#isExact = false;
       // Leave the counts alone, because healing usually writes the same record again.
       if (typeof before === 'string' && after !== undefined) continue;
-      this.#add(dataKey, before, -1);
-      this.#add(dataKey, after, 1);
+      this.add(dataKey, before, -1);
+      this.add(dataKey, after, 1);
     }
     return NOTHING;
   }
@@ -162,7 +169,7 @@ export class KeyCounts implements Derivation {
     this.#missed = missed;
     try {
       const { entries, next } = await pageOf(this.#storage.iterateHeads(range), range);
-      for (const { key, head } of entries) this.#add(key, decodeHead(key, head), 1);
+      for (const { key, head } of entries) this.add(key, decodeHead(key, head), 1);
       this.#next = next;
     } finally {
       this.#missed = undefined;
@@ -172,7 +179,7 @@ export class KeyCounts implements Derivation {
   }
 
   /** An unreadable record counts as a key with an empty value. */
-  #add(dataKey: Uint8Array, record: DecodedHead | undefined, sign: 1 | -1): void {
+  add(dataKey: Uint8Array, record: DecodedHead | undefined, sign: 1 | -1): void {
     const isReadable = typeof record === 'object';
     if (record === undefined || (isReadable && record.tombstone)) return;
     const namespace = namespaceOfData(dataKey);

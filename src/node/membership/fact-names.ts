@@ -32,6 +32,8 @@ export const FACT = {
   redis: 'redis',
   /** `used` once the node knows that some Redis client is in cluster mode; absent until then. */
   redisCluster: 'redis-cluster',
+  /** The last share of a restore by node that the node has done; absent otherwise. */
+  restored: 'restored',
   /** In a tombstone: wall time of the removal in ms. */
   departed: 'departed',
 } as const;

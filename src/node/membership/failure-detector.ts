@@ -16,6 +16,7 @@ import {
   reasonOf,
   initialSuspicion,
   wantsProbe,
+  withAddress,
   type Evidence,
   type DepartureKind,
   type Suspicion,
@@ -186,6 +187,16 @@ export class FailureDetector {
 
   suspectPhi(): number {
     return suspectPhiOf(this.#health);
+  }
+
+  /** See `withAddress`. */
+  followAddresses(hasAddress: (nodeId: NodeId) => boolean, nowMs: number): void {
+    this.#watched.forEach((watched, id) => {
+      const { suspicion } = watched;
+      if (suspicion.kind === 'up') return;
+      watched.suspicion = withAddress(suspicion, hasAddress(id), nowMs);
+      if (watched.suspicion !== suspicion) watched.lastHeardMs = nowMs;
+    });
   }
 
   /** Marks nodes as suspect if they have been silent for too long. */

@@ -23,6 +23,7 @@ export interface LivenessWatchOptions extends ContextParts<
   readonly metrics: MembershipMetrics;
   readonly prober: Pick<Prober, 'probe'>;
   readonly nameOf: (nodeId: NodeId) => string;
+  readonly hasAddress: (nodeId: NodeId) => boolean;
 }
 
 /**
@@ -114,6 +115,7 @@ export class LivenessWatch {
 
   #tick(): void {
     const nowMs = this.#observedNow();
+    this.#detector.followAddresses(this.#options.hasAddress, nowMs);
     for (const transition of this.#detector.tick(nowMs)) this.#publish(transition);
     const room = GOSSIP_LIMITS.probeRounds - this.#probing;
     for (const ticket of this.#detector.beginProbes(room, nowMs)) void this.#probe(ticket);

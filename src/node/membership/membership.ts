@@ -117,6 +117,7 @@ export class Membership implements LivenessService, PeerDirectory {
       metrics: this.#metrics,
       prober: this.#prober,
       nameOf,
+      hasAddress: (nodeId: NodeId) => this.#links.hasAddress(nodeId),
     };
     this.#watch = new LivenessWatch(watching);
     this.#livenessView = new LivenessView({

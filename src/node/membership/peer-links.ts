@@ -31,8 +31,16 @@ export class PeerLinks {
     return this.#entries.get(nodeId)?.link;
   }
 
-  /** Sets a node's address and closes any link to its previous address. */
+  hasAddress(nodeId: NodeId): boolean {
+    return this.#entries.has(nodeId);
+  }
+
+  /**
+   * Sets a node's address and closes any link to its previous address. A member of a restored cluster
+   * has port 0 until it starts, and gets no link.
+   */
   setAddress(nodeId: NodeId, { host, port }: PeerAddress): void {
+    if (port === 0) return;
     const known = this.#entries.get(nodeId)?.address;
     if (known?.host === host && known.port === port) return;
     this.drop(nodeId);

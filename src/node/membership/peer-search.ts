@@ -45,7 +45,7 @@ export class PeerSearch {
     const dialled = new Set(all.flatMap((id) => addressBook.of(id).slice(0, 1)).map(keyOf));
     const earlier = (ids: readonly NodeId[]): readonly PeerAddress[] =>
       ids
-        .flatMap((id) => addressBook.of(id))
+        .flatMap((id) => addressBook.of(id).filter(({ port }) => port !== 0))
         .filter((address) => !dialled.has(keyOf(address)) && !this.#foreign.has(keyOf(address)));
     // After a swap, a member is at an address of this node or of another missing member.
     const likely = sample(earlier([table.selfId, ...missing]), AT_ONCE - 1, draw);

@@ -92,6 +92,18 @@ export function initialSuspicion(sinceMs: number): Suspicion {
   return { kind: 'unseen', sinceMs, probe: undefined };
 }
 
+const NOT_RESTORED = 'it has not loaded its part of the backup yet';
+
+/**
+ * A member without an address has never run, so it is absent, but has not failed. Its time to make
+ * contact begins when it gets an address.
+ */
+export function withAddress(suspicion: Suspicion, hasAddress: boolean, nowMs: number): Suspicion {
+  if (hasAddress) return reasonOf(suspicion) === NOT_RESTORED ? initialSuspicion(nowMs) : suspicion;
+  if (suspicion.kind !== 'unseen') return suspicion;
+  return { kind: 'down', sinceMs: nowMs, reason: NOT_RESTORED, hasLeft: false, freshHeartbeats: 0 };
+}
+
 /**
  * Returns the liveness used for routing and display. An `unseen` node counts as suspect, because
  * it is worth trying.
@@ -196,7 +208,7 @@ function onProbeFailed(
     return unchanged(suspicion);
   const failed = suspicion.probe.failed + 1;
   if (
-    suspicion.probe.silentMs < scaledMs('downAfterMs', gossipMs) ||
+    Math.min(silentMs, suspicion.probe.silentMs) < scaledMs('downAfterMs', gossipMs) ||
     failed < GOSSIP_LIMITS.failedProbeRounds
   )
     return unchanged({ ...suspicion, probe: { ...suspicion.probe, running: false, failed } });

@@ -11,7 +11,7 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { changesWait } from '../../core/metadata/initial-nodes.js';
 import { refuseRetired, sameLocation } from '../../core/metadata/member-changes.js';
 import { memberOf, descriptorOf } from '../../core/metadata/member-of.js';
-import { nextVoters } from '../../core/metadata/voters.js';
+import { majority, nextVoters } from '../../core/metadata/voters.js';
 import type { Timer } from '../../env/clock.js';
 import { TaskGroup } from '../../env/task-group.js';
 import type { ContextParts, Readiness } from '../services.js';
@@ -52,6 +52,7 @@ export class LogUpkeep {
    */
   #initialNodes: number | undefined;
   #timer: Timer | undefined;
+  #queued: { readonly place: number; readonly untilMs: number } | undefined;
   #running = false;
   #warned = false;
 
@@ -95,8 +96,45 @@ export class LogUpkeep {
   }
 
   #proposeAfter(delayMs: number): void {
-    this.#timer = this.#tasks.after(delayMs, () =>
-      this.#tasks.spawn('metadata upkeep', () => this.#propose()),
+    const propose = (): void => this.#tasks.spawn('metadata upkeep', () => this.#propose());
+    this.#timer = this.#tasks.after(delayMs, () => {
+      const place = this.#placeAmongMoved();
+      if (this.#awaitsRestoredVoters()) this.#proposeAfter(UNTIL_UP_MS);
+      else if (place === 0) propose();
+      else this.#timer = this.#tasks.after(this.#queuedMs(place), propose);
+    });
+  }
+
+  /** How much longer to wait for the members ahead. Unrelated entries do not restart the wait. */
+  #queuedMs(place: number): number {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.#queued?.place !== place)
+      this.#queued = { place, untilMs: nowMs + place * LIMITS.requestMs };
+    return Math.max(0, this.#queued.untilMs - nowMs);
+  }
+
+  /** A newly restored node may start hours before the voters, and knows its place only from their gossip. */
+  #awaitsRestoredVoters(): boolean {
+    const { self, logReplica } = this.#options;
+    const state = logReplica.state();
+    if (state === undefined || memberOf(state, self)?.addresses.peerPort !== 0) return false;
+    return state.voters.filter((id) => this.#canVote(id)).length < majority(state.voters.length);
+  }
+
+  /**
+   * Members that have moved record their addresses in the order of the log, and each entry calls the
+   * next. If a whole cluster proposed at once, its ballots would only outbid each other.
+   */
+  #placeAmongMoved(): number {
+    const { self, logReplica, liveness } = this.#options;
+    const moved = (logReplica.state()?.members ?? []).filter(({ nodeId, addresses }) => {
+      if (liveness.stateOf(nodeId) === 'down' || liveness.hasFailed(nodeId)) return false;
+      const { host, peerPort } = liveness.addressesOf(nodeId) ?? addresses;
+      return host !== addresses.host || peerPort !== addresses.peerPort;
+    });
+    return Math.max(
+      0,
+      moved.findIndex(({ nodeId }) => nodeId === self),
     );
   }
 
@@ -115,6 +153,7 @@ export class LogUpkeep {
   async #propose(): Promise<void> {
     const { driver, log, random } = this.#options;
     this.#running = true;
+    this.#queued = undefined;
     let againMs: number | undefined;
     try {
       await driver.change((view) => this.#decide(view), LIMITS.requestMs);

@@ -1,3 +1,4 @@
+import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
@@ -251,10 +252,12 @@ export class RepairCycle {
     else if (recovery.lostOnlyFrames()) await recovery.settle([]);
     if (recovery.isOver()) return;
     // Recovery needs all owners, also those that a regular repair leaves to a plan. The ranges of a
-    // dropped frame cost little, so they do not wait for their usual driver.
+    // dropped frame cost little, so they do not wait for their usual driver. After a restore every
+    // owner has such ranges, and each would repeat the driver's comparison.
+    const isEager = recovery.lostOnlyFrames() && !unfinishedByNode(metadata.current()?.metadata);
     for (const progress of this.#known) {
       const { isMoving = false, namespace, runs } = progress.group;
-      if ((isMoving || recovery.lostOnlyFrames()) && recovery.hasLost(namespace, runs))
+      if ((isMoving || isEager) && recovery.hasLost(namespace, runs))
         progress.wantedMs = Math.max(progress.wantedMs, 0);
     }
   }

@@ -1,6 +1,7 @@
 import { emptyLeaves, xorAll, xorAt, type LeafHashes } from '../../core/hash-tree/leaf-hashes.js';
 import { leafOf, PAGE_LEAVES } from '../../core/hash-tree/leaf.js';
-import { decodeDataKey } from '../../core/version/data-key.js';
+import { tokenOfData } from '../../core/version/data-key.js';
+import type { DecodedHead } from '../../core/version/record-codec.js';
 import type { HeadEntry } from '../../env/storage.js';
 import { decodeHead } from '../read-many.js';
 import { itemHash, unreadableHash } from './item-hash.js';
@@ -25,13 +26,14 @@ export class PageScan {
     return this.#unreadableLeaves.has(place);
   }
 
-  /** Adds a record from the snapshot. */
-  add({ key, head }: HeadEntry): void {
-    const place = leafOf(decodeDataKey(key).token) % PAGE_LEAVES;
+  /** Adds a record from the snapshot, and returns it decoded. */
+  add({ key, head }: HeadEntry): DecodedHead {
+    const place = leafOf(tokenOfData(key)) % PAGE_LEAVES;
     const record = decodeHead(key, head);
     const isRecord = typeof record === 'object';
     if (!isRecord) this.#unreadableLeaves.add(place);
     xorAt(this.#found, place, isRecord ? itemHash(key, record) : unreadableHash(head.bytes));
+    return record;
   }
 
   /** Returns the current leaves. Unreadable records are hashed by their stored bytes. */

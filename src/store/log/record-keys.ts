@@ -36,6 +36,5 @@ const CHECKSUM = 4;
 /** Whether a record or hint is intact. Both end with a checksum over the key and the value. */
 export function isWholeValue(key: Uint8Array, value: Uint8Array, length: number): boolean {
   if (value.length < length || length < CHECKSUM) return false;
-  const summed = value.subarray(0, length - CHECKSUM);
-  return readU32be(value, length - CHECKSUM) === crc32c(summed, crc32c(key));
+  return readU32be(value, length - CHECKSUM) === crc32c(value, crc32c(key), length - CHECKSUM);
 }

@@ -76,6 +76,39 @@ describe('a restore by node', () => {
     expect(await restored.heldBy('n1', 'k0')).toBeUndefined();
   });
 
+  it('brings up many nodes without duels for the log, and reports no late one as failed', async () => {
+    const cluster = await loggedCluster(24);
+    await cluster.execute('n1', { kind: 'put', key: 'k', value: 'v', level: 'all' });
+    const backups = new BackupDir(cluster);
+    const restored = await RestoredCluster.before(backups, await backups.sealAndTake());
+    await restored.bringUp(['n1']);
+    const firstEpoch = restored.view('n1').metadata.epoch;
+    await restored.scheduler.advance(20_000);
+    const { peers } = restored.at('n1').node;
+    expect.soft(peers.peerLiveness()[1]).toMatchObject({
+      liveness: 'down',
+      reason: 'it has not loaded its part of the backup yet',
+    });
+
+    expect(await restored.content()).toEqual({ 'default/k': 'v' });
+
+    const total = (name: string, labels: Record<string, string>): number =>
+      restored
+        .running()
+        .reduce((sum, { metrics }) => sum + (metrics.value(name, labels) ?? NaN), 0);
+    expect.soft(total('kv_gossip_deaths_total', {})).toBe(0);
+    expect.soft(total('kv_metadata_proposals_total', { outcome: 'outbid' })).toBeLessThan(12);
+    // Each node records its address, and a few entries hold all shares.
+    expect(restored.view('n1').metadata.epoch - firstEpoch).toBeLessThan(24 + 12);
+  });
+
+  it('knows its number of keys without another walk', async () => {
+    const { backups, id } = await backedUp();
+    const restored = await RestoredCluster.before(backups, id);
+    await restored.bringUp(['n1']);
+    expect(restored.at('n1').metrics.value('kv_namespace_keys', { namespace: 'default' })).toBe(20);
+  });
+
   it('resumes after a power cut at any point, and never starts half restored', async () => {
     const { backups, id, expected } = await backedUp();
     const restored = await RestoredCluster.before(backups, id);

@@ -78,6 +78,20 @@ describe('suspicion', () => {
     `);
   });
 
+  it('does not mark a node down whose heartbeat arrived during the last probe', () => {
+    const lines: Line[] = [
+      [3.7, silence(3.7)],
+      [3.7, probing(3.7)],
+      [4.8, probeFailed(3.7, 4.8)],
+      [4.8, probing(4.8)],
+      [5.9, probeFailed(4.8, 5.9)],
+      [6.1, probing(6.1)],
+      [7, heartbeat],
+      [7.1, probeFailed(6.1, 0.1)],
+    ];
+    expect(transcript(UP, lines)).toMatch(/7.1 unanswered: suspect$/);
+  });
+
   it('clears immediately on a probe reply from a suspect node, but not from a down node', () => {
     const lines: Line[] = [
       [3.7, silence(3.7)],
