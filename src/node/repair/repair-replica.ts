@@ -165,12 +165,12 @@ export class RepairReplica {
           one.kind === 'leave' ? one.isDead : one.kind === 'join' && one.replaces !== undefined,
         )
       : body.kind === 'scan';
-    const isRefill = isFilling && (!isMoving || lacksReplica === true);
-    const urgency = isRefill ? 1 : lacksReplica === true ? 0.5 : isFilling ? 0.4 : 0;
+    // In a large cluster the receiver sets the pace of a join, because it has many sources.
+    const urgency = isFilling ? 1 : lacksReplica === true ? 0.5 : 0;
     const restores = body.kind === 'apply' && body.restores === true;
     const work = restores ? 'restore' : isMoving ? 'streaming' : 'repair';
     const isPage = body.kind === 'scan' || body.kind === 'apply';
-    return { work, urgency, extraMs: isPage && isMoving ? BUDGET.pageMs : 0 };
+    return { work, urgency, extraMs: isPage && isMoving && !isFilling ? BUDGET.pageMs : 0 };
   }
 
   #load(isMoving: boolean): ClientLoad {

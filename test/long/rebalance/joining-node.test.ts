@@ -48,6 +48,13 @@ it.for([
   expect(readCount()).toBe(0);
 });
 
+it('a joining node gives the copy half of its time, although it gets writes', async () => {
+  const cluster = await beforeJoin('default', 200);
+  await cluster.change('n1', { action: 'commit' });
+  await cluster.stepped('n4', 'read-new');
+  expect(cluster.at('n4').metrics.value('kv_background_share', { work: 'streaming' })).toBe(0.5);
+});
+
 it('a node with clients adopts Paxos state a few partitions at a time', async () => {
   const cluster = await beforeJoin(NAMESPACE, 600);
   await cluster.change('n1', { action: 'commit' });
