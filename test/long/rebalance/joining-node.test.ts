@@ -52,7 +52,7 @@ it('a joining node gives the copy half of its time, although it gets writes', as
   const cluster = await beforeJoin('default', 200);
   await cluster.change('n1', { action: 'commit' });
   await cluster.stepped('n4', 'read-new');
-  expect(cluster.at('n4').metrics.value('kv_background_share', { work: 'streaming' })).toBe(0.5);
+  expect(cluster.at('n4').metrics.series('kv_background_share').streaming).toBe(0.5);
 });
 
 it('a node with clients adopts Paxos state a few partitions at a time', async () => {

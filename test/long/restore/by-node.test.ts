@@ -84,8 +84,8 @@ describe('a restore by node', () => {
     await restored.bringUp(['n1']);
     const firstEpoch = restored.view('n1').metadata.epoch;
     await restored.scheduler.advance(20_000);
-    const { peers } = restored.at('n1').node;
-    expect.soft(peers.peerLiveness()[1]).toMatchObject({
+    const { nodes } = await restored.run(restored.at('n1').node.admin.status());
+    expect.soft(nodes.find(({ name }) => name === 'n1')?.report?.sightings[1]).toMatchObject({
       liveness: 'down',
       reason: 'it has not loaded its part of the backup yet',
     });
@@ -93,9 +93,7 @@ describe('a restore by node', () => {
     expect(await restored.content()).toEqual({ 'default/k': 'v' });
 
     const total = (name: string, labels: Record<string, string>): number =>
-      restored
-        .running()
-        .reduce((sum, { metrics }) => sum + (metrics.value(name, labels) ?? NaN), 0);
+      restored.running().reduce((sum, { metrics }) => sum + metrics.value(name, labels), 0);
     expect.soft(total('kv_gossip_deaths_total', {})).toBe(0);
     expect.soft(total('kv_metadata_proposals_total', { outcome: 'outbid' })).toBeLessThan(12);
     // Each node records its address, and a few entries hold all shares.
