@@ -26,7 +26,8 @@ export const FIGURES = {
   core: { command: 'node-share --minutes 0.33 --search-round 5 --data 256MiB', minutes: 3.5 },
   refill: { command: 'refill --only join --cold --keys 200000', minutes: 3.5 },
   restore: { command: 'restore-by-node --merge', minutes: 2.5 },
-  members: { command: 'many-nodes', minutes: 8 },
+  // With the default gossip interval, 48 nodes leave two cores no time for a plan.
+  members: { command: 'many-nodes --gossip-ms 3000 --rate 10 --keys 300', minutes: 14 },
   peers: {
     command: 'peers --only kv,etcd,valkey --seconds 2 --warm-up 5 --keys 10000',
     minutes: 3.5,
