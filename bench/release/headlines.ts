@@ -67,8 +67,13 @@ function casesOf(results: Results, ...figures: readonly FigureName[]) {
   return figures.flatMap((figure) => {
     const run = results[figure];
     if (run === undefined) throw new NotMeasured(figure);
-    const names = figure === 'steady' ? [figure] : optionOf(run, '--case').split(',');
-    return names.map((name) => {
+    const asked = figure === 'steady' ? [figure] : optionOf(run, '--case').split(',');
+    // `restart` also runs `steady`, which shows how fast the machine was during that run.
+    const names = new Set([
+      ...run.reports.flatMap((one) => (one.case === 'steady' ? ['steady'] : [])),
+      ...asked,
+    ]);
+    return [...names].map((name) => {
       const report = run.reports.find((one) => one.case === name);
       if (report === undefined) return { name, run, p99s: [], verdict: 'did not finish' };
       if (report.noResult !== undefined)
@@ -109,10 +114,14 @@ function latency(results: Results): string {
 
 function steadyGoal(results: Results): string {
   finished(results, 'steady');
-  const { p99s, verdict } = casesOf(results, 'steady')[0]!;
+  const { p99s, verdict, report } = casesOf(results, 'steady')[0]!;
+  const slow =
+    report !== undefined && verdict !== 'no result' && report.counted !== report.rounds
+      ? ` With the rounds in which the machine itself was slow, it was ${rounded(Math.max(...p99sOf(report, 'all')))} ms.`
+      : '';
   const lead =
     verdict === 'no result' ? 'not shown, because the machine itself was too slow' : verdict;
-  return `${lead}. With values of 10 KB, it was ${rounded(p99s[0])} ms for writes and ${rounded(p99s[1])} ms for reads.`;
+  return `${lead}. With values of 10 KB, it was ${rounded(p99s[0])} ms for writes and ${rounded(p99s[1])} ms for reads.${slow}`;
 }
 
 const WORK: Readonly<Record<string, string>> = {
@@ -124,10 +133,17 @@ const WORK: Readonly<Record<string, string>> = {
 };
 
 function workGoal(results: Results): string {
-  const cases = casesOf(results, 'work', 'plans');
+  const cases = casesOf(results, 'work', 'plans')
+    .filter(({ name }) => name !== 'steady')
+    .map((one) =>
+      one.verdict === 'no result' && Math.max(...one.p99s) >= GOAL_P99_MS
+        ? { ...one, verdict: 'too high' }
+        : one,
+    );
   const list = new Intl.ListFormat('en-GB');
   const leads = {
     '**missed**': '**missed**',
+    'too high': '**too high**, in runs with too few valid rounds for a verdict,',
     met: 'met',
     'no result': 'not shown',
     'did not finish': 'not measured',

@@ -1,8 +1,7 @@
 import { asError } from '../../src/stdx/as-error.js';
 import { CAPACITY } from './capacity.js';
 import { HEADLINES } from './headlines.js';
-import { NAMES } from './plan.js';
-import { finished, NotMeasured, type Results } from './results.js';
+import { NotMeasured, type Results } from './results.js';
 import { peersPlot, TABLES } from './tables.js';
 
 type Passage = (results: Results) => string;
@@ -14,11 +13,6 @@ export const PASSAGES: Readonly<Record<string, Passage>> = {
   ...HEADLINES,
   ...TABLES,
   ...CAPACITY,
-  // A caveat that is deleted, with its markers, once every figure is measured.
-  unmeasured: (results) => {
-    for (const name of NAMES) finished(results, name);
-    return '';
-  },
 };
 
 const MARKED = /(\s*<!-- figures: ([\w-]+) -->\s*)(.*?)(\s*<!-- end -->)/gs;
@@ -40,9 +34,9 @@ export function rewrite(page: string, before: string, results: Results) {
     }
   };
   if (page === PLOT) return { after: write('plot', peersPlot) ?? before, problems };
-  const after = before.replaceAll(MARKED, (...[, start, name = '', old, end]: string[]) => {
-    const written = write(name) ?? old;
-    return written === '' ? '' : `${start}${written}${end}`;
-  });
+  const after = before.replaceAll(
+    MARKED,
+    (...[, start, name = '', old, end]: string[]) => `${start}${write(name) ?? old}${end}`,
+  );
   return { after, problems };
 }

@@ -161,11 +161,11 @@ function scale(results: Results): string {
   const rows = rowsWith(run, 'start').map((row) => [
     count(row.keys),
     text(row.start),
-    ...[row.disk, row.memory].map((size) => text(size ?? '')),
+    ...[row.disk, row.memory, row.cores].map((use) => text(use ?? '')),
     ...['hit', 'put'].map((kind) => text(row[`${kind} p50/p99 ms`] ?? '').replace(/.*\//, '')),
   ]);
   return paragraphs(
-    table('records: | start | disk: | memory: | get p99 ms: | put p99 ms:', rows),
+    table('records: | start | disk: | memory: | cores: | get p99 ms: | put p99 ms:', rows),
     `${failures(rowsWith(run, 'failed').map(({ failed }) => failed))} ${source(run)}`,
   );
 }

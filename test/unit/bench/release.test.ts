@@ -48,7 +48,7 @@ describe('the figures of a release', () => {
   it('each have a place in a page once they are measured', () => {
     const all = PAGES.map(textOf).join();
     const names = Object.keys(PASSAGES).filter(
-      (name) => ![marked(name), ''].includes(written(name, measured).after),
+      (name) => written(name, measured).after !== marked(name),
     );
     expect(names.filter((name) => !all.includes(`<!-- figures: ${name} -->`))).toEqual([]);
   });
@@ -85,10 +85,23 @@ describe('the figures of a release', () => {
     ]);
   });
 
+  it('do not hide a high p99 behind rounds that did not count', () => {
+    const steady = caseOf('steady', 8);
+    const rows = steady.rows.map((row) => (row.rounds === 'all' ? { ...row, p99Ms: 14 } : row));
+    const results = {
+      steady: runOf([{ ...steady, rows, rounds: 9, counted: 7 }]),
+      work: runOf([steady, caseOf('scan', 37, 'noise')], { command: 'mission --case scan' }),
+      plans: runOf([caseOf('join', 5)], { command: 'mission --case join' }),
+    };
+    expect(written('steady-goal', results).after).toContain('was slow, it was 14 ms');
+    expect(written('work-goal', results).after).toMatch(
+      /too high.* during a scan \(37 ms\)\. It was met during a join/,
+    );
+  });
+
   it('claim one build only if every figure has it', () => {
     const all = Object.fromEntries(NAMES.map((name) => [name, runOf([])]));
     expect(written('conditions', all).after).toContain('All figures');
-    expect(written('unmeasured', all).after).toBe('');
     const { after } = written('conditions', { ...all, soak: runOf([], { commit: 'def' }) });
     expect(after).toContain('of `soak` were measured with kv 1.0.0 (commit `def`)');
   });
