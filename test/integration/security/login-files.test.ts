@@ -91,7 +91,7 @@ describe('the password prompt', () => {
   it('allows corrections and shows nothing', async () => {
     const { password, output } = type('secrex\x7ft\r');
     expect(await password).toBe('secret');
-    expect(String(output.read())).toBe('Password: \n');
+    expect(String(output.read(output.readableLength))).toBe('Password: \n');
   });
 
   it('stops at Ctrl-C', async () => {

@@ -45,7 +45,7 @@ describe('a terminal prompt', () => {
     input.write(keys);
     const thrown: unknown = await refusal.catch((error: unknown) => error);
     // The stream returns the written text as a Buffer.
-    return { thrown, shown: String(output.read()) };
+    return { thrown, shown: String(output.read(output.readableLength)) };
   }
 
   it('reads one line', async () => {
