@@ -28,7 +28,7 @@ interface Tally {
   ownBytes: number;
   /** The stored value of `ownBytes`. Reports use it, so that a restart cannot lower them. */
   savedBytes: number;
-  /** `savedBytes` in each of the last three turns, oldest first. */
+  /** `savedBytes` in each of the last three turns, oldest first, or as last reported to a peer. */
   recentBytes: readonly number[];
   progress: PlanProgress;
   readonly byNode: Map<NodeId, number>;
@@ -68,6 +68,12 @@ export class PlanTracker {
   report(plan: number): Pick<PlanReport, 'movedBytes' | 'progress'> {
     const { savedBytes, progress } = this.#tallyOf(plan);
     return { movedBytes: savedBytes, progress };
+  }
+
+  /** Notes that a peer gets this node's report. It may show those bytes and die, so they count here too. */
+  noteReported(): void {
+    for (const tally of this.#tallies.values())
+      tally.recentBytes = tally.recentBytes.map(() => tally.savedBytes);
   }
 
   /** Learns from the reports of all members, and returns the progress of the running plan. */

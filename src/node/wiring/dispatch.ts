@@ -15,6 +15,7 @@ import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js'
 import { inTurn } from '../../env/work-scheduler.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { NoteReplica } from '../feed/note-replica.js';
+import type { PlanTracker } from '../rebalance/plan-tracker.js';
 import type { RepairReplica } from '../repair/repair-replica.js';
 import type { HandleAdminCall, ReplicaService, NodeContext } from '../services.js';
 import type { ClusterServices } from './cluster-services.js';
@@ -30,6 +31,7 @@ export interface DispatchParts extends NodeContext {
   readonly repair: RepairReplica;
   readonly notes: NoteReplica;
   readonly report: (brief: BriefRequest | undefined) => MetaReply;
+  readonly tracker: Pick<PlanTracker, 'noteReported'>;
   readonly handleAdmin: HandleAdminCall;
 }
 
@@ -92,9 +94,12 @@ export class Dispatch implements PeerHandler {
     if (request.kind === 'report' && request.latency !== undefined)
       return { kind: 'latency', windows: this.#parts.data.latency.measure(request.latency) };
     if (request.kind === 'report') {
-      const { background, report } = this.#parts;
+      const { background, report, tracker } = this.#parts;
       const turn = { work: 'admin', maxWaitMs: remainingMs * BUDGET.waitShare } as const;
-      return await inTurn(background, turn, async () => report(request.brief));
+      return await inTurn(background, turn, async () => {
+        tracker.noteReported();
+        return report(request.brief);
+      });
     }
     if (request.kind === 'hot-counts')
       return { kind: 'hot-counts', periods: this.#parts.data.hot.history.select(request.query) };

@@ -105,6 +105,7 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
     cluster,
     data,
     handleAdmin,
+    tracker: topology.tracker,
     report: (brief) => reportReply({ metadata, liveness: membership, report, routers }, brief),
     replica: new AdmittedReplica(replica, data.budget),
     repair: repair.replica,

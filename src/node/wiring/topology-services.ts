@@ -25,6 +25,7 @@ interface TopologyParts {
 
 /** The services that execute plans. */
 export interface TopologyServices {
+  readonly tracker: Pick<PlanTracker, 'noteReported'>;
   /** Returns this node's progress on the plan and, on the driver, what blocks the next step. */
   readonly report: ReportParts['plan'];
   readonly admin: TopologyAdmin;
@@ -70,6 +71,7 @@ export function wireTopology(
     healAfterMs: () => metadata.current()?.metadata.healing?.afterMs ?? 0,
   });
   return {
+    tracker,
     admin,
     report: () => ({
       report: follower.report(),
