@@ -224,7 +224,7 @@ function soak(results: Results): string {
   // The manual's tests take a command at the start of a line for an example.
   const explanation = text(rowWith(run, 'explanation').explanation).replaceAll(/^(?=kv )/gm, '  ');
   return paragraphs(
-    `**The run ${text(total.verdict)}**, and ${rising.length === 0 ? 'every series was level' : 'some series still rose'}. Of ${count(total.calls)} calls, ${count(total.failedCalls)} failed and ${count(total.wrongReads)} read a wrong value.
+    `**The run ${text(total.verdict)}.** ${rising.length === 0 ? 'Every series was level' : 'Some series still rose'}. Of ${count(total.calls)} calls, ${count(total.failedCalls)} failed and ${count(total.wrongReads)} read a wrong value.
 It had ${count(total.backups)} backups and ${count(total.repairs)} repairs in ${count(total.periods)} periods, and passes only with one of each in every period. At the end, ${count(total.unreadKeys)} of ${count(total.keys)} keys could not be read.
 ${source(run)}`,
     rising.length > 0 &&

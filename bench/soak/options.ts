@@ -2,14 +2,13 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { MAX_IN_FLIGHT } from '../../src/cli/bench/loops.js';
-import { BACKUP_LIMITS } from '../../src/core/backup/backup-spec.js';
 import { ROOT } from '../../test/support/processes/staged-process.js';
 import { LIBRARY } from '../availability/options.js';
 import { positiveOf, sizeOf } from '../flags.js';
 import { MACHINE_LOAD } from '../mission/options.js';
 
-/** Each quarter of a run then has six backups and six repairs. */
-const PERIODS = 24;
+/** On two cores, a backup under this load takes up to three minutes, and one that overruns skips the next. */
+const PERIOD_MS = 300_000;
 const SAMPLE_MS = 10_000;
 const SAMPLES_MIN = 12;
 
@@ -38,7 +37,7 @@ export function optionsOf(args: string[]) {
   return {
     durationMs,
     sampleMs: Math.min(SAMPLE_MS, durationMs / SAMPLES_MIN),
-    periodMs: Math.max(BACKUP_LIMITS.everyMs.min, 1_000 * Math.round(durationMs / PERIODS / 1_000)),
+    periodMs: PERIOD_MS,
     rate: positiveOf('--share', values.share) * (writes + reads),
     writeShare: writes / (writes + reads),
     keys,

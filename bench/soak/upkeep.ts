@@ -34,11 +34,12 @@ export class Upkeep {
     for (const mode of MODES) await this.#command('namespace', 'create', mode, '--mode', mode);
   }
 
-  /** The cluster makes the first backup at once. */
+  /** The cluster makes the first backup at once. Without `--at`, the second could be due during it. */
   async scheduleBackups(dir: string): Promise<void> {
     await this.#command(
       ...['backup', 'schedule', join(dir, 'links'), '--to', join(dir, 'copies')],
       ...['--every', `${this.#parts.periodMs}ms`, '--keep', String(BACKUPS_KEPT)],
+      ...['--at', new Date().toISOString().slice(11, 16)],
     );
   }
 
