@@ -37,7 +37,7 @@ From the first write, \`kv job list\` shows the progress, and \`kv job cancel\` 
 
 Values, expiry times, siblings and namespace settings are restored. Keys get new versions. Users, cluster settings and the backup schedule are not restored.
 
-To bring back a whole cluster in its old shape, start its nodes with --restore instead. That is much faster, and keeps versions, settings and users.`;
+To bring back a whole cluster in its old shape, start its nodes with --restore instead. That is much faster, and keeps versions and settings. It also keeps the users if the backup has them.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /mnt/backups --dry-run',

@@ -16,7 +16,7 @@ export default class NodeMaintenance extends ClientCommand {
 
   static override readonly description = `A node in maintenance accepts no clients, even after a restart. Its downtime raises no alarm: the status shows KV_NODE_MAINTENANCE instead of KV_NODE_DOWN. It serves as a replica while it is up, and catches up on missed writes as usual. The mode persists until you set it to \`off\`.
 
-The command is refused (exit 6) if any range would lose quorum without the node, or with --host without all nodes of the machine. Like \`kv node safe-to-stop\`, it does not count on a node that is down, not ready, full, recovering, in maintenance or being restarted. --checks skip overrides this. If that command would refuse for another reason, this one warns.`;
+The command is refused (exit 6) if any range needs the node for the quorum of a default level. With --host, it checks the machine's nodes together. Like \`kv node safe-to-stop\`, it does not count on a node that is down, not ready, full, recovering, in maintenance or being restarted. --checks skip overrides this. If that command would refuse for another reason, this one warns.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n2 on',

@@ -24,9 +24,9 @@ const FREE_SHARE = 0.2;
 const WARNS = 'nodes';
 
 /**
- * Checks that the moved data fits on the disks of the nodes that gain ranges. Nodes do not report
- * their size per namespace, so the check assumes that all data is in `default`. If a disk would
- * overflow only when another namespace holds the data, it warns without blocking the plan.
+ * Checks that the moved data fits on the disks of the nodes that gain ranges. The check assumes
+ * that all data is in `default`. If a disk would overflow only when another namespace holds the
+ * data, it warns without blocking, because released versions accept such a plan.
  */
 export function* diskChecks(
   view: ClusterView,

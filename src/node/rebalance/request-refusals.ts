@@ -37,8 +37,8 @@ export function refuseEarlyResume(
 
 /**
  * Refuses maintenance on nodes that some range needs for a quorum, in the current or the planned
- * ring. It counts on the same replicas as `kv node safe-to-stop`. That command also guards quorums
- * which no default level needs; the CLI warns of those.
+ * ring. `kv node safe-to-stop` is stricter: it also guards quorums which no default level needs,
+ * and does not count on a node that is warming up. The CLI warns of those cases.
  * @throws KvError KV_PLAN_REFUSED
  */
 export function* refuseOutage(

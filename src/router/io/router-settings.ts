@@ -86,7 +86,7 @@ const ROUTER_SETTINGS = [
     name: 'dc',
     value: 'text',
     helpValue: 'NAME',
-    fallback: 'that of the first node in --join',
+    fallback: 'that of the first node to reply',
     help: 'data centre to prefer, and to count for local- levels',
   },
   {

@@ -348,8 +348,8 @@ export interface ServerFrame {
     | Chunk
     | undefined;
   /**
-   * A router asks the client to send further operations on a new connection. It still answers
-   * those that were sent on this one.
+   * A node or router asks the client to send further operations on a new connection. It still
+   * answers those that were sent on this one.
    */
   readonly leave: boolean;
   /**
