@@ -157,6 +157,18 @@ describe('every frame', () => {
     rows: fc.integer({ min: 1, max: 70 }),
   });
 
+  it.each(VIEWS)('of %s fits a narrow screen that is tall enough for all its parts', (view) => {
+    for (const { state } of [
+      seasoned([80, 24], view, MISSED_WRITES),
+      atJobs([80, 24], A_PLAN, view),
+      atJobs([80, 24], STAGED, view),
+    ])
+      for (const columns of [60, 64, 72]) {
+        const lines = frame({ ...state, size: { columns, rows: 70 } }, THEMES.mono);
+        expect(lines.filter((line) => textWidth(line) > columns).map(plain)).toEqual([]);
+      }
+  });
+
   it('matches the screen height and fits its width after any keys', () => {
     const six = seasoned([80, 24], 'overview');
     const many = seasoned([80, 24], 'overview', { ...MISSED_WRITES, ...MANY_NODES });
@@ -174,7 +186,7 @@ describe('every frame', () => {
           const lines = frame(bench.state, THEMES.colour);
           expect(lines).toHaveLength(size.rows);
           for (const line of lines) {
-            expect(textWidth(line)).toBeLessThanOrEqual(size.columns);
+            expect(textWidth(line), plain(line)).toBeLessThanOrEqual(size.columns);
             expect(plain(line)).not.toMatch(/undefined|NaN|Infinity/);
           }
         },

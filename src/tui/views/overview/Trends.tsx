@@ -10,8 +10,9 @@ import { Rule } from '../../widgets/Rule.js';
 import { largest, level, Trend } from '../../widgets/Sparkline.js';
 import { Text, useGlyphs } from '../../widgets/Text.js';
 
-const CLASSES = 8;
+const MAX_CLASSES = 8;
 const CLASS_CELLS = 8;
+const LABEL_CELLS = 1 + CLASS_CELLS;
 /** The height of `Trends`. */
 export const TREND_ROWS = 9;
 
@@ -24,11 +25,12 @@ interface TrendsProps {
 /** The cluster's rates and latencies over time, and the distribution of latency across nodes. */
 export const Trends = memo(({ cluster, nodes, width }: TrendsProps): ReactNode => {
   const cells = Math.min(60, width - 34);
+  const classes = Math.min(MAX_CLASSES, Math.floor((width - LABEL_CELLS) / CLASS_CELLS));
   const spread = (of: 'reads' | 'writes'): readonly Bucket[] =>
     histogram(
       nodes.map(({ report }) => report?.[of].p99Ms),
       0.5,
-      CLASSES,
+      classes,
     );
   const reads = spread('reads');
   return (
@@ -39,7 +41,7 @@ export const Trends = memo(({ cluster, nodes, width }: TrendsProps): ReactNode =
       <Trend label="writes/s" samples={cluster.writes} format={formatRate} width={cells} />
       <Trend label="write p99" samples={cluster.writeP99} format={formatLatency} width={cells} />
       <Rule title="nodes by p99" />
-      <Box paddingLeft={1 + CLASS_CELLS}>
+      <Box paddingLeft={LABEL_CELLS}>
         {reads.map(({ below }) => (
           <Field key={below} width={CLASS_CELLS} align="right" role="dim">
             {Number.isFinite(below) ? `<${below}ms` : 'more'}
