@@ -3,8 +3,8 @@ import type { Random } from '../../env/random.js';
 import { pick } from '../workload/key-space.js';
 
 /**
- * Short enough to purge tombstones in a two-minute run. Most outages are shorter than the last
- * value, and many are longer than the first.
+ * Short enough to purge tombstones in a run of a few minutes. Most outages are shorter than the
+ * last value, and many are longer than the first.
  */
 const SHORT_GRACES_MS = [20_000, 30_000, 60_000] as const;
 

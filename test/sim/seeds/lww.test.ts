@@ -1,3 +1,16 @@
+import { expect, it } from 'vitest';
+import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
 import { describeSeeds } from './seeds.js';
 
 describeSeeds('lww');
+
+// The seed is fixed, because other faults may keep every range from being repaired in time.
+it.each([
+  { graceMs: 20_000, minutes: 2 },
+  { graceMs: 60_000, minutes: 4 },
+])('a run of $minutes minutes purges tombstones after $graceMs ms', async (options) => {
+  const report = await runSeed(278_620_705, options);
+  expect(brokenRules(report)).toEqual([]);
+  for (const count of ['rises', 'swept', 'purged'] as const)
+    expect(report.forgotten[count], count).toBeGreaterThan(0);
+});

@@ -1,6 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
-import type { SimReport } from '../../../src/sim/run/report.js';
 import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
 import { TEST_SEED } from '../../support/test-seed.js';
 
@@ -32,8 +30,6 @@ export function describeSeeds(mode: keyof typeof SIZES): void {
   for (const [flags, shape] of shapes) {
     const seeds = Array.from({ length: SEEDS_OF_A_SHAPE }, () => nextSeed++);
     describe(`kv sim run --mode ${mode} --minutes ${minutes} --clients ${clients} ${flags}`, () => {
-      const forgetful: SimReport['forgotten'][] = [];
-
       it.each(seeds)('--seed %i, with --feed if it is even, breaks no rule', async (seed) => {
         const report = await runSeed(seed, {
           mode: mode === 'lww' ? undefined : mode,
@@ -44,15 +40,7 @@ export function describeSeeds(mode: keyof typeof SIZES): void {
         });
         expect(brokenRules(report)).toEqual([]);
         expect(report.linearized.undecided).toBe(0);
-        if (report.graceMs < DEFAULT_SETTINGS.graceMs) forgetful.push(report.forgotten);
       });
-
-      if (mode === 'lww' && shape === SHAPES['--nodes 5'])
-        it('purges tombstones when the grace period is a minute or less', () => {
-          const purging = forgetful.filter(({ purged }) => purged > 0);
-          expect(purging.length).toBeGreaterThanOrEqual(forgetful.length / 2);
-          expect(forgetful.every(({ rises, swept }) => rises > 0 && swept > 0)).toBe(true);
-        });
     });
   }
 }
