@@ -212,6 +212,25 @@ describe('the check before a stop', () => {
     expect(own.map(({ permanent }) => permanent)).toEqual([true, false]);
   });
 
+  it.each([1, 2])('waits while only %i of three new nodes are voters', async (count) => {
+    const operator = await Operator.of(3);
+    const early = ({ nodes }: Survey['status']) => ({
+      nodes: nodes.map((node, at) => ({ ...node, voter: at < count })),
+    });
+    const survey = await operator.cluster.run(takeSurvey(operator.seeing(early)));
+    expect(stopCheck(survey)(survey.status.nodes.slice(0, 1))).toMatchObject([
+      { permanent: false, message: expect.stringContaining('still choosing') as unknown },
+    ]);
+    let surveys = 0;
+    await operator.roll({ cluster: operator.seeing((one) => (surveys++ < 3 ? early(one) : {})) });
+    expect(operator.stopped.toSorted()).toEqual(ALL);
+  });
+
+  it('does not wait for more voters in a cluster of two', async () => {
+    const problems = await (await Operator.of(2)).problems('n1');
+    expect(problems.at(-1)).toMatchObject({ kind: 'voters', permanent: true });
+  });
+
   it('covers the next owners once a plan runs', async () => {
     const operator = await Operator.of(3);
     const { cluster } = operator;
