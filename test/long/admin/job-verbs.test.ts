@@ -227,7 +227,15 @@ describe.each(JOB_KINDS)('a job of kind %s', (kind) => {
       await kv(watch, kind === 'restart' ? 75 : 0);
       terminal.meanwhile = undefined;
       expect(hasResult(cluster)).toBe(true);
-      if (kind !== 'restore') expect(await kv('job list')).toContain(job.job);
+      const { stdout, stderr } = await terminal.kv('job list');
+      if (kind !== 'restore') expect(stdout + stderr).toContain(job.job);
+      // A script waits for the id to vanish. A stopped restart has not ended.
+      if (kind !== 'plan') expect(stdout.includes(job.job)).toBe(kind === 'restart');
+      if (kind !== 'restart')
+        expect(await terminal.kv('job list -q')).toMatchObject({
+          stdout: 'no running jobs\n',
+          stderr: '',
+        });
     },
   );
 
