@@ -221,8 +221,12 @@ export default defineConfig(
     },
   },
   {
-    // `OpenFacts` leaves the names of an error's facts free for the subclasses of programs.
-    files: ['src/core/errors.ts', 'src/core/error-reasons.ts'],
+    // These published types leave names free for the subclasses and transports of programs.
+    files: [
+      'src/core/errors.ts',
+      'src/client/transport.ts',
+      'src/client/grpc/grpc-client-transport.ts',
+    ],
     rules: {
       '@typescript-eslint/no-empty-object-type': 'off',
       '@typescript-eslint/no-explicit-any': 'off',

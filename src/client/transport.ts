@@ -12,6 +12,26 @@ export interface Endpoint {
 }
 
 /**
+ * The admin calls that are newer than 0.5.0. Add each new call here, because a program's own
+ * connection may lack it, or use its name for something else.
+ */
+type LaterCall = 'latency' | 'profile' | 'settings' | 'slow';
+
+/** kv's own connections have every call. The build strips this member from the published types. */
+interface OwnCalls {
+  /** @internal */
+  readonly latency: unknown;
+}
+
+/**
+ * The admin calls of a connection. With `any`, a program can both omit a later call and pass it on
+ * unchecked. The second mapped type gives the parameters of its own function their types.
+ */
+type ConnectionCalls = Omit<AdminCalls, LaterCall> & { [Name in LaterCall]?: any } & {
+  [Name in LaterCall]?: AdminCalls[Name] | {} | null | undefined;
+} & OwnCalls;
+
+/**
  * A connection to one node, with a long-lived session stream that batches the operations of each
  * event-loop turn.
  *
@@ -22,7 +42,9 @@ export interface Endpoint {
  * - KV_READ_TIMEOUT: the same for a read.
  * - QueueFull: too much is already queued for the node.
  */
-export interface ClientConnection extends AdminCalls {
+export type ClientConnection = ConnectionCalls & DataCalls;
+
+interface DataCalls {
   readonly endpoint: Endpoint;
   state(): 'idle' | 'connecting' | 'ready' | 'broken';
   /** Dials if necessary. Otherwise the first operation dials. */
@@ -51,7 +73,7 @@ export interface ClientConnection extends AdminCalls {
    * NotForwarded error means that the target was not contacted. Absent if the transport cannot
    * forward.
    */
-  through?(node: string): AdminCalls;
+  through?(node: string): ConnectionCalls;
   /** For a router. Absent if the transport has no logins. */
   readonly logins?: LoginCalls;
   /** Fetches one page of a scan. Absent if the transport cannot scan. */
@@ -99,8 +121,31 @@ export interface ClientTransport {
   connect(endpoint: Endpoint, admits?: AdmitsCluster): ClientConnection;
   /** Reports a warning of a client that has no `onWarning`. */
   warn?(warning: KvError): void;
-  /** Publishes the operations of its clients. */
-  readonly tracer?: OperationTracer | undefined;
+  /**
+   * A `tracer` that is an `OperationTracer` publishes the operations of the transport's clients. It is
+   * not declared by name, so that a program's transport can have a private field of that name.
+   */
+  readonly [name: string]: any;
+}
+
+/** Returns the transport's tracer if someone listens. A program's own `tracer` may be anything. */
+export function activeTracer(transport: ClientTransport): OperationTracer | undefined {
+  const tracer = transport['tracer'] as Partial<OperationTracer> | null | undefined;
+  if (typeof tracer?.isActive !== 'function' || typeof tracer.trace !== 'function')
+    return undefined;
+  return tracer.isActive() ? (tracer as OperationTracer) : undefined;
+}
+
+/** Runs an operation once and returns its result, whatever the tracer does with `run`. */
+export async function traced<T>(
+  tracer: OperationTracer,
+  message: OperationMessage,
+  { run, shown }: { readonly run: () => Promise<T>; readonly shown?: (result: T) => unknown },
+): Promise<T> {
+  let running: Promise<T> | undefined;
+  const once = (): Promise<T> => (running ??= run());
+  await tracer.trace(message, () => once().then(shown));
+  return await once();
 }
 
 /** A call was not forwarded and did not reach its target, so another route may be tried. */

@@ -22,12 +22,22 @@ export const ERROR_REASONS = [
 
 export type ErrorReason = (typeof ERROR_REASONS)[number];
 
+interface FactTypes {
+  /** A program's own error may have a reason of its own. */
+  readonly reason: ErrorReason | (string & {});
+  readonly subject: string;
+  readonly brief: string;
+  readonly highestBoot: number;
+}
+
 /**
- * The facts as the published types show them. A program's subclass of `KvError` may use these names
- * for its own fields and getters, of any type and without `override`, which only a mapped type allows.
+ * The facts as the published types show them. A program's subclass of `KvError` may declare them again,
+ * as fields or getters and without `override`, which only a type that maps a list of names allows.
  * The build strips the exact types, by their tags.
  */
-export type OpenFacts = { readonly [Name in 'reason' | 'subject' | 'brief' | 'highestBoot']?: any };
+export type OpenFacts = {
+  readonly [Name in 'reason' | 'subject' | 'brief' | 'highestBoot']?: FactTypes[Name] | undefined;
+};
 
 /** What callers need to know of an error besides its code. Each field is absent unless it applies. */
 export interface ErrorFacts extends OpenFacts {

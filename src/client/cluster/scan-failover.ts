@@ -15,7 +15,7 @@ import type { ReadCache } from '../hot/read-cache.js';
 import type { RetryLoop } from '../operations/retry-loop.js';
 import type { ClientOptions, ReadOptions } from '../options.js';
 import { allRoutes, isLocal, type RouteSources } from '../policies/route-policy.js';
-import type { ClientConnection } from '../transport.js';
+import { activeTracer, traced, type ClientConnection } from '../transport.js';
 import type { ClusterPin } from './cluster-pin.js';
 import { failOver } from './fail-over.js';
 import { mergeErrors } from './merge-errors.js';
@@ -122,14 +122,13 @@ interface PageCall<P> {
 }
 
 const fetchTraced: typeof fetchWithFailover = (source, call, options) => {
-  const { tracer } = source.options.transport;
+  const tracer = activeTracer(source.options.transport);
   const fetch = () => fetchWithFailover(source, call, options);
-  if (tracer?.isActive() !== true) return fetch();
+  if (tracer === undefined) return fetch();
   const { namespace, level } = call.request;
   const message = { operation: call.operation, namespace, key: undefined, level };
   // Subscribers get the page, without the connection that served it.
-  let fetched: ReturnType<typeof fetch>;
-  return tracer.trace(message, async () => (await (fetched = fetch())).page).then(() => fetched);
+  return traced(tracer, message, { run: fetch, shown: ({ page }) => page });
 };
 
 async function fetchWithFailover<P extends { readonly clusterId: string }>(

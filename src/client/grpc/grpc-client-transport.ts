@@ -35,7 +35,8 @@ import { TlsRenewal } from './tls-renewal.js';
 
 /** The client's gRPC transport: one connection per node, dialled on first use. */
 export class GrpcClientTransport implements ClientTransport {
-  readonly tracer: ClientTransport['tracer'] = OPERATION_CHANNEL;
+  /** Stands for `tracer`, and leaves that name free for subclasses. */
+  readonly [name: `tracer${string}`]: any;
   readonly #env: StreamEnv & SystemEnv;
   readonly #dialMs: number | undefined;
   readonly #onNotice: OnNotice | undefined;
@@ -56,6 +57,7 @@ export class GrpcClientTransport implements ClientTransport {
     } = {},
   ) {
     this.#env = { ...env, redials: new RedialPacer(env.clock) };
+    if (!Reflect.has(this, 'tracer')) Object.assign(this, { tracer: OPERATION_CHANNEL });
     this.#dialMs = options.dialMs;
     this.#onNotice = options.onNotice;
     this.#security = { agent: options.agent, ...dialSecurityOf(options) };

@@ -19,7 +19,7 @@ import { ReadCache, type CacheStats } from '../hot/read-cache.js';
 import { requestRefusal } from '../input/requests.js';
 import type { ClientOptions, ReadOptions } from '../options.js';
 import { allRoutes, connectedRoute, isLocal, type RouteSources } from '../policies/route-policy.js';
-import type { ClientConnection } from '../transport.js';
+import { activeTracer, traced, type ClientConnection } from '../transport.js';
 import { LimitGates } from './limit-gates.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
 import {
@@ -124,10 +124,11 @@ export class Dispatcher {
 
   /** Runs one operation. @throws KvError */
   run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {
-    const { tracer } = this.#options.transport;
-    if (tracer?.isActive() !== true) return this.#run(request, options);
+    const tracer = activeTracer(this.#options.transport);
+    if (tracer === undefined) return this.#run(request, options);
     const { kind: operation, namespace, key, level } = request;
-    return tracer.trace({ operation, namespace, key, level }, () => this.#run(request, options));
+    const run = (): Promise<ClientResult> => this.#run(request, options);
+    return traced(tracer, { operation, namespace, key, level }, { run });
   }
 
   async #run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {

@@ -15,7 +15,7 @@ const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
 export const PACKAGE_FILE = `kv-${version}.tgz`;
 
 const PROGRAM = `
-import { KvClient } from 'kv';
+import { KvClient, type ClientOptions, type KvManyError } from 'kv';
 import { KvError } from 'kv/errors';
 import { GrpcClientTransport } from 'kv/grpc';
 import { systemEnv } from 'kv/system-env';
@@ -31,19 +31,54 @@ client.close();
 
 // A program's own errors may use the names of KvError's facts.
 class Declined extends KvError {
-  subject?: number;
+  subject?: string;
   constructor(readonly reason: string) {
     super('KV_USAGE', 'declined', { reason });
   }
 }
 class Wrapped extends KvError {
   override readonly brief = 'short';
-  get reason(): number {
-    return 7;
+  get reason(): string {
+    return 'seven';
   }
 }
 const own: KvError = new Wrapped('KV_USAGE', 'no', { cause: new Declined('funds') });
-if (own.reason !== 7) throw own;
+if (own.reason !== 'seven') throw own;
+class Sealed extends KvError {
+  readonly reason = 'my own';
+}
+
+// The facts have types. With \`any\`, these callbacks would not compile.
+const partsOf = (error: KvError) => error.subject?.split(':').map((part) => part.trim());
+partsOf(new Sealed('KV_USAGE', 'no'));
+new KvError('KV_USAGE', 'no').reason?.split('-').map((word) => word);
+(error: unknown) => error instanceof KvError && error.brief?.split(' ').map((word) => word);
+(error: KvManyError) => error.subject?.split(':').map((part) => part);
+
+// Transports and connections may lack what later releases added, or use the names themselves.
+type Transport = ClientOptions['transport'];
+type Connection = ReturnType<Transport['connect']>;
+type Older = Omit<Connection, 'latency' | 'slow' | 'profile' | 'settings' | 'through'>;
+(older: Older): Connection => ({ ...older, through: () => older });
+(older: Older): Connection => ({ ...older, latency: 5, slow: true, settings: { a: 1 } });
+(inner: Connection): Connection => ({ ...inner, latency: (query, ms) => inner.latency(query, ms) });
+(inner: GrpcClientTransport): Transport => ({ connect: (to) => inner.connect(to), tracer: inner.tracer });
+async () => (await client.askAny((node, ms) => node.latency({ sinceMs: 1 }, ms))).nodes.map((node) => node);
+class Logging implements Transport {
+  private readonly tracer = console;
+  connect: Transport['connect'] = (to) => new GrpcClientTransport(env).connect(to);
+}
+class Named extends GrpcClientTransport {
+  private get tracer(): string {
+    return 'mine';
+  }
+}
+for (const transport of [new Logging(), new Named(env)]) {
+  const other = new KvClient({ ...env, endpoints, transport });
+  await other.put('other', 'value');
+  for await (const entry of other.scan()) void entry;
+  other.close();
+}
 `;
 
 /** This user's variables, for npm's settings and cache, without those that `npm run` adds. */
