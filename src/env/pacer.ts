@@ -64,8 +64,13 @@ export class Pacer {
     if (signal.aborted) this.#allowed += bytes;
   }
 
-  begin(): StepStart {
-    return this.#env.background?.begin() ?? { atMs: this.#env.clock.monotonicMs(), unpaidMs: 0 };
+  begin(awaitsOthers?: boolean): StepStart {
+    return (
+      this.#env.background?.begin(awaitsOthers) ?? {
+        atMs: this.#env.clock.monotonicMs(),
+        unpaidMs: 0,
+      }
+    );
   }
 
   /** Runs one step, then rests. It always gives up the event loop, even if the step had no I/O. */

@@ -32,6 +32,8 @@ export interface TurnRequest {
   readonly urgency?: number | undefined;
   /** What the step's large messages cost before and after it, where nothing measures them. */
   readonly extraMs?: number | undefined;
+  /** See `StepStart`. */
+  readonly awaitsOthers?: boolean | undefined;
   /** Either ends the wait early. The caller then goes on without a turn. */
   readonly signal?: AbortSignal | undefined;
   readonly maxWaitMs?: number | undefined;
@@ -41,6 +43,8 @@ export interface TurnRequest {
 export interface StepStart {
   readonly atMs: number;
   readonly unpaidMs: number;
+  /** The step waits for other nodes or a bucket, which `kv latency` must not show as work. */
+  readonly awaitsOthers?: boolean | undefined;
 }
 
 interface Account {
@@ -166,9 +170,13 @@ export class WorkScheduler {
     });
   }
 
-  begin(): StepStart {
+  begin(awaitsOthers?: boolean): StepStart {
     const { clock, facts } = this.#parts;
-    return { atMs: clock.monotonicMs(), unpaidMs: facts.loopBusyMs() - this.#totalMs };
+    return {
+      atMs: clock.monotonicMs(),
+      unpaidMs: facts.loopBusyMs() - this.#totalMs,
+      awaitsOthers,
+    };
   }
 
   /**
@@ -185,7 +193,8 @@ export class WorkScheduler {
     const costMs = Math.max(0, Math.min(busyMs, BUDGET.turnMs), busyMs - clientsMs);
     const account = this.#accountOf(work);
     this.#earn();
-    meterOf(this.#parts.clock).worked(work === 'admin' ? 'upkeep' : work, start.atMs);
+    const workedMs = start.awaitsOthers === true ? Math.min(costMs, BUDGET.debtMs) : tookMs;
+    meterOf(this.#parts.clock).worked(work === 'admin' ? 'upkeep' : work, end.atMs - workedMs);
     this.#totalMs += costMs;
     account.spentMs += costMs;
     this.#owe(account, usesDisk ? tookMs : costMs * onCore);
@@ -266,7 +275,7 @@ export async function inTurn<T>(
 ): Promise<T> {
   if (scheduler === undefined) return await step();
   if (scheduler.isYielding) await scheduler.turn(request);
-  const start = scheduler.begin();
+  const start = scheduler.begin(request.awaitsOthers);
   try {
     return await step();
   } finally {

@@ -409,7 +409,7 @@ export class BackupPart {
       signal: this.#stopped.signal,
       pacer,
       paced: async (sizeBytes, step, usesDisk) => {
-        const start = pacer.begin();
+        const start = pacer.begin(usesDisk !== true);
         await step();
         await pacer.rest({ sizeBytes, start, usesDisk }, this.#stopped.signal);
         this.#stopped.signal.throwIfAborted();

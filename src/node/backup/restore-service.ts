@@ -25,6 +25,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { majority } from '../../core/metadata/voters.js';
+import { BUDGET } from '../../core/pace-limits.js';
 import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { Requester } from '../../core/security/requester.js';
@@ -154,7 +155,8 @@ export class RestoreService implements RestoreCalls {
         clock.monotonicMs() + remainingMs,
       ),
     );
-    meterOf(clock).worked('restore', startMs);
+    // The rest of a longer time is the wait for other replicas.
+    meterOf(clock).worked('restore', Math.max(startMs, clock.monotonicMs() - BUDGET.debtMs));
     this.#loaded.inc(records.length);
   }
 

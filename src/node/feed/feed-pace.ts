@@ -1,7 +1,7 @@
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { meterOf } from '../../env/latency-meter.js';
-import { inTurn } from '../../env/work-scheduler.js';
+import { inTurn, type TurnRequest } from '../../env/work-scheduler.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import type { ContextParts } from '../services.js';
 
@@ -39,13 +39,21 @@ export class FeedPace {
 
   /** Runs the reads of a full wave in their turn. Each read has a deadline, which bounds the wait. */
   run<T>(read: () => Promise<T>, deadlineMs: number, urgency: number): Promise<T> {
-    return this.#waves.run(() => this.inTurn(read, deadlineMs, urgency));
+    return this.#waves.run(() => this.#inTurn(read, deadlineMs, { urgency, awaitsOthers: true }));
   }
 
   inTurn<T>(read: () => Promise<T>, deadlineMs: number, urgency: number): Promise<T> {
+    return this.#inTurn(read, deadlineMs, { urgency });
+  }
+
+  #inTurn<T>(
+    read: () => Promise<T>,
+    deadlineMs: number,
+    turn: Omit<TurnRequest, 'work'>,
+  ): Promise<T> {
     const { clock, background, utilisation } = this.#parts;
     if (utilisation() === undefined) return meterOf(clock).work(PACE.feed.work, read);
     const maxWaitMs = (deadlineMs - clock.monotonicMs()) * BUDGET.waitShare;
-    return inTurn(background, { work: PACE.feed.work, urgency, maxWaitMs }, read);
+    return inTurn(background, { work: PACE.feed.work, maxWaitMs, ...turn }, read);
   }
 }

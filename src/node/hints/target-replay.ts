@@ -222,7 +222,7 @@ export class TargetReplay {
       const page = await this.#readPage(last, batchBytes);
       last = page.at(-1);
       if (last === undefined) break;
-      const start = this.#pacer.begin();
+      const start = this.#pacer.begin(true);
       const sent = await this.#send(page);
       if (sent.sizeBytes === 0) continue;
       if (sent.end === 'gone') break;

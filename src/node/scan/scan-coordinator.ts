@@ -103,7 +103,12 @@ export class ScanCoordinator {
       // A short range of one hash tag is itself live traffic, so first pages are not paced.
       if (!scan.isFirst && this.#restUntilMs > startMs)
         await pause(clock, Math.min(this.#restUntilMs - startMs, remainingMs / 4), stopping);
-      const turn = { work: 'scans', signal: stopping, maxWaitMs: remainingMs / 4 } as const;
+      const turn = {
+        work: 'scans',
+        signal: stopping,
+        maxWaitMs: remainingMs / 4,
+        awaitsOthers: true,
+      } as const;
       const read = (): Promise<FilledPage> => this.#read(scan, startMs + remainingMs);
       const result = resultOf(scan, await (scan.isFirst ? read() : inTurn(background, turn, read)));
       this.#counters.pages.inc();

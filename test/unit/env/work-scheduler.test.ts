@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
 import { BUDGET, WORK } from '../../../src/core/pace-limits.js';
+import { AT, meterOf } from '../../../src/env/latency-meter.js';
+import { pause } from '../../../src/env/pause.js';
 import { inTurn, WorkScheduler, type TurnRequest } from '../../../src/env/work-scheduler.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
@@ -8,8 +10,9 @@ import { SimProcess } from '../../../src/sim/sim-process.js';
 function start(share: number | undefined) {
   const time = new Scheduler(eachTurn);
   const node = { share, busyMs: 0, onCore: 1 };
+  const clock = new SimProcess('n1', time);
   const background = new WorkScheduler({
-    clock: new SimProcess('n1', time),
+    clock,
     facts: { loopBusyMs: () => node.busyMs },
     budget: () =>
       node.share === undefined
@@ -18,7 +21,7 @@ function start(share: number | undefined) {
   });
   const step = (request: TurnRequest, ms: number) =>
     inTurn(background, request, async () => (node.busyMs += ms));
-  return { time, node, background, step };
+  return { time, node, clock, background, step };
 }
 
 /** Returns the share of the time that each endless piece of work gets. */
@@ -50,6 +53,18 @@ it('without clients, work never waits, and its time still counts', async () => {
   const { background, step } = start(undefined);
   for (let i = 0; i < 10; i++) await step({ work: 'scrub' }, 100);
   expect(background.spentMs('scrub')).toBe(1_000);
+});
+
+it("a step's wait for another node is not shown as work", async () => {
+  const { time, node, clock, background } = start(0.5);
+  const step = async (): Promise<void> => {
+    node.busyMs += 3;
+    await pause(clock, 2_000);
+  };
+  await time.settle(inTurn(background, { work: 'hints', awaitsOthers: true }, step), 5_000);
+  await time.settle(inTurn(background, { work: 'scrub' }, step), 5_000);
+  const { totals } = meterOf(clock);
+  expect([totals[AT.hints], totals[AT.scrub]]).toEqual(near(3, 2_000));
 });
 
 it('a step does not pay for its wait for a core', async () => {
