@@ -150,10 +150,14 @@ print(`writing ${keys} keys`);
 await workload.fill();
 await upkeep.scheduleBackups(backupDir);
 const periods = Math.floor(options.durationMs / periodMs);
-const [samples] = await Promise.all([measure(), upkeep.repair(periods)]);
-print(`kv latency\n${await upkeep.latency(options.durationMs)}`);
-// The first half includes the start, at which the nodes compile their code.
-const explanation = await upkeep.latency(options.durationMs / 2);
+// A repair may outlast the load, and the idle time would then pass for the end of the run.
+const measured = measure().then(async (taken) => {
+  // The first half includes the start, at which the nodes compile their code.
+  const ofHalf = await upkeep.latency(options.durationMs / 2);
+  print(`kv latency\n${await upkeep.latency(options.durationMs)}`);
+  return [taken, ofHalf] as const;
+});
+const [[samples, explanation]] = await Promise.all([measured, upkeep.repair(periods)]);
 print(`kv latency\n${explanation}`);
 if (options.json) printReport('kv latency for the last half', [{ explanation }], options);
 print('reading every key');
