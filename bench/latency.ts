@@ -88,7 +88,8 @@ async function runOnOneCluster(faults: readonly string[]): Promise<void> {
     if (view instanceof KvError)
       return { cause: view.code, nodes: ['?'], message: view.message, hints: [], ongoing: true };
     if (options.views) appendFileSync(options.views, `${JSON.stringify({ phase, ...view })}\n`);
-    return view.findings[0]!;
+    // A fault may also make attempts fail, which comes before its cause.
+    return view.findings.find(({ cause }) => cause !== 'failures') ?? view.findings[0]!;
   };
   for (const name of Array.from({ length: runs }, () => faults).flat()) {
     const healthyMs = performance.now();

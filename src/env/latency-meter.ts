@@ -1,4 +1,6 @@
+import type { KvError, ReplicaReport } from '../core/errors.js';
 import { bucketOf, BUCKETS } from '../core/latency/buckets.js';
+import { faultyReplicas, isAnswer, type ErrorCount } from '../core/latency/failures.js';
 import {
   LATENCY_LIMITS,
   WORK_KINDS,
@@ -6,6 +8,7 @@ import {
   type WorkKind,
 } from '../core/latency/latency-views.js';
 import { memoize } from '../stdx/memoize.js';
+import { Rate } from '../stdx/rate.js';
 import { RingBuffer } from '../stdx/ring-buffer.js';
 import type { Clock } from './clock.js';
 
@@ -40,15 +43,25 @@ export interface ReplyTotals {
   fastestMs: number;
 }
 
+/** The attempts that ended with one error, and the monotonic time and the replicas of the latest. */
+export interface ErrorTotals {
+  readonly count: number;
+  readonly atMs: number;
+  readonly replicas: readonly ReplicaReport[];
+}
+
+/** The window of a status, as for its reads and writes. */
+const RECENT = { windowMs: 5_000, slots: 10 };
 const STALLS_KEPT = 32;
 /** The input that arrived during a stall is read within this time after it. */
 const BACKLOG_MS = 3;
 
 /** Counts where a process's time goes. Requests pay a few additions; the node's history drains it. */
 export class LatencyMeter {
-  /** These three cover the time since the history last drained them. */
+  /** These four cover the time since the history last drained them. */
   readonly totals = new Float64Array(TOTALS);
   readonly peers = new Map<string, ReplyTotals>();
+  readonly errors = new Map<string, ErrorTotals>();
   longestStall: Stall | undefined = undefined;
   /** Totals since startup. `blockedMs` is the time of the reads that held the main thread. */
   readonly lifetime = { operations: 0, operationMs: 0, syncs: 0, syncMs: 0, blockedMs: 0 };
@@ -62,6 +75,7 @@ export class LatencyMeter {
   onRequest: (() => void) | undefined = undefined;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #workedUntilMs = new Map<WorkKind, number>();
+  readonly #recent = new Map<string, { readonly rate: Rate; readonly latest: ErrorTotals }>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
@@ -80,7 +94,7 @@ export class LatencyMeter {
     this.totals[AT[name]]! += amount;
   }
 
-  /** Counts a client's operation, whatever its outcome. */
+  /** Counts a client's operation whose outcome `isTraffic`. */
   operated(isWrite: boolean, tookMs: number, sizeBytes: number): void {
     this.requested();
     this.totals[(isWrite ? AT.writes : AT.reads) + bucketOf(tookMs)]! += 1;
@@ -89,6 +103,33 @@ export class LatencyMeter {
     if (sizeBytes < LATENCY_LIMITS.largeValueBytes) return;
     this.add('large');
     this.add('largeBytes', sizeBytes);
+  }
+
+  /** Counts the error with which a client's attempt ended. A timeout also goes to `operated`. */
+  failed({ code, replicas }: KvError): void {
+    if (isAnswer(code)) return;
+    this.requested();
+    const atMs = this.#clock.monotonicMs();
+    const latest = { count: (this.errors.get(code)?.count ?? 0) + 1, atMs, replicas };
+    const rate = this.#recent.get(code)?.rate ?? new Rate(atMs - RECENT.windowMs, RECENT);
+    rate.add(atMs);
+    this.errors.set(code, latest);
+    this.#recent.set(code, { rate, latest });
+  }
+
+  /** Returns the errors of the last 5 seconds, if there were any. */
+  recentErrors(): { readonly counts: readonly ErrorCount[] } | undefined {
+    const nowMs = this.#clock.monotonicMs();
+    const counts = [...this.#recent]
+      .map(([code, { rate, latest }]) => ({
+        code,
+        count: rate.count(nowMs),
+        perSecond: rate.perSecond(nowMs),
+        ageMs: nowMs - latest.atMs,
+        replicas: faultyReplicas(latest.replicas),
+      }))
+      .filter(({ count }) => count > 0);
+    return counts.length === 0 ? undefined : { counts };
   }
 
   replied(nodeId: string, tookMs: number): void {

@@ -1,5 +1,6 @@
 import type { Dispatcher } from '../client/operations/dispatcher.js';
 import type { ErrorCode } from '../core/errors.js';
+import { isTraffic } from '../core/latency/failures.js';
 import { isWrite, type ClientRequest } from '../core/operations.js';
 import type { RouterReport } from '../core/views/router-views.js';
 import type { Clock } from '../env/clock.js';
@@ -68,9 +69,11 @@ export class RouterMetrics {
     const { kind } = request;
     const nowMs = this.#clock.monotonicMs();
     const tookMs = nowMs - beganMs;
-    (isWrite(request) ? this.#writes : this.#reads).record(nowMs, tookMs);
     const { duration, outcomes } = this.#kinds.get(kind) ?? this.#addKind(kind);
-    duration.observe(tookMs / 1000);
+    if (isTraffic(outcome)) {
+      (isWrite(request) ? this.#writes : this.#reads).record(nowMs, tookMs);
+      duration.observe(tookMs / 1000);
+    }
     let counter = outcomes.get(outcome);
     if (counter === undefined) {
       counter = this.#metrics.counter({
@@ -101,7 +104,7 @@ export class RouterMetrics {
   #addKind(kind: ClientRequest['kind']): KindMetrics {
     const duration = this.#metrics.histogram({
       name: 'kv_router_operation_seconds',
-      help: 'Time from the arrival of an operation at a router to its response.',
+      help: 'Time from the arrival of an operation at a router to its response, unless it was refused.',
       labels: { kind },
     });
     const added = { duration, outcomes: new Map<Outcome, Counter>() };

@@ -34,13 +34,19 @@ export class Rate {
    * is at least one slot.
    */
   perSecond(nowMs: number): number {
-    this.#advance(nowMs);
-    let events = 0;
-    for (const count of this.#counts) events += count;
+    const events = this.count(nowMs);
     // The current slot is not over yet: only its elapsed part belongs to the window.
     const windowStartMs = (this.#currentSlot - this.#counts.length + 1) * this.#slotMs;
     const spanMs = Math.max(this.#slotMs, nowMs - Math.max(windowStartMs, this.#startMs));
     return (events * 1000) / spanMs;
+  }
+
+  /** Returns the events in the window. */
+  count(nowMs: number): number {
+    this.#advance(nowMs);
+    let events = 0;
+    for (const count of this.#counts) events += count;
+    return events;
   }
 
   #advance(nowMs: number): void {

@@ -1,4 +1,12 @@
-import { SHORTAGE_SHARE, type Evidence, type Suspect } from '../core/latency/diagnosis.js';
+import {
+  hasFewRequests,
+  operationsIn,
+  SHORTAGE_SHARE,
+  slowKindsOf,
+  type Evidence,
+  type Suspect,
+} from '../core/latency/diagnosis.js';
+import { isRejection, type FailureView } from '../core/latency/failures.js';
 import type {
   LatencyCause,
   LatencyFigures,
@@ -11,7 +19,8 @@ import { formatDuration } from '../stdx/duration.js';
 import { formatRate } from '../stdx/figures.js';
 import { medianOf } from '../stdx/median.js';
 import { formatSize } from '../stdx/size.js';
-import { namesText } from '../stdx/wording.js';
+import { countOf, namesText } from '../stdx/wording.js';
+import { failureText, faultyNodes } from './failure-text.js';
 import { percentText } from './latency-text.js';
 
 /** The parts of a sentence about some nodes. */
@@ -71,6 +80,8 @@ const REASONS: Readonly<Record<SlowCause, (one: LatencyFigures, phrase: Phrase) 
   'slow-link': (_, { names, say, suspect: { link } }) =>
     `the network link of ${names}${link?.others.length === 1 ? ` to ${link.others.join()}` : ''} ${say('is', 'is', 'was')} slow, at ${formatDuration(link?.replyMs ?? 0)} for a reply`,
   'slow-peer': (_, phrase) => unmeasuredReason(phrase),
+  down: (_, phrase) => unmeasuredReason(phrase),
+  unreachable: (_, phrase) => unmeasuredReason(phrase),
   distance: (one, { names, say }) =>
     `${names} ${say('waits', 'wait', 'waited')} ${formatDuration(one.remoteReplyMs)} for replies over the link to another data centre`,
   'hot-key': (one, { names, say }) =>
@@ -89,14 +100,20 @@ function diskReason(one: LatencyFigures, { names, say, suspect, evidence }: Phra
     ({ node, figures }) => !named.has(node) && figures.syncs > 0,
   );
   const othersMs = medianOf(others.map(({ figures }) => figures.syncMeanMs));
-  const { usualSyncMs = Infinity, slowSyncMs, slowSyncs, syncs } = one;
-  const part = slowSyncs < syncs / 2 ? ` ${slowSyncs} of ${syncs} batches` : '';
-  const text = `${disks} ${say('takes', 'take', 'took')} ${formatDuration(slowSyncMs)} to sync${part}`;
+  const { usualSyncMs = Infinity, syncP99Ms = 0, slowSyncMs, slowSyncs, syncs } = one;
+  const isSome = slowSyncs < syncs / 2;
+  const part = isSome ? ` ${slowSyncs} of ${syncs} batches` : '';
+  const tail =
+    isSome && syncP99Ms > 1.5 * slowSyncMs ? `, with a p99 of ${formatDuration(syncP99Ms)}` : '';
+  const text = `${disks} ${say('takes', 'take', 'took')} ${formatDuration(slowSyncMs)} to sync${part}${tail}`;
   if (usualSyncMs < slowSyncMs / 3) return `${text} (usually ${formatDuration(usualSyncMs)})`;
-  return others.length === 0 ? text : `${text} (${formatDuration(othersMs)} on other nodes)`;
+  const isSlower = others.length > 0 && othersMs < slowSyncMs / 2;
+  return isSlower ? `${text} (${formatDuration(othersMs)} on other nodes)` : text;
 }
 
-function unmeasuredReason({ names, say, suspect: { link } }: Phrase): string {
+function unmeasuredReason({ names, say, suspect: { cause, link } }: Phrase): string {
+  if (cause === 'down' || cause === 'unreachable')
+    return `${names} ${say('is', 'are')} ${cause}: ${say('its process is', 'their processes are')} stopped, frozen or cut off`;
   return link === undefined
     ? `${names} ${say('does', 'do')} not answer: ${say('its process is', 'their processes are')} paused, starved or cut off`
     : `${names} ${say('takes', 'take', 'took')} ${formatDuration(link.replyMs)} to reply, and sent no measurements that say why`;
@@ -114,6 +131,8 @@ export function reasonOf(suspect: Suspect, evidence: Evidence, isPast = false): 
           .replace(/, (?=[^,]*$)/, ' and ');
   const say: Phrase['say'] = (one, many, past) =>
     (isPast ? past : undefined) ?? (nodes.length === 1 ? one : many);
+  if (suspect.isStall === true && figures !== undefined)
+    return `${names} stood still for ${formatDuration(figures.longestStallMs)} (${figures.longestStallCause})`;
   const phrase = { names, say, suspect, evidence };
   return figures === undefined ? unmeasuredReason(phrase) : REASONS[cause](figures, phrase);
 }
@@ -144,29 +163,53 @@ function hintsOf({ cause, nodes: [node = ''], figures }: Suspect): readonly stri
     case 'paused':
     case 'slow-link':
     case 'slow-peer':
+    case 'down':
+    case 'unreachable':
       return [`kv node show ${node}`];
   }
 }
 
-/** Returns the kinds of operation that miss the target, or an empty text. */
-function slowKinds({ readP99Ms = 0, writeP99Ms = 0, targetMs }: Evidence): string {
-  return [readP99Ms > targetMs ? 'reads' : [], writeP99Ms > targetMs ? 'writes' : []]
-    .flat()
-    .join(' and ');
+interface Timing {
+  /** Absent if the suspect is of the last 10 seconds. */
+  readonly when: string | undefined;
+  /** The same cause in the last 10 seconds. */
+  readonly now: { readonly suspect: Suspect; readonly evidence: Evidence } | undefined;
+  /** Whether to say what clients see. */
+  readonly hasEffect: boolean;
 }
 
-/** Words a suspect. `when` is absent while it lasts, and only the first says what clients see. */
+/** Words a suspect. */
 export function findingOf(
   suspect: Suspect,
   evidence: Evidence,
-  { when, isFirst }: { readonly when: string | undefined; readonly isFirst: boolean },
+  { when, now, hasEffect }: Timing,
 ): LatencyFinding {
-  const ongoing = when === undefined;
-  const [reason, kinds] = [reasonOf(suspect, evidence, !ongoing), slowKinds(evidence)];
-  const effect =
-    isFirst && kinds !== '' ? `${kinds} ${ongoing ? 'are' : 'were'} slow because ` : '';
-  const message = `${ongoing ? '' : `${when}, `}${effect}${reason}`;
-  return { cause: suspect.cause, nodes: suspect.nodes, message, hints: hintsOf(suspect), ongoing };
+  const { cause, nodes, slows, figures, isStall } = suspect;
+  const isPast = when !== undefined;
+  const isHidden = figures && !isStall && !hasFewRequests(evidence) && !missesTarget(evidence);
+  const message = [
+    isPast && `${when}, `,
+    hasEffect &&
+      slows.length > 0 &&
+      `${slows.join(' and ')} ${isPast ? 'were' : 'are'} slow because `,
+    reasonOf(suspect, evidence, isPast),
+    hasEffect && isHidden && `, but the cluster's p99 ${isPast ? 'met' : 'meets'} the target`,
+    isPast && now && `; now ${reasonOf(now.suspect, now.evidence)}`,
+  ]
+    .filter(Boolean)
+    .join('');
+  return { cause, nodes, message, hints: hintsOf(suspect), ongoing: now !== undefined };
+}
+
+function missesTarget({ readP99Ms = 0, writeP99Ms = 0, targetMs }: Evidence): boolean {
+  return Math.max(readP99Ms, writeP99Ms) > targetMs;
+}
+
+/** Words the attempts that failed or were rejected. */
+export function failureFinding(view: FailureView, ongoing: boolean): LatencyFinding {
+  const cause: LatencyCause = isRejection(view.code) ? 'rejections' : 'failures';
+  const hints = [ongoing ? 'kv status' : 'kv events --severity warn', `kv explain ${view.code}`];
+  return { cause, nodes: faultyNodes(view), message: failureText(view, !ongoing), hints, ongoing };
 }
 
 /** The answer if no node is to blame. `isPartial` says that running nodes sent no measurements. */
@@ -178,7 +221,7 @@ export function blamelessFinding(evidence: Evidence, isPartial: boolean): Latenc
     hints,
     ongoing: true,
   });
-  const kinds = slowKinds(evidence);
+  const kinds = slowKindsOf(evidence).join(' and ');
   if (evidence.nodes.length === 0)
     return finding(
       'unknown',
@@ -192,6 +235,11 @@ export function blamelessFinding(evidence: Evidence, isPartial: boolean): Latenc
   const nodes = isPartial ? 'the measured nodes' : 'the nodes';
   if ((evidence.readP99Ms ?? evidence.writeP99Ms) === undefined)
     return finding('no-requests', `${nodes} had no requests from clients in this time`);
+  if (hasFewRequests(evidence) || missesTarget(evidence)) {
+    const [reads, writes] = [operationsIn(evidence, 'reads'), operationsIn(evidence, 'writes')];
+    const message = `${countOf(reads, 'read')} and ${countOf(writes, 'write')} are too few requests to judge the p99`;
+    return finding('few-requests', message, 'kv latency --slow');
+  }
   return finding(
     'outside',
     `${nodes} are fast; any further time is spent outside them, in the application, a router or the network`,

@@ -8,6 +8,7 @@ import type { NodeView, OperationView } from '../../core/views/node-views.js';
 import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { usageTexts } from '../../core/views/usage-views.js';
+import { failureLines } from '../../wording/failure-text.js';
 import { jobRank, kindAndLine } from '../../wording/job-progress.js';
 import {
   centreVerdicts,
@@ -96,6 +97,9 @@ function verdictLines(view: StatusView, options: RenderOptions): readonly string
       ],
       width,
     ),
+    ...failureLines(view).flatMap(({ text, role }) =>
+      wrapText(cleanText(text), width).map((line) => paint(role, line)),
+    ),
     ...flow(
       [
         `view of ${view.viewedFrom}`,
@@ -105,7 +109,7 @@ function verdictLines(view: StatusView, options: RenderOptions): readonly string
       ', ',
     ),
     ...flow(centreVerdicts(view).map(painted), width),
-    ...flow([rangesText(view, paint), painted(operationsVerdict(view))], width),
+    ...flow([rangesText(view, paint), operationsText(view, painted)], width),
     ...flow(
       [
         operationText('reads', view.reads),
@@ -192,6 +196,12 @@ function repairTexts({ nodes }: StatusView, paint: RenderOptions['paint']): read
 function replication({ replicationFactor, effectiveReplication }: StatusView): string {
   const short = effectiveReplication < replicationFactor;
   return `rf ${replicationFactor}${short ? ` (${effectiveReplication} now)` : ''}`;
+}
+
+/** "OK" is about the replicas of the default levels, and must not contradict the failures above it. */
+function operationsText(view: StatusView, painted: (verdict: Verdict) => string): string {
+  const [verdict, { count = 0, share = 0 } = {}] = [operationsVerdict(view), view.failures];
+  return verdict.role === 'ok' && count >= 10 && share >= 0.01 ? '' : painted(verdict);
 }
 
 function rangesText(view: StatusView, paint: RenderOptions['paint']): string {

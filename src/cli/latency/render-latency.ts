@@ -8,6 +8,7 @@ import {
   backgroundText,
   headlineOf,
   LATENCY_FIGURES,
+  mainFindings,
   stallText,
 } from '../../wording/latency-text.js';
 import type { Facts } from '../output/envelope.js';
@@ -45,22 +46,25 @@ export function latencyFacts({ viewedFrom, atMs, ...result }: LatencyView): Fact
 
 /** Renders the diagnosis, and where each node's time goes. */
 export function renderLatency(view: LatencyView, options: RenderOptions): string {
-  const blamed = new Set(view.findings[0]?.nodes);
+  const blamed = new Set(mainFindings(view).flatMap(({ nodes }) => nodes));
   const rank = ({ node, figures }: NodeLatency): number =>
     (blamed.has(node) ? 1e9 : 0) + Math.max(figures?.readP99Ms ?? 0, figures?.writeP99Ms ?? 0);
-  const layout = { columns: columnsOf(blamed), rank, first: 'the slowest' };
+  const layout = { columns: columnsOf(view, blamed), rank, first: 'the slowest' };
   const table = renderLongTable(layout, view.nodes, options);
   if (!options.header) return document(table);
   const findings = view.findings.map(({ message }, at) => (at > 0 ? `also: ${message}` : message));
   const sentences = [headlineOf(view), ...findings.map(cleanText)].flatMap((text) =>
     options.bounded ? wrapText(text, options.width) : text,
   );
-  const advice = adviceLines(view.findings[0]?.hints ?? [], options);
+  const advice = adviceLines(
+    mainFindings(view).flatMap(({ hints }) => hints),
+    options,
+  );
   return document([...sentences, '', ...table, ...(advice.length > 0 ? ['', ...advice] : [])]);
 }
 
-function columnsOf(blamed: ReadonlySet<string>): Column<NodeLatency>[] {
-  const { read, write, clients, wait, sync, cache, gc, paused } = LATENCY_FIGURES;
+function columnsOf({ failures }: LatencyView, blamed: ReadonlySet<string>): Column<NodeLatency>[] {
+  const { failed, read, write, clients, wait, sync, cache, gc, paused } = LATENCY_FIGURES;
   const numbers = (...list: Figure<LatencyFigures>[]): Column<NodeLatency>[] =>
     figuresOf(list, (row: NodeLatency) => row.figures).map(figureColumn);
   return [
@@ -69,7 +73,7 @@ function columnsOf(blamed: ReadonlySet<string>): Column<NodeLatency>[] {
       cell: (row) => row.node,
       role: (row) => (blamed.has(row.node) ? 'warn' : undefined),
     },
-    ...numbers(read, write, clients),
+    ...numbers(...(failures ? [failed] : []), read, write, clients),
     {
       title: 'BACKGROUND',
       drop: 3,

@@ -1,3 +1,4 @@
+import { reportedFailures } from '../../core/latency/failures.js';
 import { brokenLinksText } from '../../core/views/link-failures.js';
 import type {
   NodeDetailView,
@@ -12,6 +13,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import { formatAge, formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
+import { failureLines } from '../../wording/failure-text.js';
 import { flow, document } from '../output/lines.js';
 import { isTooLong } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
@@ -129,6 +131,7 @@ function reportSections(
       ],
     ],
     ['metadata', [`epoch ${report.epoch}`, `ring ${report.ringHash.slice(0, 8)}`]],
+    ['failures', failureLines(reportedFailures([report])).map(({ text }) => text)],
     ['traffic', [operation('reads', report.reads), operation('writes', report.writes)]],
     ['redis', report.redis ? [report.redis.address, ...redisTrafficTexts([report.redis])] : []],
     [

@@ -1,5 +1,6 @@
 import { listAt } from '../../stdx/maps.js';
 import { medianOf } from '../../stdx/median.js';
+import { delayOf, stallCauseOf, stallDelayOf } from './delays.js';
 import {
   LATENCY_LIMITS,
   type LatencyFigures,
@@ -31,15 +32,30 @@ export interface Suspect {
   readonly figures?: LatencyFigures | undefined;
   /** For a slow link or peer: how long its replies take, and the nodes at the other end. */
   readonly link?: { readonly replyMs: number; readonly others: readonly string[] };
+  /** An estimate of the time that it adds to a request that needs the worst node. */
+  readonly delayMs: number;
+  /** The kinds of operation that miss the target, and that it can explain. */
+  readonly slows: readonly OperationKind[];
+  /** The evidence is the node's longest stall alone. */
+  readonly isStall?: boolean;
 }
+
+type OperationKind = 'reads' | 'writes';
+type Sign = Omit<Suspect, 'delayMs' | 'slows'>;
+
+type Figure = (one: LatencyFigures) => number | undefined;
 
 interface Context {
   readonly targetMs: number;
-  /** The higher of the cluster's two percentiles. */
+  /** The higher of the cluster's percentiles that miss the target, or 0. */
   readonly p99Ms: number;
   /** How long the median node waits for a core, for each unit of time that it runs. */
   readonly usualWait: number;
   readonly usualCpu: number;
+  /** Fewer slow events than this are chance. */
+  readonly eventsMin: number;
+  /** Returns the median of a figure over the other nodes that have it. */
+  readonly elsewhere: (one: LatencyFigures, figure: Figure) => number | undefined;
 }
 
 interface Rule {
@@ -56,8 +72,18 @@ interface Rule {
 const CLEAR = 2;
 /** A weak sign of a fault counts from this multiple of the target. Below that, it is noise. */
 const WEAK_FROM = 2;
-/** Fewer slow events than this are chance. */
 const EVENTS_MIN = 3;
+/** Fewer reads, or fewer writes, have no percentile that is worth explaining. */
+const OPERATIONS_MIN = 20;
+/** A node stands out from the others at this multiple of their figure. */
+const UNUSUAL = 4;
+/** A single stall counts from the first multiple of the target if it stands out, and always from the second. */
+const LONG_STALL = { unusual: 25, any: 100 };
+const STALLS_MAX = 4;
+/** The delay that a node causes by falling silent, until the others stop waiting for it. */
+export const SILENCE_MS = 1_000;
+/** The part of its delay that counts for a disk that the percentiles do not show. */
+const HIDDEN_SHARE = 0.01;
 const REPLIES_MIN = 10;
 /** A node lacks CPU if it waits for a core for this share of its time. */
 export const SHORTAGE_SHARE = 0.25;
@@ -78,26 +104,53 @@ function partOf(count: number, one: LatencyFigures, share: number): number {
   return given(count >= share * operationsOf(one), count / REPLIES_MIN);
 }
 
-function slowDisk(one: LatencyFigures, { targetMs }: Context): number {
+const slowSyncShare: Figure = (one) =>
+  one.syncs === 0 ? undefined : (one.slowSyncs * one.slowSyncMs) / Math.max(1, one.spanMs);
+const slowMissShare: Figure = (one) => (one.slowMisses * one.slowMissMs) / Math.max(1, one.spanMs);
+
+/** Whether a disk has long delays again and again, which neither the other nodes nor its thread have. */
+function hasHiccups(
+  one: LatencyFigures,
+  context: Context,
+  [lengthMs, shareOf]: readonly [number, Figure],
+): boolean {
+  const [share = 0, usual] = [shareOf(one), context.elsewhere(one, shareOf)];
+  if (usual === undefined || lengthMs < 3 * context.targetMs || share < 2 * usual) return false;
+  const isOwn = lengthMs > 1.5 * one.longestStallMs || share - usual > 1.5 * one.stalledShare;
+  return isOwn && (share - usual) * one.spanMs > (EVENTS_MIN - 0.5) * lengthMs;
+}
+
+function slowDisk(one: LatencyFigures, context: Context): number {
+  const { targetMs, eventsMin, elsewhere } = context;
   if (one.diskStalled) return 2 * CLEAR;
   // Every disk has a hiccup now and then, which must not dominate a short time.
   const timeShare =
     (one.slowSyncs * one.slowSyncMs) / Math.max(LATENCY_LIMITS.periodMs, one.spanMs);
-  const isMost = one.slowSyncs >= Math.max(EVENTS_MIN, 0.7 * one.syncs);
+  const isMost = one.slowSyncs >= Math.max(eventsMin, 0.7 * one.syncs);
+  const tailMs = one.syncP99Ms ?? 0;
+  const isUneven =
+    one.slowSyncs >= eventsMin &&
+    tailMs > UNUSUAL * (elsewhere(one, ({ syncP99Ms }) => syncP99Ms) ?? Infinity) &&
+    hasHiccups(one, context, [tailMs, slowSyncShare]);
   // Disks that differ tenfold may both be too slow, so the strength has a ceiling.
   return Math.min(
     2 * CLEAR,
     Math.max(
+      given(isUneven, CLEAR),
       given(isMost, (2 * one.slowSyncMs) / targetMs),
       given(one.slowSyncMs > 2 * targetMs, (timeShare - excusedOf(one)) / 0.08),
     ),
   );
 }
 
-function diskReads(one: LatencyFigures): number {
-  const strength = (one.slowMisses / one.cacheMisses - excusedOf(one)) / 0.05;
+function diskReads(one: LatencyFigures, context: Context): number {
+  const strength = Math.max(
+    (one.slowMisses / one.cacheMisses - excusedOf(one)) / 0.05,
+    given(hasHiccups(one, context, [one.slowMissMs, slowMissShare]), CLEAR),
+  );
   const ofAllReads = (one.slowMisses / one.cacheMisses) * (1 - (one.cacheHitShare ?? 0));
-  return given(one.slowMisses >= EVENTS_MIN && ofAllReads >= 0.005, Math.min(2 * CLEAR, strength));
+  const isEnough = one.slowMisses >= context.eventsMin && ofAllReads >= 0.005;
+  return given(isEnough, Math.min(2 * CLEAR, strength));
 }
 
 function collecting({ gcShare, cpuShare, cpuWaitShare, pausedShare }: LatencyFigures): number {
@@ -182,36 +235,69 @@ const LOAD_RULES: readonly Rule[] = [
         ((first?.share ?? 0) * (1 - cpuWaitShare)) / 0.025,
       ),
   },
-  // Three fresh nodes on two cores wait for a quarter of their time, and that is no fault.
-  { cause: 'cpu-shortage', from: 2, strength: (one) => one.cpuWaitShare / 0.3 },
 ];
 
-/** Returns the causes that the evidence supports, the likeliest first. None means that it does not know. */
+/** Three fresh nodes on two cores wait for a quarter of their time, and that is no fault. */
+const SHORTAGE: Rule = {
+  cause: 'cpu-shortage',
+  from: 2,
+  strength: (one) => one.cpuWaitShare / 0.3,
+};
+
+const p99MsOf = (evidence: Evidence, kind: OperationKind): number =>
+  (kind === 'reads' ? evidence.readP99Ms : evidence.writeP99Ms) ?? 0;
+
+export function operationsIn({ nodes }: Evidence, kind: OperationKind | 'slowOperations'): number {
+  return nodes.reduce((sum, { figures }) => sum + figures[kind], 0);
+}
+
+export function hasFewRequests(evidence: Evidence): boolean {
+  return operationsIn(evidence, 'reads') + operationsIn(evidence, 'writes') < OPERATIONS_MIN;
+}
+
+/** Returns the kinds of operation that miss the target, in numbers that rule out chance. */
+export function slowKindsOf(evidence: Evidence): readonly OperationKind[] {
+  if (operationsIn(evidence, 'slowOperations') < EVENTS_MIN) return [];
+  return (['reads', 'writes'] as const).filter(
+    (kind) =>
+      p99MsOf(evidence, kind) > evidence.targetMs && operationsIn(evidence, kind) >= OPERATIONS_MIN,
+  );
+}
+
+function contextOf(evidence: Evidence, working: readonly MeasuredNode[]): Context {
+  // The median of a few is enough, and keeps 1,200 nodes from being compared in pairs.
+  const sample = working.filter((_, at) => at % Math.ceil(working.length / 16) === 0);
+  return {
+    targetMs: evidence.targetMs,
+    p99Ms: Math.max(0, ...slowKindsOf(evidence).map((kind) => p99MsOf(evidence, kind))),
+    usualWait: lowerMedian(working.map(({ figures }) => waitOf(figures))),
+    usualCpu: medianOf(working.map(({ figures }) => figures.cpuShare)),
+    eventsMin: hasFewRequests(evidence) ? REPLIES_MIN : EVENTS_MIN,
+    elsewhere: (one, figure) => {
+      const others = sample.flatMap(({ figures }) =>
+        figures === one ? [] : (figure(figures) ?? []),
+      );
+      return others.length === 0 ? undefined : lowerMedian(others);
+    },
+  };
+}
+
+/** Returns the causes that the evidence supports, by the delay that they explain. None means that it does not know. */
 export function diagnose(evidence: Evidence): readonly Suspect[] {
   const { targetMs, nodes, silent } = evidence;
-  const p99Ms = Math.max(evidence.readP99Ms ?? 0, evidence.writeP99Ms ?? 0);
   // A node without requests delays nobody, however slow its disk is.
   const working = nodes.filter(({ figures }) => isServing(figures));
-  const usualWait = lowerMedian(working.map(({ figures }) => waitOf(figures)));
-  const usualCpu = medianOf(working.map(({ figures }) => figures.cpuShare));
-  const context = { targetMs, p99Ms, usualWait, usualCpu };
-  const suspects: Suspect[] = [];
+  const context = contextOf(evidence, working);
+  const signs: Sign[] = [];
   const blamed = new Set<string>();
-  const add = (suspect: Suspect | undefined): void => {
-    if (suspect === undefined) return;
-    suspects.push(suspect);
-    for (const node of suspect.nodes) blamed.add(node);
+  const add = (sign: Sign | undefined): void => {
+    if (sign === undefined) return;
+    signs.push(sign);
+    for (const node of sign.nodes) blamed.add(node);
   };
   const apply = (rule: Rule, minStrength: number, among = working): void => {
-    const shown = among
-      .filter(({ node, figures }) => !blamed.has(node) && isSlowFor(rule, figures, context))
-      .map(({ node, figures }) => ({ node, figures, strength: rule.strength(figures, context) }))
-      .filter(({ strength }) => strength >= minStrength)
-      .sort((a, b) => b.strength - a.strength);
-    const [worst] = shown;
-    if (worst === undefined) return;
-    const named = shown.filter(({ strength }) => strength >= NAMED_SHARE * worst.strength);
-    add({ cause: rule.cause, nodes: named.map(({ node }) => node), figures: worst.figures });
+    const free = among.filter(({ node }) => !blamed.has(node));
+    add(signOf(rule, { minStrength, among: free }, context));
   };
   const late = silent.flatMap(({ node, figures }) => (figures ? { node, figures } : []));
   for (const rule of [...OWN_RULES, ...LOAD_RULES])
@@ -223,13 +309,80 @@ export function diagnose(evidence: Evidence): readonly Suspect[] {
   const full = working.filter(({ figures }) => isFull(figures)).map(({ node }) => node);
   add(slowLink(evidence, new Set([...blamed, ...full])));
   for (const rule of LOAD_RULES) apply(rule, rule.from === 'fault' ? CLEAR : 1);
-  if (suspects.length === 0 && p99Ms > WEAK_FROM * targetMs)
+  // Background work may explain only a little of a node's wait for a core.
+  const busy = signs.flatMap((sign) => (sign.cause === 'background' ? sign.nodes : []));
+  for (const node of busy) blamed.delete(node);
+  apply(busy.length > 0 ? { ...SHORTAGE, from: 1 } : SHORTAGE, 1);
+  if (signs.length === 0 && context.p99Ms > WEAK_FROM * targetMs)
     for (const rule of [...OWN_RULES, ...LOAD_RULES]) apply(rule, 1);
-  // Hints are the effect of another node's fault, and their replay waits for that node.
-  return suspects.filter(
-    ({ cause, figures }, at) =>
-      at === 0 || cause !== 'background' || figures?.background[0]?.kind !== 'hints',
-  );
+  // Hints are the effect of another node's fault.
+  return signs
+    .filter(
+      ({ cause, figures }, at) =>
+        at === 0 || cause !== 'background' || figures?.background[0]?.kind !== 'hints',
+    )
+    .map((sign) => weighed(sign, evidence, context))
+    .sort((a, b) => b.delayMs - a.delayMs);
+}
+
+/** Returns the nodes that meet a rule, if any do. */
+function signOf(
+  rule: Rule,
+  { minStrength, among }: { readonly minStrength: number; readonly among: readonly MeasuredNode[] },
+  context: Context,
+): Sign | undefined {
+  const { cause } = rule;
+  const ranked = among
+    .filter(({ figures }) => isSlowFor(rule, figures, context))
+    .map(({ node, figures }) => ({ node, figures, strength: rule.strength(figures, context) }))
+    .filter(({ strength }) => strength >= minStrength)
+    .sort((a, b) => b.strength - a.strength);
+  const [worst] = ranked;
+  if (worst === undefined) return undefined;
+  const { figures } = worst;
+  const named = ranked.filter(({ strength }) => strength >= NAMED_SHARE * worst.strength);
+  const nodes = new Set(named.map(({ node }) => node));
+  if (cause === 'slow-disk' && !figures.diskStalled) {
+    // If the other nodes' syncs take as long and their disks are not to blame, neither is this one.
+    const others = among.filter((one) => !nodes.has(one.node) && one.figures.syncs > 0);
+    if (lowerMedian(others.map((one) => one.figures.syncMeanMs)) > figures.slowSyncMs / 2)
+      return undefined;
+  }
+  return { cause, nodes: [...nodes], figures };
+}
+
+function weighed(sign: Sign, evidence: Evidence, context: Context): Suspect {
+  const { cause, figures, link } = sign;
+  const kinds = slowKindsOf(evidence);
+  const delayMs = link?.replyMs ?? (figures ? delayOf(cause, figures, context) : SILENCE_MS);
+  if (cause !== 'slow-disk' || figures?.diskStalled !== false)
+    return { ...sign, delayMs, slows: kinds };
+  // Reads wait for no sync, and a quorum hides one slow disk from the writes.
+  const shows = kinds.includes('writes') && p99MsOf(evidence, 'writes') > figures.slowSyncMs / 2;
+  return shows
+    ? { ...sign, delayMs, slows: ['writes'] }
+    : { ...sign, delayMs: HIDDEN_SHARE * delayMs, slows: [] };
+}
+
+/** Returns the nodes whose longest stall matters by itself, the worst first. */
+export function longStalls(evidence: Evidence): readonly Suspect[] {
+  const { nodes, targetMs } = evidence;
+  if (operationsIn(evidence, 'reads') + operationsIn(evidence, 'writes') === 0) return [];
+  const usualMs = lowerMedian(nodes.map(({ figures }) => figures.longestStallMs));
+  const unusualMs = Math.max(LONG_STALL.unusual * targetMs, UNUSUAL * usualMs);
+  const minMs = Math.min(unusualMs, LONG_STALL.any * targetMs);
+  return nodes
+    .filter(({ figures }) => figures.longestStallMs >= minMs)
+    .map(({ node, figures }) => ({
+      cause: stallCauseOf(figures),
+      nodes: [node],
+      figures,
+      delayMs: stallDelayOf(figures),
+      slows: [],
+      isStall: true,
+    }))
+    .sort((a, b) => b.delayMs - a.delayMs)
+    .slice(0, STALLS_MAX);
 }
 
 /** One node of 1,200 hardly moves the cluster's percentiles, and a full thread hides its queue. */
@@ -270,7 +423,7 @@ function isUnexplained(
 }
 
 /** Finds replies whose time neither end explains, and blames the node that most of them share. */
-function slowLink({ nodes, targetMs }: Evidence, blamed: ReadonlySet<string>): Suspect | undefined {
+function slowLink({ nodes, targetMs }: Evidence, blamed: ReadonlySet<string>): Sign | undefined {
   const figuresOf = new Map(nodes.map(({ node, figures }) => [node, figures]));
   const links = new Map<string, (PeerFigures & { readonly isTarget: boolean })[]>();
   for (const { node, figures } of nodes)

@@ -1,6 +1,7 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { badUsage, type KvError } from '../errors.js';
 import type { UncountedNode } from '../hot/hot-views.js';
+import type { ErrorCount, Failures } from './failures.js';
 
 export const LATENCY_LIMITS = {
   /** The time that counts as "now", and the resolution of the history beyond `defaultMs`. */
@@ -31,9 +32,12 @@ export type StallCause =
 export type SlowCause =
   | ('cpu-quota' | 'cpu-steal' | 'cpu-shortage' | 'thread-full' | 'garbage-collection' | 'paused')
   | ('slow-disk' | 'disk-reads' | 'background' | 'slow-link' | 'slow-peer' | 'distance')
-  | ('hot-key' | 'large-values' | 'contention');
+  | ('hot-key' | 'large-values' | 'contention' | 'down' | 'unreachable');
 
-export type LatencyCause = SlowCause | 'outside' | 'no-requests' | 'unknown';
+export type LatencyCause =
+  | SlowCause
+  | ('failures' | 'rejections')
+  | ('outside' | 'no-requests' | 'few-requests' | 'unknown');
 
 export interface LatencyQuery {
   /** The default is a minute. */
@@ -76,6 +80,7 @@ export interface LatencyFigures {
   readonly lagMs: number;
   readonly longestStallMs: number;
   readonly longestStallCause: string;
+  readonly longestStallAgeMs?: number | undefined;
   readonly backgroundShare: number;
   readonly background: readonly { readonly kind: string; readonly share: number }[];
   readonly syncs: number;
@@ -91,6 +96,7 @@ export interface LatencyFigures {
   readonly slowMissMs: number;
   readonly peers: readonly PeerFigures[];
   readonly remoteReplyMs: number;
+  readonly errors: readonly ErrorCount[];
 }
 
 /** One answer to the question why the cluster is slow. */
@@ -110,7 +116,7 @@ export interface NodeLatency {
   readonly figures?: LatencyFigures | undefined;
 }
 
-export interface LatencyView {
+export interface LatencyView extends Failures {
   readonly viewedFrom: string;
   readonly atMs: number;
   readonly sinceMs: number;

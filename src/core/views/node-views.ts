@@ -1,4 +1,5 @@
 import type { HotKeyReport } from '../hot/hot-views.js';
+import type { ErrorCount } from '../latency/failures.js';
 import type { SlownessReport } from '../latency/latency-views.js';
 import type { MembershipState, NodeDescriptor } from '../metadata/cluster-metadata.js';
 import type { HealingView } from '../rebalance/healing-view.js';
@@ -50,7 +51,7 @@ export interface PeerLivenessView {
   readonly release: string;
 }
 
-/** Latency and rate of one kind of operation over the last 5 seconds. */
+/** Latency and rate of one kind of operation over the last 5 seconds, without refused attempts. */
 export interface OperationView {
   readonly perSecond: number;
   readonly p50Ms?: number | undefined;
@@ -181,6 +182,8 @@ export interface NodeReport extends RepairReport {
   readonly hotKey?: HotKeyReport | undefined;
   /** Present while the node sees a slow replica, or misses the latency target. */
   readonly slowness?: SlownessReport | undefined;
+  /** Present if attempts failed or were rejected in the last 5 seconds. */
+  readonly errors?: { readonly counts: readonly ErrorCount[] } | undefined;
 }
 
 /** The hints that a brief report does not list. */

@@ -1,4 +1,5 @@
 import type { ScheduleView } from '../backup/backup-views.js';
+import type { Failures } from '../latency/failures.js';
 import type { HealingView } from '../rebalance/healing-view.js';
 import type { PlannedChangeView, PlanView } from '../rebalance/topology-views.js';
 import type { RecordedJobs } from './job-views.js';
@@ -62,7 +63,7 @@ export interface RangesView {
   readonly readOnly: number;
 }
 
-export interface StatusView {
+export interface StatusView extends Failures {
   readonly clusterId: string;
   readonly cluster: string;
   readonly health: Health;

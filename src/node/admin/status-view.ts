@@ -1,4 +1,5 @@
 import { unfinishedByNode } from '../../core/backup/restore-state.js';
+import { reportedFailures } from '../../core/latency/failures.js';
 import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metadata.js';
 import { missingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
@@ -60,6 +61,7 @@ export function* statusView(context: ViewContext, ranges: RangesView): Steps<Sta
     voters,
     reads: sumOf(reports, (report) => report.reads),
     writes: sumOf(reports, (report) => report.writes),
+    ...reportedFailures(reports),
     loadBytes: reports.reduce((sum, report) => safeSum(sum, report.loadBytes), 0),
     usage: clusterUsage(context.view, reports),
     nodes,

@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { Clock, Timer } from '../../env/clock.js';
+import { meterOf } from '../../env/latency-meter.js';
 import { assert } from '../../stdx/assert.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 
@@ -90,7 +91,8 @@ export class StarvationGate {
     const { size } = this.#waiting;
     // While operations are this quick, the limit still doubles, so it says nothing about the wait.
     const aheadMs = this.#tookMs < QUICK_MS / 2 ? 0 : (size * this.#tookMs) / this.#limit;
-    if (size >= WAITING_MAX || this.#isTooLate(waiter, nowMs + aheadMs)) refuse(waiter);
+    if (size >= WAITING_MAX || this.#isTooLate(waiter, nowMs + aheadMs))
+      refuse(waiter, this.#parts.clock);
     else this.#waiting.push(waiter);
   }
 
@@ -109,7 +111,7 @@ export class StarvationGate {
       const nowMs = clock.monotonicMs();
       if (this.#running >= this.#limit && nowMs < this.#untilMs) break;
       const waiter = this.#next();
-      if (this.#isTooLate(waiter, nowMs)) refuse(waiter);
+      if (this.#isTooLate(waiter, nowMs)) refuse(waiter, this.#parts.clock);
       else this.#start(waiter, nowMs);
     }
     this.#isAdvancing = false;
@@ -152,13 +154,13 @@ export class StarvationGate {
   }
 }
 
-function refuse({ remainingMs, done }: Waiter): void {
-  done(
-    new KvError(
-      'KV_OVERLOADED',
-      'overloaded: this node is short of processor time; slow down and retry, or give it more',
-      // The client gives up if the wait leaves it no time, although another node may have room.
-      { retryAfterMs: Math.ceil(Math.min(RETRY_AFTER_MS, remainingMs / 2)) },
-    ),
+function refuse({ remainingMs, done }: Waiter, clock: StarvationGateParts['clock']): void {
+  const error = new KvError(
+    'KV_OVERLOADED',
+    'overloaded: this node is short of processor time; slow down and retry, or give it more',
+    // The client gives up if the wait leaves it no time, although another node may have room.
+    { retryAfterMs: Math.ceil(Math.min(RETRY_AFTER_MS, remainingMs / 2)) },
   );
+  meterOf(clock).failed(error);
+  done(error);
 }

@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { HotSketch } from '../../core/hot/hot-sketch.js';
 import type { KeyHeat } from '../../core/hot/key-heat.js';
+import { isTraffic } from '../../core/latency/failures.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import {
@@ -472,9 +473,13 @@ export class Coordinator {
     const outcome = error?.code ?? 'ok';
     this.#metrics.ended(request, outcome, tookMs);
     const resultBytes = result instanceof KvError ? 0 : (resultValueBytes(result) ?? 0);
-    if (!running.isForwarded) {
+    const isCounted = isTraffic(outcome);
+    if (isCounted && !running.isForwarded) {
       this.#meter.operated(isWrite(request), tookMs, resultBytes + payloadBytes(request));
       if ((running.heat?.tag ?? running.heat)?.isHot === true) this.#meter.add('hot');
+    }
+    if (!running.isForwarded) {
+      if (error !== undefined) this.#meter.failed(error);
       if (!isWrite(request)) this.#clientReads += 1;
       this.#metrics.byNamespace.count(request.kind, request, outcome);
       this.#metrics.errorBudget.count(error, running.startMs, running.startMs + tookMs);
@@ -482,7 +487,7 @@ export class Coordinator {
     if (outcome === 'ok') this.#context.hedging.refill();
     if (error === undefined) this.#sketch.countResult(running, resultBytes);
     const stats = isWrite(request) ? this.#writes : this.#reads;
-    stats.record(running.startMs + tookMs, tookMs);
+    if (isCounted) stats.record(running.startMs + tookMs, tookMs);
     done(result);
   }
 

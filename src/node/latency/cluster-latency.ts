@@ -1,10 +1,8 @@
 import { expected, KvError } from '../../core/errors.js';
-import { p99Of } from '../../core/latency/buckets.js';
-import { diagnose, type Evidence, type Suspect } from '../../core/latency/diagnosis.js';
+import { measuredFailures } from '../../core/latency/failures.js';
 import {
   LATENCY_LIMITS,
   latencyQueryRefusal,
-  type LatencyFinding,
   type LatencyQuery,
   type LatencyView,
   type LatencyWindow,
@@ -16,14 +14,12 @@ import { settingOf } from '../../core/settings.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { inBackground, startedInBatches } from '../../env/incremental.js';
 import { within } from '../../env/within.js';
-import { formatElapsed } from '../../stdx/figures.js';
-import type { Steps } from '../../stdx/steps.js';
-import { blamelessFinding, findingOf } from '../../wording/latency-findings.js';
 import { joinedView } from '../joined-view.js';
 import { membersHash } from '../reports/brief-report.js';
 import { isLargeCluster } from '../reports/cluster-reports.js';
 import { nameOf, presentMembers } from '../reports/view-context.js';
 import type { ContextParts, LivenessService, MetadataService } from '../services.js';
+import { evidenceOf, findingsOf, type Collected, type Reply } from './findings.js';
 
 const { periodMs: PERIOD_MS, defaultMs: DEFAULT_MS } = LATENCY_LIMITS;
 /** The longest that an unresponsive node can delay each of the two rounds. */
@@ -33,30 +29,15 @@ const GRACE_MS = 100;
 const LATE_MS = 15_000;
 /** Different times for which a node collects at once. */
 const QUERIES_AT_ONCE = 8;
-const FINDINGS_MAX = 4;
+/** The worst periods to look at, each of another node. A large cluster gets only one. */
+const PEAKS_MAX = 3;
 
 export interface ClusterLatencyParts extends ContextParts<
   'ownId' | 'clock' | 'background' | 'peers'
 > {
   readonly metadata: Pick<MetadataService, 'current'>;
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
+  readonly liveness: Pick<LivenessService, 'stateOf' | 'livenessOf'>;
   readonly measure: (windows: readonly LatencyWindow[]) => readonly MeasuredWindow[];
-}
-
-interface Reply {
-  readonly member: Member;
-  /** Empty if there is a failure. */
-  readonly windows: readonly MeasuredWindow[];
-  readonly failure?: 'down' | 'unreachable' | 'silent' | 'too-old';
-  readonly late?: MeasuredWindow | undefined;
-}
-
-interface Collected {
-  /** Each has the whole time, and then its last 10 seconds. */
-  readonly replies: readonly Reply[];
-  /** The 10 seconds that lost most time. An hour's averages would hide their cause. */
-  readonly worst: readonly Reply[];
-  readonly worstAgeMs: number;
 }
 
 /** Collects the measurements of all nodes, and says why the cluster is slow. */
@@ -95,7 +76,6 @@ export class ClusterLatency {
     const uncounted = shown.flatMap(({ member, failure }) =>
       failure ? { node: member.name, cause: failure === 'silent' ? 'unreachable' : failure } : [],
     );
-    const isPartial = only !== undefined || uncounted.some(({ cause }) => cause !== 'down');
     return {
       viewedFrom: nameOf({ view }, ownId),
       atMs: clock.wallMs(),
@@ -103,7 +83,8 @@ export class ClusterLatency {
       targetMs,
       readP99Ms: evidence.readP99Ms,
       writeP99Ms: evidence.writeP99Ms,
-      findings: findings.length > 0 ? findings : [blamelessFinding(evidence, isPartial)],
+      ...measuredFailures(evidence.nodes),
+      findings,
       nodes: shown.map(({ member, windows }) => ({
         node: member.name,
         figures: windows[0]?.figures,
@@ -131,29 +112,35 @@ export class ClusterLatency {
 
   /** With `about`, the worst period is that node's. */
   async #collect(members: readonly Member[], sinceMs: number, about?: string): Promise<Collected> {
-    const { clock } = this.#parts;
+    const { clock, liveness } = this.#parts;
     const startMs = clock.monotonicMs();
     const ask = (asked: readonly Member[], windows: readonly LatencyWindow[], ms: number) =>
       startedInBatches({ clock, atOnce: VIEW_LIMITS.reportsAtOnce }, asked, async (member) => {
         const found = await this.#ask(member.nodeId, windows, ms);
-        return typeof found === 'string'
-          ? { member, windows: [], failure: found, late: this.#late.get(member.nodeId)?.recent }
-          : { member, windows: found };
+        if (typeof found !== 'string') return { member, windows: found };
+        const late = this.#late.get(member.nodeId)?.recent;
+        const downMs = found === 'down' ? liveness.livenessOf(member.nodeId)?.forMs : undefined;
+        return { member, windows: [], failure: found, late, downMs };
       });
     const ages = [sinceMs, Math.min(sinceMs, PERIOD_MS)];
     const latest = ages.map((fromAgeMs) => ({ fromAgeMs, toAgeMs: 0 }));
     const replies: readonly Reply[] = await ask(members, latest, TIMEOUT_MS.first);
-    const [peak] = replies
+    const peaks = replies
       .filter(({ member }) => member.name === (about ?? member.name))
       .flatMap(({ windows }) => windows[0] ?? [])
+      .filter(({ worstLostMs }) => worstLostMs > 0)
       .sort((a, b) => b.worstLostMs - a.worstLostMs);
-    if (sinceMs <= PERIOD_MS || peak === undefined || peak.worstLostMs === 0)
-      return { replies, worst: [], worstAgeMs: 0 };
-    const toAgeMs = peak.worstAgeMs + clock.monotonicMs() - startMs;
+    if (sinceMs <= PERIOD_MS || peaks.length === 0) return { replies, worst: [], worstAgesMs: [] };
+    const endsMs: number[] = [];
+    for (const { worstAgeMs } of peaks)
+      if (endsMs.every((ms) => Math.abs(ms - worstAgeMs) > PERIOD_MS / 2)) endsMs.push(worstAgeMs);
+    const periods = endsMs.slice(0, isLargeCluster(members) ? 1 : PEAKS_MAX).map((ageMs) => {
+      const toAgeMs = ageMs + clock.monotonicMs() - startMs;
+      return { fromAgeMs: toAgeMs + PERIOD_MS, toAgeMs };
+    });
     const heard = replies.filter(({ failure }) => !failure).map(({ member }) => member);
-    const period = { fromAgeMs: toAgeMs + PERIOD_MS, toAgeMs };
-    const worst = await ask(heard, [period], TIMEOUT_MS.second);
-    return { replies, worst, worstAgeMs: toAgeMs + PERIOD_MS / 2 };
+    const worst = await ask(heard, periods, TIMEOUT_MS.second);
+    return { replies, worst, worstAgesMs: periods.map(({ toAgeMs }) => toAgeMs + PERIOD_MS / 2) };
   }
 
   async #ask(
@@ -185,67 +172,4 @@ export class ClusterLatency {
 
 function forgetExpired<Id>(kept: Map<Id, { readonly untilMs: number }>, nowMs: number): void {
   for (const [id, { untilMs }] of kept) if (untilMs <= nowMs) kept.delete(id);
-}
-
-function evidenceOf(replies: readonly Reply[], at: number, targetMs: number): Evidence {
-  const heard = replies.filter(({ windows }) => windows.length > at);
-  return {
-    targetMs,
-    readP99Ms: p99Of(heard.map(({ windows }) => windows[at]!.readBuckets)),
-    writeP99Ms: p99Of(heard.map(({ windows }) => windows[at]!.writeBuckets)),
-    nodes: heard.map(({ member, windows }) => ({
-      node: member.name,
-      figures: windows[at]!.figures,
-    })),
-    silent: [],
-  };
-}
-
-interface FindingOptions {
-  readonly sinceMs: number;
-  readonly targetMs: number;
-  readonly only: string | undefined;
-}
-
-/** Lists each cause once. The present comes first, unless the query covers a longer past. */
-function* findingsOf(
-  { replies, worst, worstAgeMs }: Collected,
-  { sinceMs, targetMs, only }: FindingOptions,
-): Steps<readonly LatencyFinding[]> {
-  const silent = replies.flatMap(({ member, failure, late }) =>
-    failure === 'silent' ? { node: member.name, figures: late?.figures } : [],
-  );
-  function* suspectsIn(evidence: Evidence, when?: string) {
-    yield;
-    const suspects = diagnose(evidence);
-    yield;
-    return suspects
-      .filter((suspect) => only === undefined || concerns(suspect, only, evidence))
-      .map((suspect) => ({ suspect, evidence, when }));
-  }
-  const now = yield* suspectsIn({ ...evidenceOf(replies, 1, targetMs), silent });
-  const whole = yield* suspectsIn(evidenceOf(replies, 0, targetMs), 'earlier');
-  const ago = `${formatElapsed(worstAgeMs)} ago`;
-  const peak = yield* suspectsIn(evidenceOf(worst, 0, targetMs), ago);
-  const isSame = (a: Suspect, b: Suspect): boolean =>
-    (a.cause === b.cause || a.cause === 'slow-peer') && b.nodes.includes(a.nodes[0]!);
-  // Cores that all nodes share are short now and then, as at each start. That is no incident.
-  const isPassing = ({ cause }: Suspect): boolean =>
-    cause === 'cpu-shortage' && sinceMs <= DEFAULT_MS;
-  const past = [...peak.filter(({ suspect }) => !isPassing(suspect)), ...whole].map(
-    (one) => now.find(({ suspect }) => isSame(one.suspect, suspect)) ?? one,
-  );
-  return (sinceMs > DEFAULT_MS ? [...past, ...now] : [...now, ...past])
-    .filter((one, at, all) => all.findIndex(({ suspect }) => isSame(one.suspect, suspect)) === at)
-    .slice(0, FINDINGS_MAX)
-    .map(({ suspect, evidence, when }, at) =>
-      findingOf(suspect, evidence, { when, isFirst: at === 0 }),
-    );
-}
-
-/** Whether a suspect is this node, or a replica that it is slow to hear from. */
-function concerns({ nodes }: Suspect, name: string, evidence: Evidence): boolean {
-  const peers = evidence.nodes.find(({ node }) => node === name)?.figures.peers ?? [];
-  const awaited = peers.filter(({ meanMs }) => meanMs > evidence.targetMs / 2);
-  return [name, ...awaited.map(({ node }) => node)].some((one) => nodes.includes(one));
 }

@@ -1,4 +1,5 @@
 import { BUCKETS, p99Of, tailOf } from '../../core/latency/buckets.js';
+import { faultyReplicas } from '../../core/latency/failures.js';
 import {
   LATENCY_LIMITS,
   WORK_KINDS,
@@ -11,6 +12,7 @@ import {
   AT,
   meterOf,
   TOTALS,
+  type ErrorTotals,
   type HistogramName,
   type ReplyTotals,
   type Stall,
@@ -36,6 +38,7 @@ export interface HistoryParts extends ContextParts<'ownId' | 'clock'> {
 class Slot {
   readonly totals = new Float32Array(TOTALS);
   peers = new Map<string, ReplyTotals>();
+  errors = new Map<string, ErrorTotals>();
   stall: Stall | undefined;
   spanMs = 0;
   endMs = 0;
@@ -51,6 +54,8 @@ class Slot {
       const fastestMs = (sum.fastestMs * sum.replies + one.fastestMs * one.replies) / replies;
       this.peers.set(name, { replies, totalMs: sum.totalMs + one.totalMs, fastestMs });
     }
+    for (const [code, one] of other.errors)
+      this.errors.set(code, { ...one, count: one.count + (this.errors.get(code)?.count ?? 0) });
     if ((other.stall?.lengthMs ?? 0) > (this.stall?.lengthMs ?? 0)) this.stall = other.stall;
     this.spanMs += other.spanMs;
     this.endMs = other.endMs;
@@ -116,6 +121,7 @@ export class LatencyHistory {
       earlier.set(name, ((earlier.get(name) ?? 0) + totalMs / replies) / 2);
     meter.totals.fill(0);
     meter.peers.clear();
+    meter.errors.clear();
     meter.longestStall = undefined;
     this.#drainedMs = slot.endMs;
     this.#seconds.push(slot);
@@ -146,6 +152,14 @@ export class LatencyHistory {
         ...operationFigures(all, this.targetMs),
         ...threadFigures(all),
         ...diskFigures(all, this.targetMs),
+        errors: [...all.errors].map(([code, { count, atMs, replicas }]) => ({
+          code,
+          count,
+          perSecond: (1000 * count) / Math.max(1, all.spanMs),
+          ageMs: current.endMs - atMs,
+          replicas: faultyReplicas(replicas),
+        })),
+        longestStallAgeMs: all.stall && current.endMs - all.stall.endMs,
         usualSyncMs: syncTimes.length === 0 ? undefined : medianOf(syncTimes),
         diskStalled: toAgeMs === 0 && this.#parts.readiness.isStalled(),
       },
@@ -176,6 +190,7 @@ export class LatencyHistory {
     const { clock, ownId } = this.#parts;
     const [meter, members, slot] = [meterOf(clock), this.#members(), new Slot()];
     slot.totals.set(meter.totals);
+    slot.errors = new Map(meter.errors);
     slot.stall = meter.longestStall;
     slot.endMs = clock.monotonicMs();
     slot.spanMs = slot.endMs - this.#drainedMs;

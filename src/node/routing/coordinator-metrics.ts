@@ -1,5 +1,6 @@
 import { CONSISTENCY_LEVELS } from '../../core/consistency-level.js';
 import type { ErrorCode } from '../../core/errors.js';
+import { isTraffic } from '../../core/latency/failures.js';
 import type { ClientRequest } from '../../core/operations.js';
 import type { Counter, Metrics, Observer } from '../../env/metrics.js';
 import type { MetadataService } from '../services.js';
@@ -87,7 +88,7 @@ export class CoordinatorMetrics {
 
   /** Records a finished operation. */
   ended(request: ClientRequest, outcome: 'ok' | ErrorCode, tookMs: number): void {
-    this.#durations.get(request.kind)?.observe(tookMs / 1000);
+    if (isTraffic(outcome)) this.#durations.get(request.kind)?.observe(tookMs / 1000);
     this.#outcomeCounter(request, outcome).inc();
     if (outcome === 'KV_SUPERSEDED') this.#superseded.inc();
   }
@@ -110,7 +111,7 @@ export class CoordinatorMetrics {
   #duration(kind: OperationKind): Observer {
     return this.#metrics.histogram({
       name: 'kv_coordinator_operation_seconds',
-      help: 'Time from the arrival of a client operation to its response.',
+      help: 'Time from the arrival of a client operation to its response, unless it was refused.',
       labels: { kind },
     });
   }

@@ -1,8 +1,8 @@
 import type { ErrorCode, KvError } from '../../core/errors.js';
+import { isRejection } from '../../core/latency/failures.js';
 import { LIMITS } from '../../core/limits.js';
 import { isLongOutage } from '../../core/retry/retry-schedule.js';
 import type { Metrics } from '../../env/metrics.js';
-import { isRejection } from './namespace-operations.js';
 
 /** Clients retry these until their deadline. */
 const RETRIED: ReadonlySet<ErrorCode> = new Set([

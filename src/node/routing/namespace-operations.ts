@@ -1,5 +1,6 @@
 import { CONSISTENCY_LEVELS } from '../../core/consistency-level.js';
-import { ERRORS, isErrorCode, type ErrorCode } from '../../core/errors.js';
+import type { ErrorCode } from '../../core/errors.js';
+import { isRejection } from '../../core/latency/failures.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { Metrics, Series } from '../../env/metrics.js';
 import type { MetadataService } from '../services.js';
@@ -14,28 +15,6 @@ const CELLS = KINDS.flatMap((kind) =>
   LEVELS.flatMap((level) => OUTCOMES.map((outcome) => [kind, level, outcome])),
 );
 const LEVEL_INDEXES = new Map(LEVELS.map((level, at) => [level, at]));
-
-/** The exit codes of errors that the request itself caused. */
-const REQUEST_EXITS = [2, 4, 6, 77];
-/** A client causes these too, or gets them from a healthy cluster and continues. */
-const ROUTINE_CODES = [
-  'KV_SUPERSEDED',
-  'KV_NOT_READY',
-  'KV_CANCELLED',
-  'KV_CLOCK_SKEW',
-  'KV_RATE_LIMITED',
-];
-const REJECTIONS: ReadonlySet<string> = new Set([
-  ...Object.keys(ERRORS).filter(
-    (code) => isErrorCode(code) && REQUEST_EXITS.includes(ERRORS[code].exit),
-  ),
-  ...ROUTINE_CODES,
-]);
-
-/** Whether an error is the caller's own, or one that a healthy cluster gives too. */
-export function isRejection(code: ErrorCode): boolean {
-  return REJECTIONS.has(code);
-}
 
 interface Tally {
   readonly namespace: Namespace;

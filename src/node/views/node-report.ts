@@ -4,6 +4,7 @@ import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
 import type { HintReport } from '../../core/views/hint-views.js';
 import type { ClientReport, NodeReport, OperationView } from '../../core/views/node-views.js';
+import { meterOf } from '../../env/latency-meter.js';
 import type { AuditSink } from '../../env/audit.js';
 import type { NoteLog, Store, StoreEngine } from '../../store/api/access.js';
 import type { NameClaims } from '../metadata/name-claims.js';
@@ -122,6 +123,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       jobs: parts.jobs(),
       hotKey: parts.hot.report(),
       slowness: parts.slowness.report(),
+      errors: meterOf(clock).recentErrors(),
       ...parts.repairReport(),
       ...(hasSiblings ? { keysWithSiblings: store.keysWithSiblings() } : {}),
     };

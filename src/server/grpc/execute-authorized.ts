@@ -7,6 +7,7 @@ import {
   type ClientResult,
 } from '../../core/operations.js';
 import { authorize } from '../../core/security/authorize.js';
+import { meterOf } from '../../env/latency-meter.js';
 import type { CallContext } from './data-facade.js';
 import type { DataServiceEnv } from './data-service-env.js';
 
@@ -43,6 +44,7 @@ export function executeAuthorized(
   const refusal = authorize(caller, action, namespace);
   if (refusal !== undefined) {
     gate.refused(caller, { method: METHODS[kind], need: { action, namespace } }, refusal);
+    meterOf(clock).failed(refusal);
     done(refusal);
     return;
   }

@@ -5,6 +5,7 @@ import type { OperationView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { clipText, padText } from '../../host/text-width.js';
 import { formatAge, formatElapsed, formatLatency } from '../../stdx/figures.js';
+import { failedShareText } from '../../wording/failure-text.js';
 import { percent } from '../../wording/plan-text.js';
 import { refusedWritesText } from '../../wording/verdict.js';
 import { MIN_WIDE_COLUMNS } from '../state/layout.js';
@@ -106,6 +107,7 @@ function Totals({ state, status }: StateProps & { readonly status: StatusView })
     <>
       <Name cluster={status.cluster} viewedFrom={status.viewedFrom} />
       <Word {...verdictSpan(state, status)} />
+      {status.failures && <Text role="bad">{failedShareText(status.failures.share)} fail</Text>}
       {refused !== '' && <Text role="bad">{refused}</Text>}
       {change && <Word {...change} />}
       {operation('r', status.reads)}

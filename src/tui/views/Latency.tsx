@@ -7,6 +7,7 @@ import {
   backgroundText,
   headlineOf,
   LATENCY_FIGURES,
+  mainFindings,
   percentText,
   stallText,
 } from '../../wording/latency-text.js';
@@ -41,6 +42,12 @@ const USES: readonly (readonly [
 const ABSENCES: Readonly<Record<string, string>> = {
   unreachable: 'no response',
   'too-old': 'older version',
+};
+const CAUSE_ROLES: Readonly<Record<string, Role>> = {
+  failures: 'bad',
+  outside: 'ok',
+  'no-requests': 'ok',
+  'few-requests': 'dim',
 };
 /** The blank line, the titles, and the selected node's rule and two lines. */
 const FIXED_ROWS = 5;
@@ -95,8 +102,8 @@ export function shownLatency(state: State): LatencyFacts | undefined {
   return latency?.isHour === state.hour ? latency : undefined;
 }
 
-function blamedIn({ findings }: LatencyView): ReadonlySet<string> {
-  return new Set(findings[0]?.nodes);
+function blamedIn(view: LatencyView): ReadonlySet<string> {
+  return new Set(mainFindings(view).flatMap(({ nodes }) => nodes));
 }
 
 /** The diagnosis comes first. Its command and further findings appear whole or not at all. */
@@ -106,14 +113,13 @@ function diagnosisOf(view: LatencyView, state: State): readonly Span[] {
   const rowsOf = (text: string, role?: Role): Span[] =>
     wrap(clean(text), width - 2).map((row) => span(row, role));
   const [first, ...others] = view.findings;
-  const isWell = first?.cause === 'outside' || first?.cause === 'no-requests';
   const rows = [
     span(headlineOf(view), 'bold'),
-    ...rowsOf(first?.message ?? '', isWell ? 'ok' : 'warn'),
+    ...rowsOf(first?.message ?? '', CAUSE_ROLES[first?.cause ?? ''] ?? 'warn'),
   ];
-  const advice = (first?.hints ?? []).map((command) =>
-    rowsOf(`try: ${pasted(command, state)}`, 'dim'),
-  );
+  // The cause of failures matters more than their commands.
+  const hints = first?.cause === 'failures' && others.length > 0 ? [] : (first?.hints ?? []);
+  const advice = hints.map((command) => rowsOf(`try: ${pasted(command, state)}`, 'dim'));
   for (const more of [
     ...advice.filter(({ length }) => length === 1),
     ...others.map(({ message }) => rowsOf(`also: ${message}`)),
@@ -172,8 +178,8 @@ function TimeBar({
   );
 }
 
-function columnsOf({ nodes, uncounted }: LatencyView): readonly Column<NodeLatency>[] {
-  const { read, write, sync, cache } = LATENCY_FIGURES;
+function columnsOf({ nodes, uncounted, failures }: LatencyView): readonly Column<NodeLatency>[] {
+  const { failed, read, write, sync, cache } = LATENCY_FIGURES;
   const absences = new Map(uncounted.map(({ node, cause }) => [node, ABSENCES[cause] ?? cause]));
   const numbers = (...list: Figure<LatencyFigures>[]): Column<NodeLatency>[] =>
     figuresOf(list, (row: NodeLatency) => row.figures).map(sharedColumn);
@@ -192,7 +198,7 @@ function columnsOf({ nodes, uncounted }: LatencyView): readonly Column<NodeLaten
   );
   return [
     nameColumn(nodes, { id: 'node', text: ({ node }) => node }),
-    ...numbers(read, write),
+    ...numbers(...(failures ? [failed] : []), read, write),
     {
       ...time,
       sort: ({ figures: one }) => one && one.cpuShare + one.cpuWaitShare + one.pausedShare,

@@ -27,7 +27,7 @@ it('kv latency names a node that keeps being paused, and goes on without a dead 
     const watch = stage.kv([...latency, '--watch', '--interval', '500ms']);
     await expect
       .poll(() => watch.stdout, { timeout: 30_000 })
-      .toMatch(/the target is 10ms\n.*the process of n2 is paused/);
+      .toMatch(/the target is 10ms\n(.*% of attempts .*\n)*.*the process of n2 is paused/);
   } finally {
     clearInterval(timer);
     await victim.stop('SIGKILL');

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import type { MetaReply } from '../../../src/core/messages.js';
 import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
+import type { PeerLivenessView } from '../../../src/core/views/node-views.js';
 import { pause } from '../../../src/env/pause.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { LatencyResponse } from '../../../src/generated/kv/v1/latency.js';
@@ -39,14 +40,18 @@ it('finds one starved node among 1,200, beside a dead and an older one', async (
     ownId: idOf(1),
     clock,
     metadata: { current: () => view },
-    liveness: { stateOf: (nodeId) => (nodeId === idOf(2) ? 'down' : 'up') },
+    liveness: {
+      stateOf: (nodeId) => (nodeId === idOf(2) ? 'down' : 'up'),
+      livenessOf: () => ({ forMs: 3_600_000 }) as PeerLivenessView,
+    },
     peers: { linkTo: (nodeId) => linkTo(nodeId) as PeerLink, nameOf: (nodeId) => nodeId },
     measure: () => measured(0.1),
   });
   const ask = (node?: string) => scheduler.settle(latency.view({ node }), 2_500);
 
   const first = await ask();
-  expect(first.findings).toMatchObject([{ cause: 'paused', nodes: ['n700'] }]);
+  const down = { cause: 'down', nodes: ['n2'] };
+  expect(first.findings).toMatchObject([{ cause: 'paused', nodes: ['n700'] }, down]);
   expect(first.uncounted.map(({ cause }) => cause)).toEqual(['down', 'too-old', 'unreachable']);
   expect(LatencyResponse.encode(first).finish().length).toBeLessThan(1_000_000);
   expect(await ask('n9')).toMatchObject({
@@ -56,5 +61,5 @@ it('finds one starved node among 1,200, beside a dead and an older one', async (
   expect(requests).toBe(1_198);
 
   await scheduler.advance(5_000);
-  expect((await ask()).findings).toMatchObject([{ cause: 'cpu-shortage', nodes: ['n700'] }]);
+  expect((await ask()).findings).toMatchObject([{ cause: 'cpu-shortage', nodes: ['n700'] }, down]);
 });

@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { expected } from '../../../src/core/errors.js';
 import type { LatencyQuery } from '../../../src/core/latency/latency-views.js';
+import type { ClientRequest } from '../../../src/core/operations.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { get } from '../../support/coordinator/requests.js';
 
 /** Three nodes with a probe. The test keeps the system's accounts of n2. */
 async function measuredCluster() {
@@ -35,6 +38,24 @@ async function measuredCluster() {
         await between();
       }
     },
+    /** Sends 50 gets a second through n1, and waits for none of them. */
+    reads: async (seconds: number, more: Partial<ClientRequest> = {}) => {
+      for (let i = 0; i < 50 * seconds; i++) {
+        node.execute(
+          { ...get(`k${i}`, 'quorum'), ...more } as ClientRequest,
+          2_000,
+          () => undefined,
+        );
+        await cluster.scheduler.advance(20);
+      }
+    },
+    freeze: async (name: string, ms: number) => {
+      const { process } = cluster.at(name);
+      process.pause();
+      await cluster.scheduler.advance(ms);
+      process.resume();
+    },
+    view: (query: LatencyQuery = {}) => cluster.run(node.latency.view(query)),
     finding: async (query: LatencyQuery = {}) =>
       (await cluster.run(node.latency.view(query))).findings[0],
     status: () => cluster.run(node.admin.status()),
@@ -98,7 +119,7 @@ describe('the latency of whole nodes', () => {
 
   it('neither watches nor blames an idle node that sleeps', async () => {
     const { cluster, accounts, load, finding, status } = await measuredCluster();
-    await load(1);
+    await load(3);
     await cluster.scheduler.advance(5_000);
     accounts.reads = 0;
     const { process } = cluster.at('n2');
@@ -111,5 +132,131 @@ describe('the latency of whole nodes', () => {
     expect(accounts.reads).toBe(0);
     expect((await status()).alerts).toEqual([]);
     expect(await finding()).toMatchObject({ cause: 'outside' });
+  });
+
+  it('says when there are too few requests, and blames no disk for them', async () => {
+    const { cluster, view } = await measuredCluster();
+    cluster.diskDelayMs = (name) => (name === 'n1' ? 19 : 29);
+    for (const key of ['a', 'b', 'c']) await cluster.execute('n1', { kind: 'put', key });
+    expect((await view()).findings).toMatchObject([{ cause: 'few-requests', nodes: [] }]);
+  });
+
+  it('names a disk that delays every tenth sync, although the quorums hide it', async () => {
+    const { cluster, load, view } = await measuredCluster();
+    let syncs = 0;
+    cluster.diskDelayMs = (name) => (name === 'n3' && ++syncs % 10 === 0 ? 150 : 0);
+    await load(20);
+    const { findings, writeP99Ms, targetMs } = await view();
+    expect(writeP99Ms).toBeLessThan(targetMs);
+    expect(findings).toMatchObject([{ cause: 'slow-disk', nodes: ['n3'], ongoing: true }]);
+  });
+
+  it('names a node that stood still once, although the quorums hide it', async () => {
+    const { load, freeze, view } = await measuredCluster();
+    await load(12);
+    await freeze('n3', 400);
+    await load(12);
+    expect((await view()).findings).toMatchObject([
+      { cause: 'paused', nodes: ['n3'], ongoing: false },
+    ]);
+  });
+
+  it.each([
+    [900_000, 700],
+    [900_000, 331],
+    [60_000, 700],
+  ])('shows a freeze in the last %i ms beside a later stall of %i ms', async (sinceMs, ms) => {
+    const { load, freeze, finding } = await measuredCluster();
+    await load(3);
+    await freeze('n2', 6_000);
+    await load(30);
+    await freeze('n2', ms);
+    await load(1);
+    const first = await finding({ sinceMs });
+    expect(first).toMatchObject({ cause: 'paused', nodes: ['n2'], ongoing: true });
+    expect(first?.message).toMatch(/ ago, .*\b(5\.9|6\.\d)s/);
+  });
+
+  it('ranks the incidents of a long time by their delay', async () => {
+    const { cluster, load, freeze, view } = await measuredCluster();
+    await load(3);
+    await freeze('n2', 1_500);
+    await load(20);
+    await freeze('n3', 6_000);
+    await load(20);
+    cluster.diskDelayMs = (name) => (name === 'n2' ? 40 : 0);
+    await load(12);
+    expect((await view({ sinceMs: 900_000 })).findings).toMatchObject([
+      { cause: 'paused', nodes: ['n3'] },
+      { cause: 'paused', nodes: ['n2'] },
+      { cause: 'slow-disk', nodes: ['n2'], ongoing: true },
+    ]);
+    expect((await view()).findings[0]).toMatchObject({ cause: 'slow-disk' });
+  });
+
+  it('names a frozen node that counts as down, and not the node that holds its hints', async () => {
+    const { cluster, load, view } = await measuredCluster();
+    await load(3);
+    cluster.at('n2').process.pause();
+    await load(12);
+    expect(cluster.sees('n1', 'n2')).toBe('down');
+    const { findings, nodes } = await view();
+    expect(findings).toMatchObject([{ cause: 'down', nodes: ['n2'] }]);
+    for (const { figures } of nodes) expect(figures?.backgroundShare ?? 0).toBeLessThan(0.05);
+  });
+});
+
+describe('failed attempts', () => {
+  it('come first, are no traffic, and stay in the history', async () => {
+    const { cluster, load, reads, view, status } = await measuredCluster();
+    await load(3);
+    for (const name of ['n2', 'n3']) cluster.kill(name);
+    await cluster.scheduler.advance(15_000);
+    await reads(12);
+    const failures = { code: 'KV_UNAVAILABLE', share: 1, nodes: ['n1'] };
+    const during = await view({ sinceMs: 10_000 });
+    expect(during).toMatchObject({ failures, nodes: [{ figures: { reads: 0 } }, {}, {}] });
+    expect(during.findings).toMatchObject([
+      { cause: 'failures', ongoing: true },
+      { cause: 'down' },
+    ]);
+    expect(during.findings[0]?.nodes.toSorted()).toEqual(['n2', 'n3']);
+    const now = await status();
+    expect(now).toMatchObject({ failures, reads: { perSecond: 0 } });
+    for (const one of [during, now]) expect(one.failures?.perSecond).toBeCloseTo(50, -1);
+
+    for (const name of ['n2', 'n3']) await cluster.start(name);
+    await cluster.scheduler.advance(70_000);
+    await load(3);
+    expect((await status()).failures).toBeUndefined();
+    expect((await view()).failures).toBeUndefined();
+    const later = await view({ sinceMs: 900_000 });
+    expect(later.failures).toMatchObject({
+      count: 600,
+      share: expect.closeTo(600 / 648) as number,
+    });
+    expect(later.findings[0]).toMatchObject({ cause: 'failures', ongoing: false });
+  });
+
+  it('include timeouts, which also stay in the percentiles', async () => {
+    const { cluster, load, reads, view } = await measuredCluster();
+    await load(1);
+    for (const name of ['n2', 'n3']) cluster.at(name).process.pause();
+    await reads(3);
+    const { failures, findings, readP99Ms } = await view();
+    expect(failures?.code).toBe('KV_READ_TIMEOUT');
+    expect(findings[0]?.nodes.toSorted()).toEqual(['n2', 'n3']);
+    expect(readP99Ms).toBeGreaterThan(1_000);
+  });
+
+  it('are told apart from rejections, which count only if they are many', async () => {
+    const { cluster, load, reads, view, status } = await measuredCluster();
+    await load(3);
+    await cluster.execute('n1', { kind: 'get', key: 'k', namespace: 'none' }).catch(expected);
+    expect((await view()).findings).toMatchObject([{ cause: 'outside' }]);
+    await reads(2, { namespace: 'none' });
+    const rejections = { code: 'KV_NAMESPACE_UNKNOWN', count: 101 };
+    expect(await view()).toMatchObject({ rejections, findings: [{ cause: 'rejections' }] });
+    expect(await status()).toMatchObject({ rejections, failures: undefined });
   });
 });

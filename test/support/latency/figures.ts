@@ -1,3 +1,4 @@
+import type { Failures } from '../../../src/core/latency/failures.js';
 import type { LatencyFigures } from '../../../src/core/latency/latency-views.js';
 
 /** Ten seconds of a healthy node that shares two cores with two others. */
@@ -10,4 +11,18 @@ export const HEALTHY_FIGURES: LatencyFigures = {
   ...{ backgroundShare: 0.02, background: [{ kind: 'scrub', share: 0.02 }] },
   ...{ syncs: 900, syncMeanMs: 1.5, slowSyncs: 30, slowSyncMs: 8, diskStalled: false },
   ...{ cacheMisses: 600, slowMisses: 6, slowMissMs: 7, peers: [], remoteReplyMs: 0 },
+  errors: [],
+};
+
+const ATTEMPTS = { count: 4_460, perSecond: 892, ageMs: 0, nodes: ['n1'] };
+
+export const FAILURES: Failures = {
+  failures: {
+    ...ATTEMPTS,
+    share: 0.5,
+    code: 'KV_UNAVAILABLE',
+    codeCount: 4_000,
+    replicas: ['n3', 'n2'],
+  },
+  rejections: { ...ATTEMPTS, share: 0.5, code: 'KV_KEY_INVALID', codeCount: 4_460, replicas: [] },
 };

@@ -27,6 +27,7 @@ import { ERRORS } from '../../../src/core/errors.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';
 import { textWidth } from '../../../src/host/text-width.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { FAILURES } from '../../support/latency/figures.js';
 import { testGoldenViews } from '../../support/cli/golden-views.js';
 import { PLAIN_OPTIONS } from '../../support/cli/plain-options.js';
 import { NAMESPACE_CHANGED, NAMESPACES } from '../../support/views/example-namespaces.js';
@@ -87,6 +88,7 @@ const views: Readonly<Record<string, (options: RenderOptions) => string>> = {
   status: (options) => renderStatus(exampleStatus, options),
   'status-healthy': (options) => renderStatus(healthyStatus, options),
   'status-read-only': (options) => renderStatus(readOnlyStatus, options),
+  'status-failures': (options) => renderStatus({ ...healthyStatus, ...FAILURES }, options),
   'node-list': (options) => renderNodeList(exampleStatus, options),
   'node-show': (options) => renderNodeDetail(exampleDetail, options),
   'ring-show': (options) => renderRing(exampleRing, options),

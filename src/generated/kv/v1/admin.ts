@@ -24,7 +24,7 @@ import { AuditRequest, AuditResponse, ChangeAuditRequest, ChangeAuditResponse } 
 import { BackupRequest, BackupResponse, ScheduledBackups } from "./backup.js";
 import { HotKeyReport, HotRequest, HotResponse } from "./hot.js";
 import { Error } from "./kv.js";
-import { LatencyRequest, LatencyResponse, SlownessReport } from "./latency.js";
+import { ErrorCounts, FailedAttempts, LatencyRequest, LatencyResponse, SlownessReport } from "./latency.js";
 import { SettingsRequest, SettingsResponse } from "./settings.js";
 import { ProfileRequest, ProfileResponse, SlowQuery, SlowRequests } from "./slow.js";
 
@@ -212,7 +212,12 @@ export interface StatusResponse {
   readonly ranges: Ranges | undefined;
   readonly voters: Voters | undefined;
   readonly reads: OperationRate | undefined;
-  readonly writes: OperationRate | undefined;
+  readonly writes:
+    | OperationRate
+    | undefined;
+  /** Of the last 5 seconds, as in LatencyResponse. */
+  readonly failures?: FailedAttempts | undefined;
+  readonly rejections?: FailedAttempts | undefined;
   readonly loadBytes: number;
   readonly nodes: readonly NodeRow[];
   readonly alerts: readonly Alert[];
@@ -643,6 +648,10 @@ export interface NodeReport {
   /** Present while the node sees a slow replica, or misses the latency target. */
   readonly slowness?:
     | SlownessReport
+    | undefined;
+  /** Present if attempts of client operations failed or were rejected in the last 5 seconds. */
+  readonly errors?:
+    | ErrorCounts
     | undefined;
   /** Present while the node is near its limit on clients. */
   readonly clientLimit?: ClientLimitReport | undefined;
@@ -3144,6 +3153,8 @@ function createBaseStatusResponse(): StatusResponse {
     voters: undefined,
     reads: undefined,
     writes: undefined,
+    failures: undefined,
+    rejections: undefined,
     loadBytes: 0,
     nodes: [],
     alerts: [],
@@ -3200,6 +3211,12 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.writes !== undefined) {
       OperationRate.encode(message.writes, writer.uint32(106).fork()).join();
+    }
+    if (message.failures !== undefined) {
+      FailedAttempts.encode(message.failures, writer.uint32(1122).fork()).join();
+    }
+    if (message.rejections !== undefined) {
+      FailedAttempts.encode(message.rejections, writer.uint32(1130).fork()).join();
     }
     if (message.loadBytes !== 0) {
       writer.uint32(112).uint64(message.loadBytes);
@@ -3358,6 +3375,22 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.writes = OperationRate.decode(reader, reader.uint32());
+            continue;
+          }
+          case 140: {
+            if (tag !== 1122) {
+              break;
+            }
+
+            message.failures = FailedAttempts.decode(reader, reader.uint32());
+            continue;
+          }
+          case 141: {
+            if (tag !== 1130) {
+              break;
+            }
+
+            message.rejections = FailedAttempts.decode(reader, reader.uint32());
             continue;
           }
           case 14: {
@@ -5511,6 +5544,7 @@ function createBaseNodeReport(): NodeReport {
     redis: undefined,
     hotKey: undefined,
     slowness: undefined,
+    errors: undefined,
     clientLimit: undefined,
   };
 }
@@ -5687,6 +5721,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.slowness !== undefined) {
       SlownessReport.encode(message.slowness, writer.uint32(1122).fork()).join();
+    }
+    if (message.errors !== undefined) {
+      ErrorCounts.encode(message.errors, writer.uint32(1130).fork()).join();
     }
     if (message.clientLimit !== undefined) {
       ClientLimitReport.encode(message.clientLimit, writer.uint32(618).fork()).join();
@@ -6161,6 +6198,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.slowness = SlownessReport.decode(reader, reader.uint32());
+            continue;
+          }
+          case 141: {
+            if (tag !== 1130) {
+              break;
+            }
+
+            message.errors = ErrorCounts.decode(reader, reader.uint32());
             continue;
           }
           case 77: {

@@ -35,6 +35,42 @@ export interface LatencyResponse {
   readonly findings: readonly LatencyFinding[];
   readonly nodes: readonly NodeLatency[];
   readonly uncounted: readonly UncountedNode[];
+  /** Absent if no attempt failed, and from older nodes. */
+  readonly failures?:
+    | FailedAttempts
+    | undefined;
+  /** Absent unless a large part of the attempts was rejected, as by a rate limit. */
+  readonly rejections?: FailedAttempts | undefined;
+}
+
+/** The attempts of client operations that several nodes failed. A call that retries makes several. */
+export interface FailedAttempts {
+  readonly count: number;
+  readonly perSecond: number;
+  /** Their part of all attempts, from 0 to 1. */
+  readonly share: number;
+  /** The time since the latest of them. */
+  readonly ageMs: number;
+  /** The commonest error, and how many ended with it. */
+  readonly code: string;
+  readonly codeCount: number;
+  /** The nodes that answered with that error, and the replicas that they blamed. Commonest first, at most 32. */
+  readonly nodes: readonly string[];
+  readonly replicas: readonly string[];
+}
+
+/** The attempts that ended with one error on one node. */
+export interface ErrorCount {
+  readonly code: string;
+  readonly count: number;
+  readonly perSecond: number;
+  /** The time since the latest of them, and the replicas that failed it. */
+  readonly ageMs: number;
+  readonly replicas: readonly string[];
+}
+
+export interface ErrorCounts {
+  readonly counts: readonly ErrorCount[];
 }
 
 export interface LatencyFinding {
@@ -57,7 +93,7 @@ export interface NodeLatency {
 export interface LatencyFigures {
   /** The time that the figures cover. Each share is a part of it, from 0 to 1. */
   readonly spanMs: number;
-  /** The operations that clients sent to this node, including those that failed. */
+  /** The operations that clients sent to this node, including those that timed out, but not those that it refused. */
   readonly reads: number;
   readonly writes: number;
   readonly readP99Ms?: number | undefined;
@@ -122,6 +158,10 @@ export interface LatencyFigures {
   readonly peers: readonly PeerFigures[];
   /** The mean time of replies from other data centres. */
   readonly remoteReplyMs: number;
+  /** The attempts that failed or were rejected. A failed condition is an answer, and is not listed. */
+  readonly errors: readonly ErrorCount[];
+  /** The time since the longest stall ended. Absent without one, and from older nodes. */
+  readonly longestStallAgeMs?: number | undefined;
 }
 
 export interface WorkShare {
@@ -217,6 +257,8 @@ function createBaseLatencyResponse(): LatencyResponse {
     findings: [],
     nodes: [],
     uncounted: [],
+    failures: undefined,
+    rejections: undefined,
   };
 }
 
@@ -248,6 +290,12 @@ export const LatencyResponse: MessageFns<LatencyResponse> = {
     }
     for (const v of message.uncounted) {
       UncountedNode.encode(v!, writer.uint32(74).fork()).join();
+    }
+    if (message.failures !== undefined) {
+      FailedAttempts.encode(message.failures, writer.uint32(82).fork()).join();
+    }
+    if (message.rejections !== undefined) {
+      FailedAttempts.encode(message.rejections, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -335,6 +383,281 @@ export const LatencyResponse: MessageFns<LatencyResponse> = {
             }
 
             message.uncounted.push(UncountedNode.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.failures = FailedAttempts.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.rejections = FailedAttempts.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFailedAttempts(): FailedAttempts {
+  return { count: 0, perSecond: 0, share: 0, ageMs: 0, code: "", codeCount: 0, nodes: [], replicas: [] };
+}
+
+export const FailedAttempts: MessageFns<FailedAttempts> = {
+  encode(message: FailedAttempts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.count !== 0) {
+      writer.uint32(9).double(message.count);
+    }
+    if (message.perSecond !== 0) {
+      writer.uint32(17).double(message.perSecond);
+    }
+    if (message.share !== 0) {
+      writer.uint32(25).double(message.share);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(33).double(message.ageMs);
+    }
+    if (message.code !== "") {
+      writer.uint32(42).string(message.code);
+    }
+    if (message.codeCount !== 0) {
+      writer.uint32(49).double(message.codeCount);
+    }
+    for (const v of message.nodes) {
+      writer.uint32(58).string(v!);
+    }
+    for (const v of message.replicas) {
+      writer.uint32(66).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FailedAttempts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFailedAttempts() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.count = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.perSecond = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.share = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.ageMs = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.code = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.codeCount = reader.double();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.nodes.push(reader.string());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.replicas.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseErrorCount(): ErrorCount {
+  return { code: "", count: 0, perSecond: 0, ageMs: 0, replicas: [] };
+}
+
+export const ErrorCount: MessageFns<ErrorCount> = {
+  encode(message: ErrorCount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.code !== "") {
+      writer.uint32(10).string(message.code);
+    }
+    if (message.count !== 0) {
+      writer.uint32(17).double(message.count);
+    }
+    if (message.perSecond !== 0) {
+      writer.uint32(25).double(message.perSecond);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(33).double(message.ageMs);
+    }
+    for (const v of message.replicas) {
+      writer.uint32(42).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ErrorCount {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseErrorCount() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.code = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.count = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.perSecond = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.ageMs = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.replicas.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseErrorCounts(): ErrorCounts {
+  return { counts: [] };
+}
+
+export const ErrorCounts: MessageFns<ErrorCounts> = {
+  encode(message: ErrorCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.counts) {
+      ErrorCount.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ErrorCounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseErrorCounts() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.counts.push(ErrorCount.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -537,6 +860,8 @@ function createBaseLatencyFigures(): LatencyFigures {
     slowMissMs: 0,
     peers: [],
     remoteReplyMs: 0,
+    errors: [],
+    longestStallAgeMs: undefined,
   };
 }
 
@@ -655,6 +980,12 @@ export const LatencyFigures: MessageFns<LatencyFigures> = {
     }
     if (message.remoteReplyMs !== 0) {
       writer.uint32(305).double(message.remoteReplyMs);
+    }
+    for (const v of message.errors) {
+      ErrorCount.encode(v!, writer.uint32(314).fork()).join();
+    }
+    if (message.longestStallAgeMs !== undefined) {
+      writer.uint32(321).double(message.longestStallAgeMs);
     }
     return writer;
   },
@@ -974,6 +1305,22 @@ export const LatencyFigures: MessageFns<LatencyFigures> = {
             }
 
             message.remoteReplyMs = reader.double();
+            continue;
+          }
+          case 39: {
+            if (tag !== 314) {
+              break;
+            }
+
+            message.errors.push(ErrorCount.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 40: {
+            if (tag !== 321) {
+              break;
+            }
+
+            message.longestStallAgeMs = reader.double();
             continue;
           }
         }

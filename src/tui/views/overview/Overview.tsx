@@ -7,11 +7,13 @@ import type { NodeView } from '../../../core/views/node-views.js';
 import type { AlertView, StatusView } from '../../../core/views/status-views.js';
 import { usageTexts } from '../../../core/views/usage-views.js';
 import { textWidth } from '../../../host/text-width.js';
+import { failureLines } from '../../../wording/failure-text.js';
 import { trendOf } from '../../state/history.js';
 import { bodyArea, MIN_WIDE_COLUMNS } from '../../state/layout.js';
 import { isChanging } from '../../state/planned.js';
 import { overviewRows, shownEvents } from '../../state/rows.js';
 import { elapsedMs, shownFacts, type State } from '../../state/state.js';
+import { clean, span, type Span } from '../../text/span.js';
 import { wrap } from '../../text/wrap.js';
 import { Line, Paragraph } from '../../widgets/Boxes.js';
 import { EventList } from '../../widgets/EventList.js';
@@ -29,6 +31,7 @@ import { Verdict, verdictRows } from './Verdict.js';
 
 const EVENTS = 3;
 const HEALING_ROWS = 2;
+const FAILURE_ROWS = 4;
 
 export const overviewList = listSelector<NodeView>('overview', (state) => {
   const { tick, history } = shownFacts(state);
@@ -59,6 +62,11 @@ export function Overview({ state, tick }: ViewProps): ReactNode {
   const { alerts, events } = heights(state, status, all.length);
   return (
     <>
+      {failureRows(state, status).map(({ text, role }, at) => (
+        <Line key={at} role={role}>
+          {text}
+        </Line>
+      ))}
       <Verdict status={status} width={width} />
       {hasEntryPoints(status) && <EntryPoints status={status} />}
       <Usage texts={usageTexts(status.usage)} width={width} />
@@ -89,6 +97,13 @@ export function Overview({ state, tick }: ViewProps): ReactNode {
       <EventList events={shownEvents(state)} rows={events} width={width} />
     </>
   );
+}
+
+function failureRows(state: State, status: StatusView): readonly Span[] {
+  const { width, height } = bodyArea(state);
+  return failureLines(status)
+    .flatMap(({ text, role }) => wrap(clean(text), width - 2).map((row) => span(row, role)))
+    .slice(0, height < 14 ? 2 : FAILURE_ROWS);
 }
 
 /** Lists as many of the largest namespaces as fit on one line. */
@@ -122,6 +137,7 @@ function heights(
   const isOutage = alerts.some(isOutageAlert);
   const lines = [hasEntryPoints(status), usageTexts(usage).length > 0, backup, isChanging(status)];
   const others =
+    failureRows(state, status).length +
     verdictRows(status) +
     lines.filter(Boolean).length +
     (healing ? Math.min(HEALING_ROWS, wrap(healingText(healing), width - 1).length) : 0) +

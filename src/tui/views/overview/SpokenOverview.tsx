@@ -5,6 +5,7 @@ import { jobOf } from '../../../core/rebalance/topology-plan.js';
 import { countByWord, shownWord, type NodeView } from '../../../core/views/node-views.js';
 import type { AlertView } from '../../../core/views/status-views.js';
 import { countOf } from '../../../stdx/wording.js';
+import { failureCause } from '../../../wording/failure-text.js';
 import { changesText, waitingText } from '../../../wording/plan-text.js';
 import { operationsVerdict } from '../../../wording/verdict.js';
 import { pasted } from '../../text/advice.js';
@@ -25,13 +26,15 @@ export function SpokenOverview(
 ): ReactNode {
   const { state, tick, selected } = props;
   const { status } = tick;
-  const { nodes, ranges, plan, staged, backup, healing } = status;
+  const { nodes, ranges, plan, staged, backup, healing, failures, rejections } = status;
   const topics = status.alerts.map(({ code, node }) => [code, node]).join();
   const alerts = useMemo(() => status.alerts, [topics, Math.floor(status.atMs / RENEW_MS)]);
   const states = countByWord(nodes).map(([word, count]) => `${count} ${word}`);
   const verdict = operationsVerdict(status);
   return (
     <>
+      {failures && <Text>Requests fail {failureCause(failures)}.</Text>}
+      {rejections && <Text>Requests are rejected {failureCause(rejections)}.</Text>}
       <Text>
         It has {countOf(nodes.length, 'node')}: {states.join(', ')}.
       </Text>

@@ -69,7 +69,41 @@ describe('the diagnosis', () => {
 
   it('names several faulty nodes, also if none is healthy', () => {
     expect(blamed(80, DISK, DISK, DISK)).toEqual(['slow-disk n1 n2 n3']);
-    expect(blamed(80, DISK, { pausedShare: 0.5 })).toEqual(['paused n2', 'slow-disk n1']);
+  });
+
+  it('ranks causes by the delay that they explain', () => {
+    const pauses = (ms: number): Signs => ({ pausedShare: 0.5, stalledShare: 0.5, lagMs: ms / 4 });
+    expect(blamed(80, DISK, pauses(500))).toEqual(['paused n2', 'slow-disk n1']);
+    expect(blamed(80, DISK, pauses(20))).toEqual(['slow-disk n1', 'paused n2']);
+    const scans = (share: number, cpuWaitShare: number): Signs[] =>
+      [0, 1, 2].map(() => ({ background: [{ kind: 'scans', share }], cpuWaitShare }));
+    const [cores, work] = ['cpu-shortage n1 n2 n3', 'background n1 n2 n3'];
+    for (const p99Ms of [16, 80])
+      expect(blamed(p99Ms, ...scans(0.07, 0.58))).toEqual([cores, work]);
+    expect(blamed(80, ...scans(0.4, 0.4))).toEqual([work, cores]);
+  });
+
+  it('blames no disk that is as fast as the others', () => {
+    const others = { syncMeanMs: 29, slowSyncs: 0 };
+    expect(blamed(15, { ...DISK, slowSyncMs: 19, syncMeanMs: 19 }, others, others)).toEqual([]);
+  });
+
+  it('lets a slow disk explain only the writes that wait for it', () => {
+    const slows = (readP99Ms: number, writeP99Ms: number) =>
+      diagnose({ ...evidenceOf(0, DISK), readP99Ms, writeP99Ms })[0]?.slows;
+    expect([slows(50, 50), slows(50, 5), slows(5, 12)]).toEqual([['writes'], [], []]);
+  });
+
+  it('names a disk with rare long delays, unless its thread or all disks have them', () => {
+    const usual = { syncP99Ms: 7, slowSyncs: 5 };
+    const syncs = { syncs: 80, slowSyncs: 8, slowSyncMs: 150, syncP99Ms: 155 };
+    expect(blamed(5, usual, usual, syncs)).toEqual(['slow-disk n3']);
+    expect(blamed(5, {}, {}, { slowMisses: 20, slowMissMs: 150 })).toEqual(['disk-reads n3']);
+    expect(blamed(5, syncs, syncs, syncs)).toEqual([]);
+    expect(blamed(5, usual, usual, { ...syncs, slowSyncs: 3, slowSyncMs: 55 })).toEqual([]);
+    expect(blamed(5, usual, usual, { ...syncs, stalledShare: 0.12, longestStallMs: 160 })).toEqual(
+      [],
+    );
   });
 
   it('blames a link for replies that are only sometimes slow, unless the cores are short', () => {

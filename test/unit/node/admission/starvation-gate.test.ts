@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { KvClient } from '../../../../src/client/client.js';
 import type { ClientConnection, Endpoint } from '../../../../src/client/transport.js';
 import { KvError } from '../../../../src/core/errors.js';
+import { meterOf } from '../../../../src/env/latency-meter.js';
 import { StarvationGate } from '../../../../src/node/admission/starvation-gate.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { overriding } from '../../../support/overriding.js';
@@ -65,7 +66,7 @@ async function outcomesOf({ costMs, clients, callers, isStarved = true }: Load) 
     for (let caller = 0; caller < callers; caller++) void call(client);
   }
   await scheduler.advance(LOAD_MS);
-  return counts;
+  return { ...counts, overloads: meterOf(clock).errors.get('KV_OVERLOADED')?.count ?? 0 };
 }
 
 it('succeeds about as often under a flood as under a light load, and refuses the rest', async () => {
@@ -77,6 +78,7 @@ it('succeeds about as often under a flood as under a light load, and refuses the
   expect([flood.unknown, flood.timedOut]).toEqual([0, 0]);
   // Refusals cost a real node time too.
   expect(flood.attempts).toBeLessThan(2_000);
+  expect(flood.overloads).toBeGreaterThanOrEqual(Math.max(1, flood.refused));
 });
 
 it('a client spares a starved node hedges and probes', async () => {

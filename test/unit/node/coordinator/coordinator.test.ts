@@ -93,6 +93,8 @@ describe('a coordinator', () => {
       p50Ms: undefined,
       p99Ms: undefined,
     });
+    await cluster.run('n1', get('k', 'made-up'));
+    expect(n1.coordinator.stats().reads.perSecond).toBe(0);
   });
 
   it('shows what each replica holds for a key, and which did not reply', async () => {
