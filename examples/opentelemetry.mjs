@@ -1,21 +1,20 @@
-// Turns each operation of the library into an OpenTelemetry span.
+// Turns each operation of the library into an OpenTelemetry span. It runs with SDK 2.12 and 3.
 //
-//   npm install @opentelemetry/api @opentelemetry/sdk-trace-node
+//   npm install @opentelemetry/api @opentelemetry/sdk-trace @opentelemetry/context-async-hooks
+//   (SDK 3 needs Node.js 22. For Node.js 20, add @2 to the last two names.)
 //   KV_ENDPOINTS=127.0.0.1:7401 node examples/opentelemetry.mjs
 import { tracingChannel } from 'node:diagnostics_channel';
-import { SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
-import {
-  ConsoleSpanExporter,
-  NodeTracerProvider,
-  SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-node';
+import { context, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
+import { ConsoleSpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import { connect } from 'kv';
 
 // Use your own exporter here. This one prints the spans.
-const provider = new NodeTracerProvider({
-  spanProcessors: [new SimpleSpanProcessor(new ConsoleSpanExporter())],
+const provider = new TracerProvider({
+  spanProcessors: [new SimpleSpanProcessor({ exporter: new ConsoleSpanExporter() })],
 });
-provider.register();
+trace.setGlobalTracerProvider(provider);
+context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
 const tracer = trace.getTracer('kv');
 
 const spans = new WeakMap();
