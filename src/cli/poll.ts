@@ -1,5 +1,12 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expected, KvError } from '../core/errors.js';
+import { pause } from '../env/pause.js';
+import { SystemClock } from '../host/system-clock.js';
+
+/** Waits for a time that a user chose, which may be too long for one timer. @throws the signal's reason */
+export async function waitFor(delayMs: number, signal: AbortSignal): Promise<void> {
+  await pause(new SystemClock(), delayMs, signal);
+  signal.throwIfAborted();
+}
 
 /**
  * Runs one poll of a watch, and returns a KvError instead of throwing it.
@@ -29,7 +36,7 @@ export async function repeatPoll(
 ): Promise<void> {
   let outage: string | undefined;
   while (!signal.aborted) {
-    await sleep(intervalMs, undefined, { signal });
+    await waitFor(intervalMs, signal);
     const response = await pollOnce(poll, signal);
     const error = response instanceof KvError ? response : undefined;
     if (error?.row.retryable === false) throw error;

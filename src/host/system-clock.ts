@@ -1,6 +1,9 @@
 import { performance } from 'node:perf_hooks';
 import { BEAT_MS, type Clock, type Timer } from '../env/clock.js';
 
+/** Node.js fires a timer at once if its delay is longer than these nearly 25 days. */
+export const TIMER_MAX_MS = 2 ** 31 - 1;
+
 /** Timers count the whole milliseconds of `hrtime`, which `performance` counts from a later origin. */
 const FRACTION_MS = (Number(process.hrtime.bigint()) / 1e6 - performance.now()) % 1;
 
@@ -30,6 +33,10 @@ export class SystemClock implements Clock {
   }
 
   after(delayMs: number, run: () => void): Timer {
+    if (delayMs > TIMER_MAX_MS) {
+      let part = this.after(TIMER_MAX_MS, () => (part = this.after(delayMs - TIMER_MAX_MS, run)));
+      return { cancel: () => part.cancel() };
+    }
     const timer = setTimeout(run, delayMs);
     return {
       cancel: () => {

@@ -18,8 +18,9 @@ export async function* watchTicks(
 ): AsyncGenerator<WatchTick, void, undefined> {
   const aborted = (): boolean => signal.aborted;
   if (aborted()) return;
-  // The field is an integer.
-  const request = { intervalMs: Math.ceil(intervalMs), brief: true };
+  // The field is an unsigned integer of 32 bits.
+  const wholeMs = Math.min(Math.max(0, Math.ceil(intervalMs)), 2 ** 32 - 1);
+  const request = { intervalMs: wholeMs, brief: true };
   const { call, release } = connection.serverStream(AdminService.watch, request);
   const cancel = (): void => {
     call.cancel();

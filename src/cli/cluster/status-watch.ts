@@ -1,8 +1,7 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { voterCountFor } from '../../core/metadata/voters.js';
 import type { Health, StatusView } from '../../core/views/status-views.js';
-import { pollOnce } from '../poll.js';
+import { pollOnce, waitFor } from '../poll.js';
 
 const RANK: Readonly<Record<Health, number>> = { UNKNOWN: 0, CRITICAL: 1, DEGRADED: 2, HEALTHY: 3 };
 
@@ -79,6 +78,6 @@ export async function watchStatus(watch: StatusWatch, signal: AbortSignal): Prom
     if (performance.now() >= deadlineMs) return { kind: 'timeout', last };
     // Poll one last time at the deadline, regardless of the interval.
     const nextMs = Math.min(startedMs + intervalMs, deadlineMs);
-    await sleep(Math.max(0, nextMs - performance.now()), undefined, { signal });
+    await waitFor(nextMs - performance.now(), signal);
   }
 }

@@ -2,14 +2,13 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { badUsage, KvError } from '../../core/errors.js';
 import { isWildcard, type HostPort } from '../../host/host-port.js';
+import { TIMER_MAX_MS } from '../../host/system-clock.js';
 import { formatAddress } from '../../stdx/address.js';
 import { errorCode, errorMessage } from '../../stdx/as-error.js';
 import { formatDuration } from '../../stdx/duration.js';
 
 /** A node replies with one line. */
 const BODY_LENGTH_MAX = 4096;
-/** Node.js fires a longer timer at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 const hints = ['kv help node health'];
 
 /**
@@ -24,7 +23,7 @@ export async function probeReadiness(listen: HostPort, timeoutMs: number): Promi
   // `[::]` accepts IPv4 too, and a container without IPv6 has no `::1`.
   const target = isWildcard(listen.host) ? { host: '127.0.0.1', port: listen.port } : listen;
   const address = formatAddress(target);
-  const signal = AbortSignal.timeout(Math.min(Math.ceil(timeoutMs), TIMER_MS_MAX));
+  const signal = AbortSignal.timeout(Math.min(Math.ceil(timeoutMs), TIMER_MAX_MS));
   const { status, line } = await fetchLine(target, signal).catch((cause: unknown) => {
     if (errorCode(cause).startsWith('HPE_')) throw notANode(address);
     const why = signal.aborted

@@ -1,7 +1,20 @@
+import type { IncomingHttpHeaders } from 'node:http2';
 import { LIMITS } from '../../core/limits.js';
+import { TIMER_MAX_MS } from '../../host/system-clock.js';
 
 /** Upper limit on any operation's timeout, regardless of the caller's deadline. */
 const LONGEST_MS = 60_000;
+
+/** The units of `grpc-timeout` in which its eight digits can exceed a timer. */
+const LARGE_UNIT_MS: Readonly<Record<string, number>> = { S: 1000, M: 60_000, H: 3_600_000 };
+
+/** Shortens a call's timeout to what a timer holds. gRPC would let it overflow, and end the call at once. */
+export function capTimeout(headers: IncomingHttpHeaders): void {
+  const text = headers['grpc-timeout'];
+  if (typeof text !== 'string') return;
+  if (parseInt(text, 10) * (LARGE_UNIT_MS[text.slice(-1)] ?? 0) > TIMER_MAX_MS)
+    headers['grpc-timeout'] = `${Math.floor(TIMER_MAX_MS / 1000)}S`;
+}
 
 interface TimedCall {
   getDeadline(): Date | number;

@@ -13,6 +13,7 @@ import { bindHost, type HostPort } from '../../host/host-port.js';
 import { formatAddress } from '../../stdx/address.js';
 import { TlsAcceptor, type TlsSource } from '../tls/tls-acceptor.js';
 import type { Inbound } from '../tls/tls-inbound.js';
+import { capTimeout } from './call-deadline.js';
 
 /** A listener's log, metrics and certificates. */
 export interface ListenerEnv {
@@ -75,6 +76,8 @@ export class GrpcListener {
     this.#injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
     if (windowBytes !== undefined) widenWindow(this.server, windowBytes);
     this.onSession(paceKeepalive);
+    for (const http2 of http2ServersOf(this.server))
+      http2.prependListener('stream', (_, headers) => capTimeout(headers));
     shareKeepaliveTimers(this.server, this.pauses.clock);
     this.#log = env.log.child(`grpc-${name}`);
     this.badFrames = env.metrics.counter({

@@ -78,6 +78,14 @@ describe('the client port, called by a generic gRPC client,', () => {
   }
 
   function call<Q, R>(client: Client, method: MethodDefinition<Q, R>, request: Q): Promise<R> {
+    return callWithin(10_000, client, { method, request });
+  }
+
+  function callWithin<Q, R>(
+    timeoutMs: number,
+    client: Client,
+    { method, request }: { method: MethodDefinition<Q, R>; request: Q },
+  ): Promise<R> {
     return new Promise((resolve, reject) => {
       client.makeUnaryRequest<Q, R>(
         method.path,
@@ -85,7 +93,7 @@ describe('the client port, called by a generic gRPC client,', () => {
         method.responseDeserialize,
         request,
         new Metadata(),
-        { deadline: Date.now() + 10_000 },
+        { deadline: Date.now() + timeoutMs },
         (error, response) => {
           if (error === null && response !== undefined) resolve(response);
           else reject(error ?? new Error('empty response'));
@@ -93,6 +101,21 @@ describe('the client port, called by a generic gRPC client,', () => {
       );
     });
   }
+
+  it.each([30, 40, 3650, 365_000])(
+    'gives a call with a deadline of %i days its full time',
+    async (days) => {
+      const budgets: number[] = [];
+      const { kv } = await open({
+        execute: (_, done, { remainingMs }) => {
+          budgets.push(remainingMs);
+          done(FOUND);
+        },
+      });
+      await callWithin(days * 86_400_000, kv, { method: KvService.get, request: ADDRESSED });
+      expect(budgets).toEqual([60_000]);
+    },
+  );
 
   it('serves reads and views that waited through a pause, but no write', async () => {
     const paused = vi.spyOn(PauseWatch.prototype, 'longestSince').mockReturnValue(60_000);

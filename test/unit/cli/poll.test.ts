@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { repeatPoll } from '../../../src/cli/poll.js';
 import { KvError } from '../../../src/core/errors.js';
 
@@ -28,6 +28,18 @@ async function reported(outcomes: (KvError | undefined)[]): Promise<unknown[]> {
 describe('a repeated poll', () => {
   it('reports no outage when stopping fails the poll in flight', async () => {
     expect(await reported([undefined])).toEqual([stopped]);
+  });
+
+  it('waits for an interval that is too long for one timer', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const [stop, intervalMs] = [new AbortController(), 30 * 86_400_000];
+    const poll = vi.fn(() => Promise.resolve());
+    const polling = repeatPoll({ intervalMs, poll, lost: poll }, stop.signal);
+    await vi.advanceTimersByTimeAsync(2.5 * intervalMs);
+    expect(poll).toHaveBeenCalledTimes(2);
+    stop.abort(stopped);
+    await expect(polling).rejects.toBe(stopped);
   });
 
   it('reports each outage once', async () => {
