@@ -3,6 +3,7 @@ import { ClientCommand } from '../cli/client-command.js';
 import { SOURCE_FLAGS, sourceOptions } from '../cli/data/import-flags.js';
 import { ImportParts } from '../cli/data/import-parts.js';
 import { previewImport, runImport, type ImportReport } from '../cli/data/import-run.js';
+import { tryFirstRows } from '../cli/data/import-source.js';
 import { Input } from '../cli/data/input.js';
 import { ProgressLine } from '../cli/data/progress-line.js';
 import { recordItem } from '../cli/data/records.js';
@@ -13,6 +14,7 @@ import { durationFlag, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { LiveText } from '../cli/output/live-text.js';
 import { cleanText } from '../cli/output/show-key.js';
+import { KvError } from '../core/errors.js';
 import { ttlRefusal } from '../core/version/time-to-live.js';
 import { parseValue } from '../core/metadata/setting-changes.js';
 
@@ -69,12 +71,15 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
       exclusive: ['ttl'],
     }),
     'dry-run': Flags.boolean({
-      summary: 'check every row and show the first three, without contacting the cluster',
+      summary: 'check every row and show the first three; needs no cluster',
       default: false,
     }),
     'value-limit': Flags.custom<number>({
       parse: async (text) => Number(parseValue('value-limit', text)),
-    })({ helpValue: 'SIZE', summary: "the cluster's value limit, for --dry-run [default: 1MiB]" }),
+    })({
+      helpValue: 'SIZE',
+      summary: "value limit for --dry-run [default: the cluster's, or 1MiB if it does not answer]",
+    }),
     rejected: pathFlag({
       summary: 'where to write rejected rows; progress is saved beside it [default: FILE.rejected]',
     }),
@@ -90,8 +95,10 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     if (refusal !== undefined) throw refusal;
     const beganMs = performance.now();
     const warnings = new Map<string, string>();
+    const sample: Input['sample'] = {};
+    const reading = { encoding: flags.encoding, keepsBytes: true, sample, warnings };
     const parts = new ImportParts(
-      (path, profile) => Input.open(path, { encoding: flags.encoding, profile, warnings }),
+      (path, profile) => Input.open(path, { profile, ...reading }),
       sourceOptions(flags),
     );
     let warned = 0;
@@ -103,6 +110,8 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     try {
       const source = await parts.check(args.file);
       const { input } = source;
+      tryFirstRows(source);
+      const isSampleLate = sample.text === undefined && !this.wantsJson;
       if (!this.wantsJson) await this.note(renderLayout(source, flags.ttl, parts.parts.length));
       await warn();
       const dryRun = flags['dry-run'];
@@ -111,15 +120,17 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
         namespace: flags.namespace ?? 'default',
         ...(await (
           dryRun
-            ? previewImport(parts, Date.now(), flags['value-limit'])
+            ? previewImport(parts, Date.now(), () => this.#valueLimit(flags))
             : this.#write(parts, flags)
         ).finally(warn)),
         tookMs: Math.round(performance.now() - beganMs),
       };
+      if (isSampleLate && sample.text) await this.note(cleanText(`sample   ${sample.text}`));
       const layout = {
         ...source.table.layout,
         encoding: input.encoding,
         lineEnds: source.lineEnds,
+        lifetimeSample: sample.text,
         compression: input.isGzip ? 'gzip' : undefined,
       };
       const preview = report.preview?.map((record) => recordItem(record));
@@ -135,6 +146,19 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
       });
     } finally {
       parts.close();
+    }
+  }
+
+  /** Returns undefined if the cluster cannot be asked, because a dry run must work without one. */
+  async #valueLimit(flags: ImportFlags): Promise<number | undefined> {
+    try {
+      return (
+        flags['value-limit'] ??
+        (await this.withClient(flags, (client) => client.describe())).valueBytesMax
+      );
+    } catch (error) {
+      if (error instanceof KvError) return undefined;
+      throw error;
     }
   }
 

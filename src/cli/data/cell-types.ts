@@ -1,7 +1,7 @@
 import { quoted } from '../../stdx/nearest.js';
 import { RowError } from './file-errors.js';
 
-type DecimalMark = 'point' | 'comma';
+export type DecimalMark = 'point' | 'comma';
 type DateOrder = 'dmy' | 'mdy';
 
 /** The columns of a table to convert. All others stay text. */

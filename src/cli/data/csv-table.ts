@@ -65,6 +65,7 @@ export async function openCsv(
   return {
     layout: { format, separator, quote, escape, headerLine: header?.line, columns, notes },
     sample: [],
+    firstRows: sample,
     firstCells: (name) => sample.map(({ cells }) => cells?.[all.indexOf(name)]?.trim() ?? ''),
     rows,
     emptyRows: () => body.emptyRows,

@@ -79,8 +79,7 @@ export const SOURCE_FLAGS = {
   })(),
   encoding: Flags.string({
     helpValue: 'NAME',
-    summary:
-      'text encoding, such as windows-1251 [default: UTF-8, UTF-16 or Windows-1252, detected]',
+    summary: 'text encoding, such as windows-1251, or binary to keep all bytes [default: detected]',
     parse: async (label) => encodingNamed(label),
   }),
   separator: Flags.string({
@@ -117,9 +116,8 @@ export const SOURCE_FLAGS = {
   number: columnsFlag('columns to store as JSON numbers instead of text'),
   decimal: Flags.option({
     helpGroup: CSV,
-    summary: 'decimal mark in the --number columns [default: detected]',
+    summary: 'decimal mark in --number and --ttl-column [default: detected]',
     options: ['point', 'comma'] as const,
-    dependsOn: ['number'],
   })(),
   date: columnsFlag('columns of dates to store as YYYY-MM-DD'),
   'date-order': Flags.option({
@@ -143,6 +141,8 @@ export function sourceOptions(
 ): SourceOptions {
   if (flags['date-order'] !== undefined && (flags.date ?? flags['expiry-column']) === undefined)
     throw badUsage('--date-order needs --date or --expiry-column');
+  if (flags.decimal !== undefined && (flags.number ?? flags['ttl-column']) === undefined)
+    throw badUsage('--decimal needs --number or --ttl-column');
   return {
     key: flags.key,
     value: flags.value,

@@ -71,7 +71,7 @@ export class ImportJournal {
   }
 
   /** Lists rejected rows of an input. Inputs come in order. @throws KvError KV_IO_FAILED */
-  async reject(part: number, text: string): Promise<void> {
+  async reject(part: number, text: Buffer): Promise<void> {
     const { rejected } = this.#options;
     if (
       this.#rejected === undefined ||

@@ -5,7 +5,7 @@ import { basename, dirname, join } from 'node:path';
 import type { KvClient } from '../../client/client.js';
 import { badUsage, KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import { DEFAULT_SETTINGS } from '../../core/settings.js';
+import { DEFAULT_SETTINGS, SETTINGS } from '../../core/settings.js';
 import { ttlRefusal } from '../../core/version/time-to-live.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { Interrupted } from '../errors/exit-codes.js';
@@ -15,6 +15,7 @@ import { fileError, RowError, unlessMissing } from './file-errors.js';
 import { ImportJournal, noCounts, type ImportCounts } from './import-journal.js';
 import type { ImportParts, PartRow } from './import-parts.js';
 import { Pipeline, type RowOutcome, type Task } from './pipeline.js';
+import { restoredBytes } from './raw-bytes.js';
 import type { KeyRecord, RecordValue } from './records.js';
 import type { RejectedOptions } from './rejected-file.js';
 import { fingerprintOf, SeenKeys } from './seen-keys.js';
@@ -25,6 +26,8 @@ const AT_ONCE = 2048;
 const CHECKPOINT_MS = 500;
 /** The number of rows in a preview, and of problems in a report. */
 const SHOWN = 3;
+const LIMIT_UNKNOWN =
+  'the cluster did not tell its value limit, so the default applies; if it has another, pass --value-limit';
 
 /** Where and how to write. */
 export interface ImportOptions {
@@ -63,20 +66,35 @@ interface Problem {
 
 type RecordOutcome = 'new' | 'duplicate' | 'expired';
 
-/** Reads the whole source and reports what an import would do. It needs no cluster. */
+/**
+ * Reads the whole source and reports what an import would do. It calls `askLimit` once, at the first
+ * value that some cluster would refuse. Without an answer, the default limit applies.
+ */
 export async function previewImport(
   source: ImportParts,
   nowMs: number,
-  limitBytes = DEFAULT_SETTINGS.valueBytesMax,
+  askLimit?: () => Promise<number | undefined>,
 ): Promise<ImportReport> {
   const counts = noCounts();
   const seen = new SeenKeys();
   const preview: KeyRecord[] = [];
   const problems: Problem[] = [];
+  let limitBytes: number = SETTINGS['value-limit'].min;
+  let limitOrigin: 'unasked' | 'cluster' | 'default' = 'unasked';
   for await (const rows of source.rows())
     for (const row of rows) {
       try {
-        const record = withinLimits(row.source.recordOf(row), limitBytes, nowMs);
+        const record = row.source.recordOf(row);
+        const isOverLimit = (): boolean =>
+          record.values.some(({ value }) => value.length > limitBytes);
+        if (limitOrigin === 'unasked' && isOverLimit()) {
+          const answer = await askLimit?.();
+          limitBytes = answer ?? DEFAULT_SETTINGS.valueBytesMax;
+          limitOrigin = answer === undefined ? 'default' : 'cluster';
+        }
+        if (limitOrigin === 'default' && isOverLimit())
+          row.source.input.warn('limit', LIMIT_UNKNOWN, row.line);
+        withinLimits(record, limitBytes, nowMs);
         const outcome = outcomeOf(record, seen.repeats(fingerprintOf(record.key)), nowMs);
         if (outcome !== 'expired' && preview.length < SHOWN) preview.push(record);
         count(counts, outcome);
@@ -279,7 +297,7 @@ class ImportRun {
     const { journal } = this.#target;
     const { share: readShare, parts } = this.#source;
     const counts = { ...this.#counts };
-    const rejected = new Map<number, string>();
+    const rejected = new Map<number, Buffer[]>();
     for (const one of settled) {
       this.#hasGap ||= one.kind === 'failed';
       if (this.#hasGap) break;
@@ -292,10 +310,13 @@ class ImportRun {
         one.row,
         parts.length > 1 ? `${reason} (${JSON.stringify(file)})` : reason,
       );
-      rejected.set(part, (rejected.get(part) ?? '') + text);
+      const bytes = Buffer.from(text);
+      const texts = rejected.get(part) ?? [];
+      texts.push(source.input.encoding === 'binary' ? restoredBytes(bytes) : bytes);
+      rejected.set(part, texts);
       if (this.#problems.length < SHOWN) this.#problems.push({ file, line, reason });
     }
-    for (const [part, text] of rejected) await journal.reject(part, text);
+    for (const [part, texts] of rejected) await journal.reject(part, Buffer.concat(texts));
     this.#counts = counts;
     if (this.#hasGap) return;
     const nowMs = this.#options.nowMs();

@@ -1,10 +1,12 @@
 import { badUsage } from '../../core/errors.js';
 import { openCsv, type CsvTableOptions } from './csv-table.js';
+import { unlessInvalid } from './columns.js';
 import { invalidInput } from './file-errors.js';
 import type { Input } from './input.js';
 import { jsonFormatOf } from './json-layout.js';
 import { openJson } from './json-table.js';
 import { templateColumns } from './key-template.js';
+import { restoredBytes } from './raw-bytes.js';
 import type { KeyRecord } from './records.js';
 import { rowMapping, type MappingOptions } from './row-mapping.js';
 import type { Row } from './rows.js';
@@ -54,8 +56,18 @@ export async function openSource(input: Input, options: SourceOptions): Promise<
     options: { ...options, value },
     table,
     lineEnds,
-    recordOf: (row) => map(table.fieldsOf(row), row.line),
+    recordOf: (row) => {
+      const record = map(table.fieldsOf(row), row.line);
+      if (input.encoding !== 'binary') return record;
+      const values = record.values.map((one) => ({ ...one, value: restoredBytes(one.value) }));
+      return { ...record, key: restoredBytes(record.key), values };
+    },
   };
+}
+
+/** Reads the first rows ahead, so that their sample and warnings can precede the first write. */
+export function tryFirstRows(source: ImportSource): void {
+  for (const row of source.table.firstRows) unlessInvalid(() => source.recordOf(row));
 }
 
 /** The content decides first, because extensions are often wrong. */
@@ -70,7 +82,14 @@ async function openTable(input: Input, format: FileFormat, options: SourceOption
   const keys = key === undefined ? undefined : templateColumns(key);
   if (format === 'json' || format === 'jsonl') {
     const forCsv =
-      numbers ?? dates ?? columns ?? separator ?? headerLine ?? quote ?? options.escape;
+      numbers ??
+      dates ??
+      columns ??
+      separator ??
+      headerLine ??
+      quote ??
+      options.escape ??
+      options.decimal;
     if (forCsv === undefined) return await openJson(input, { format, rows, keys, entries });
     throw badUsage(`${input.name} is JSON: remove the flags that are for CSV`);
   }

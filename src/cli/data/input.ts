@@ -7,10 +7,16 @@ import { badUsage } from '../../core/errors.js';
 import { requireInput } from '../shell/standard-input.js';
 import { fileError, unlessMissing } from './file-errors.js';
 import { unpacked } from './gunzip.js';
-import { Transcoder } from './transcoder.js';
+import { BINARY_ADVICE, Transcoder } from './transcoder.js';
 
 /** The amount of text from which a file's format is detected. */
 const HEAD_CHARACTERS = 64 * 1024;
+
+const GUESSES: Readonly<Record<string, string>> = {
+  'windows-1252': `the text is not UTF-8 and is read as Windows-1252, which changes the bytes of any binary values; if it is in another encoding, save it as UTF-8; ${BINARY_ADVICE}`,
+  binary:
+    'this dump of Redis has bytes that are not UTF-8, which are stored unchanged; if they are text to convert, pass --encoding, such as windows-1252',
+};
 
 /** What a first pass learns about a regular file. A pipe allows no such pass. */
 export interface FileProfile {
@@ -24,6 +30,10 @@ interface InputOptions {
   readonly profile?: FileProfile | undefined;
   /** Receives the warnings by topic. The files of one import share it. */
   readonly warnings?: Map<string, string>;
+  /** Receives how the first lifetime is read. The files of one import share it. */
+  readonly sample?: Input['sample'];
+  /** The reader restores the stand-ins of the encoding `binary`, so that it may be detected. */
+  readonly keepsBytes?: boolean;
 }
 
 /** Whether text starts like the output of `kv changes`. Its next line may take hours, so no reader waits for more. */
@@ -35,6 +45,7 @@ export function isChanges(text: string): boolean {
 export class Input {
   readonly name: string;
   readonly profile: FileProfile | undefined;
+  readonly sample: { text?: string | undefined };
   readonly #stream: Readable;
   readonly #transcoder: Transcoder;
   readonly #text: AsyncGenerator<Buffer>;
@@ -46,13 +57,16 @@ export class Input {
   constructor(
     name: string,
     stream: Readable,
-    { encoding, profile, warnings = new Map() }: InputOptions = {},
+    { encoding, profile, keepsBytes, sample = {}, warnings = new Map() }: InputOptions = {},
   ) {
     this.#warnings = warnings;
     this.name = name;
     this.profile = profile;
     this.#stream = stream;
-    this.#transcoder = new Transcoder(name, encoding);
+    this.sample = sample;
+    this.#transcoder = new Transcoder(name, encoding, keepsBytes);
+    // The first pass has seen the whole file, so the warning can precede the first write.
+    if (encoding === undefined) this.#warnOfGuess();
     this.#text = this.#convert();
   }
 
@@ -72,8 +86,7 @@ export class Input {
     if (stats === undefined) throw badUsage(`cannot read ${path}: no such file`);
     if (stats.isDirectory()) throw badUsage(`cannot read ${path}: it is a directory`);
     const profile =
-      options.profile ??
-      (stats.isFile() ? await profileFile(path, stats, options.encoding) : undefined);
+      options.profile ?? (stats.isFile() ? await profileFile(path, stats, options) : undefined);
     return new Input(path, createReadStream(path), { ...options, profile });
   }
 
@@ -163,22 +176,23 @@ export class Input {
 
   #converted(chunk?: Buffer): Buffer {
     const text = this.#transcoder.convert(chunk);
-    if (this.#transcoder.isGuess)
-      this.warn(
-        'encoding',
-        'the text is not UTF-8 and is read as Windows-1252; if it is in another encoding, save it as UTF-8',
-      );
+    if (this.#transcoder.isGuess) this.#warnOfGuess();
     return text;
+  }
+
+  #warnOfGuess(): void {
+    const warning = GUESSES[this.encoding];
+    if (warning !== undefined) this.warn(`encoding ${this.encoding}`, warning);
   }
 }
 
 async function profileFile(
   path: string,
   stats: Stats,
-  given: string | undefined,
+  { encoding, keepsBytes }: InputOptions,
 ): Promise<FileProfile> {
   const hash = createHash('sha256');
-  const transcoder = new Transcoder(path, given);
+  const transcoder = new Transcoder(path, encoding, keepsBytes);
   const bytes = bytesOf(path, createReadStream(path), (chunk) => hash.update(chunk));
   for await (const chunk of unpacked(path, bytes)) transcoder.convert(chunk);
   transcoder.convert();

@@ -53,11 +53,12 @@ async function openRows(input: Input, search: RowSearch): Promise<Table> {
   return {
     layout: { format, rowsPath: wrapper && formatPath(wrapper.path), columns, notes: [] },
     sample,
+    firstRows: first.sample,
     rows: first.rows,
     emptyRows: () => 0,
     fieldsOf,
     // A byte order mark overrides the --encoding of the original.
-    rejectedHeader: input.encoding === 'utf-8' ? '' : '\uFEFF',
+    rejectedHeader: ['utf-8', 'binary'].includes(input.encoding) ? '' : '\uFEFF',
     rejectedText: ({ line, text }, reason) =>
       `# line ${line}: ${reason}\n${oneLine(entries ? `{${text}}` : text)}\n`,
   };

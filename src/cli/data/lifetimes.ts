@@ -1,6 +1,8 @@
 import { nearest, quoted } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
+import type { TypeOptions } from './cell-types.js';
 import {
+  findColumn,
   findPath,
   formatPath,
   locate,
@@ -16,13 +18,13 @@ import type { Input } from './input.js';
 import type { RecordValue } from './records.js';
 import type { Fields } from './rows.js';
 import type { Table } from './table.js';
+import { unitOfColumn } from './ttl-name.js';
 import {
   amountIn,
   durationIn,
   PLAIN_NUMBER,
   ttlOfAmount,
   unitName,
-  unitOfColumn,
   unitSpelt,
   UNIX_TIME_MIN_S,
   type TtlUnit,
@@ -30,7 +32,7 @@ import {
 } from './ttl-text.js';
 
 /** The column that says when each row expires, and how it is written. */
-export interface LifetimeOptions extends ExpiryOptions {
+export interface LifetimeOptions extends ExpiryOptions, Pick<TypeOptions, 'decimal' | 'numbers'> {
   readonly ttlColumn?: string | undefined;
   readonly expiryColumn?: string | undefined;
   /** The unit of a TTL that is a plain number. */
@@ -50,12 +52,18 @@ const EXPIRY_NAME =
 /** How far the search for an unused column goes: its depth, rows, and cached names. */
 const SEARCH = { depth: 3, rows: 20, names: 1024 };
 
+interface LifetimeReader {
+  readonly path: Path;
+  readonly cell: (row: Fields) => string;
+  readonly read: (row: Fields, line: number) => Lifetime;
+}
+
 /** Returns the function that reads the column of a flag, if one is given. @throws KvError KV_USAGE */
 export function lifetimeReader(
   input: Input,
   source: Table,
   options: LifetimeOptions,
-): { readonly path: Path; readonly read: (row: Fields, line: number) => Lifetime } | undefined {
+): LifetimeReader | undefined {
   const { ttlColumn, expiryColumn } = options;
   const table = { columns: source.layout.columns, sample: source.sample };
   const column = ttlColumn ?? expiryColumn;
@@ -72,14 +80,14 @@ export function lifetimeReader(
     source.firstCells?.(path[0]!) ??
     table.sample.map((row) => unlessInvalid(() => scalarAt(row, path)) ?? '');
   const expiryIn = expiryReader({ name: column, sample }, options);
-  const ttlIn = ttlReader(path, options.ttlUnit, source.layout.separator !== undefined);
+  const ttl = ttlReader(path, source.layout, options);
   const dumpedTtl = path.at(-1) === 'expireat' ? path.with(-1, 'ttl') : undefined;
   const read = (row: Fields, line: number): Lifetime => {
     const text = scalarAt(row, path);
     // redis-dump-load gives a permanent key the time of the dump as its expiry.
     if (NEVER.test(text) || (dumpedTtl && scalarAt(row, dumpedTtl) === '-0.001')) return undefined;
     const warn: Warn = (topic, message) => input.warn(topic, message, line);
-    const amount = amountIn(text);
+    const amount = ttlColumn === undefined ? amountIn(text) : ttl.amountOf(text);
     // Redis writes -1 for no expiry, and some tools divide that by 1,000.
     if (amount === -1 || amount === -0.001) return undefined;
     if (amount === 0) {
@@ -88,9 +96,9 @@ export function lifetimeReader(
     }
     return ttlColumn === undefined
       ? { expiresAtMs: expiryIn(text, warn) }
-      : livingFor(ttlIn(text, row, warn));
+      : livingFor(ttl.read(text, row, warn));
   };
-  return { path, read };
+  return { path, read, cell: (row) => scalarAt(row, path) };
 }
 
 /** A TTL that is not positive has run out. */
@@ -98,36 +106,47 @@ export function livingFor(ttlMs: number): Lifetime {
   return ttlMs > 0 ? { ttlMs: Math.max(1, Math.round(ttlMs)) } : { expiresAtMs: 0 };
 }
 
-/** A TTL takes its unit from its cell, its row, the flag or the column's name, in that order. */
-function ttlReader(path: Path, given: TtlUnit | undefined, isCsv: boolean) {
-  const column = quoted(formatPath(path));
-  const named = unitOfColumn(formatPath(path));
+/** A number takes its unit from the flag, its row or the column's name, in that order. */
+function ttlReader(path: Path, { columns, separator }: Table['layout'], options: LifetimeOptions) {
+  const given = options.ttlUnit;
+  const named = unitOfColumn(path, columns);
   const unit = given ?? named.unit;
-  const reading = `the numbers in ${column} are read as ${unitName(unit)}`;
-  return (text: string, row: Fields, warn: Warn): number => {
-    const amount = amountIn(text);
-    if (amount === undefined) return durationIn(text, warn);
-    if (isCsv && given === undefined && /^[1-9]\d{0,2}\.\d{3}$/.test(text))
-      throw new RowError(
-        `the point in the TTL ${quoted(text)} may group thousands: remove it, or confirm a fraction with --ttl-unit`,
-      );
+  const reading = `the numbers in ${quoted(formatPath(path))} are read as ${unitName(unit)}`;
+  // --number has already respelt its columns.
+  const isRespelt = options.numbers?.some((name) => findColumn(name, columns) === path[0]);
+  const mark = separator === undefined ? undefined : isRespelt ? 'point' : options.decimal;
+  const advice = separator && 'pass --decimal point or comma';
+  const amountOf = (text: string): number | undefined => amountIn(text, mark, advice);
+  const read = (text: string, row: Fields, warn: Warn): number => {
+    const amount = amountOf(text);
+    if (advice && mark === undefined && /^[1-9]\d{0,2}\.\d{3}(?![\d.])/.test(text)) {
+      const doubt = `the point in the TTL ${quoted(text)} may group thousands`;
+      if (given === undefined && amount !== undefined) throw new RowError(`${doubt}: ${advice}`);
+      warn('point', `${doubt}, but is read as a decimal point; otherwise pass --decimal comma`);
+    }
+    if (amount === undefined) return durationIn(text, warn, mark);
     const own = unitOfRow(row, path, warn);
+    if (given !== undefined) {
+      const other = own ?? (named.isSure && named.unit !== 's' ? named.unit : given);
+      const source = own === undefined ? 'name' : 'row';
+      if (other !== given)
+        warn(
+          'unit',
+          `${reading}, as --ttl-unit says, although the ${source} says ${unitName(other)}`,
+        );
+      return ttlOfAmount(amount, given, true);
+    }
     if (own !== undefined) return ttlOfAmount(amount, own, true);
-    const ttlMs = ttlOfAmount(amount, unit, given !== undefined);
-    if (given === undefined && isCompactDate(text))
+    const ttlMs = ttlOfAmount(amount, unit);
+    if (isCompactDate(text))
       warn(
         'date',
         `${reading}, but ${quoted(text)} looks like a date: use --expiry-column for dates`,
       );
-    if (given === undefined && !named.isSure)
-      warn('unit', `${reading}; for another unit, pass --ttl-unit`);
-    if (unit !== named.unit && named.unit !== 's' && named.isSure)
-      warn(
-        'unit',
-        `${reading}, as --ttl-unit says, although the name says ${unitName(named.unit)}`,
-      );
+    if (!named.isSure) warn('unit', `${reading}; for another unit, pass --ttl-unit`);
     return ttlMs;
   };
+  return { amountOf, read };
 }
 
 /** Reads the field beside a TTL that names its unit: `ttl_unit` for `ttl`, or `ttl.unit` for `ttl.value`. */

@@ -51,10 +51,10 @@ export class RejectedFile {
   }
 
   /** @throws KvError KV_IO_FAILED */
-  async append(text: string): Promise<void> {
+  async append(text: Buffer): Promise<void> {
     const start = this.#sizeBytes === 0 ? this.#options.rejectedHeader : '';
     try {
-      await this.#write(Buffer.from(start + text));
+      await this.#write(Buffer.concat([Buffer.from(start), text]));
     } catch (cause) {
       throw fileError(`write ${this.path}`, cause, 'choose another place with --rejected');
     }

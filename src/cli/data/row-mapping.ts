@@ -1,5 +1,5 @@
 import { badUsage } from '../../core/errors.js';
-import { quoted } from '../../stdx/nearest.js';
+import { quoted, shortened } from '../../stdx/nearest.js';
 import {
   findColumn,
   findPath,
@@ -42,6 +42,7 @@ import {
 } from './redis-dumps.js';
 import type { Fields } from './rows.js';
 import type { Table } from './table.js';
+import { ttlInWords } from './ttl-text.js';
 
 /** Where a row has its key and value, and how they are written. */
 export interface MappingOptions extends LifetimeOptions {
@@ -85,8 +86,26 @@ export function rowMapping(input: Input, table: Table, options: MappingOptions):
     const record = map(fields, line);
     checkLoss?.(fields, line);
     if (mayBeRedis) checkBytes(fields, isEntries, (topic, text) => input.warn(topic, text, line));
-    return withLifetime(record, lifetime?.read(fields, line));
+    const own = lifetime?.read(fields, line);
+    const timed = withLifetime(record, own);
+    input.sample.text ??= sampleOf(timed, own && lifetime?.cell(fields), fields);
+    return timed;
   };
+}
+
+/** Says how a row's lifetime is read. Without a `cell`, it comes from the fields of a record or a dump. */
+function sampleOf(
+  { values }: KeyRecord,
+  cell: string | undefined,
+  row: Fields,
+): string | undefined {
+  const { ttlMs, expiresAtMs = 0 } = values[0] ?? {};
+  if (ttlMs === undefined && expiresAtMs <= 0) return undefined;
+  const names =
+    ttlMs === undefined ? ['expiresAt', 'expiration', 'expireat', 'ttl'] : ['pttl', 'ttl'];
+  const text = cell ?? names.map((name) => row.text(name)).find((one) => one && one !== '-1');
+  const reading = ttlMs === undefined ? new Date(expiresAtMs).toISOString() : ttlInWords(ttlMs);
+  return text && `${shortened(text)} is read as ${reading}`;
 }
 
 function withLifetime(record: KeyRecord, lifetime: Lifetime): KeyRecord {

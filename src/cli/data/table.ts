@@ -27,6 +27,8 @@ export interface Table {
   readonly sample: readonly Fields[];
   /** For CSV, returns a column's cells in the first rows. */
   firstCells?(column: string): readonly string[];
+  /** The first rows, which `rows` yields again. */
+  readonly firstRows: readonly Row[];
   /** Can be iterated once. */
   readonly rows: AsyncIterable<readonly Row[]>;
   /** The number of empty rows skipped so far. */

@@ -3,6 +3,9 @@ import { TextDecoder } from 'node:util';
 import { badUsage, type KvError } from '../../core/errors.js';
 import { quoted } from '../../stdx/nearest.js';
 import { invalidInput } from './file-errors.js';
+import { bytesAsText } from './raw-bytes.js';
+
+export const BINARY_ADVICE = '`kv import --encoding binary` keeps the bytes of binary values';
 
 const NOTHING = Buffer.alloc(0);
 
@@ -34,14 +37,23 @@ const UNASSIGNED = /[\x81\x8d\x8f\x90\x9d]/;
 /** Whole words of another script, or a UTF-8 sequence. */
 const NOT_WESTERN = /[\x81-\x9f\xa1-\xff]{4}|[\xc2-\xc5][\x80-\xbf]|\xe2[\x80-\x84][\x80-\xbf]/;
 
+/** The fields by which the start of a file shows a JSON dump of Redis, whose strings are bytes. */
+const DUMP_MARKS = [
+  /"key"\s*:/,
+  /"type"\s*:\s*"(?:string|hash|list|z?set|sortedset|stream)"/i,
+  /"(?:db"\s*:\s*\d|(?:p?ttl|expiration|expireat)"\s*:)/,
+];
+const DUMP_HEAD_BYTES = 64 * 1024;
+
 /** Returns the standard name of an encoding. @throws KvError KV_USAGE */
 export function encodingNamed(label: string): string {
   // TextDecoder takes this label for Windows-1252, and so would accept any byte.
   if (/^(?:us-)?ascii$/i.test(label)) return 'ascii';
+  if (/^binary$/i.test(label)) return 'binary';
   try {
     return new TextDecoder(label.replace(/^utf16/i, 'utf-16')).encoding;
   } catch (cause) {
-    const message = `--encoding: ${quoted(label)} is unknown: use a name such as utf-8, utf-16le, windows-1252 or shift_jis`;
+    const message = `--encoding: ${quoted(label)} is unknown: use a name such as utf-8, utf-16le, windows-1252, shift_jis or binary`;
     throw badUsage(message, { cause });
   }
 }
@@ -49,6 +61,7 @@ export function encodingNamed(label: string): string {
 /**
  * Converts a stream of text to UTF-8, and never substitutes a character. ASCII fits both UTF-8 and
  * Windows-1252, so the choice between them waits for the first other byte, however late it comes.
+ * The encoding `binary` is UTF-8 with stand-ins for other bytes, which the reader must restore.
  */
 export class Transcoder {
   readonly #name: string;
@@ -59,11 +72,14 @@ export class Transcoder {
   /** The end of the last chunk, if it may be an incomplete character. */
   #held: Buffer = NOTHING;
   #line = 1;
+  /** The first bytes, if they may choose `binary`. */
+  #head: string | undefined;
 
-  /** A byte order mark overrides `encoding`. */
-  constructor(name: string, encoding: string | undefined) {
+  /** A byte order mark overrides `encoding`. With `keepsBytes`, a dump of Redis may be `binary`. */
+  constructor(name: string, encoding: string | undefined, keepsBytes = false) {
     this.#name = name;
     this.#encoding = encoding;
+    if (keepsBytes && encoding === undefined) this.#head = '';
   }
 
   get encoding(): string {
@@ -87,10 +103,14 @@ export class Transcoder {
       }
       bytes = this.#start(bytes);
     }
-    if (!isLast && this.encoding === 'utf-8') {
+    if (!isLast && (this.encoding === 'utf-8' || this.encoding === 'binary')) {
       const end = completeLength(bytes);
       this.#held = bytes.subarray(end);
       bytes = bytes.subarray(0, end);
+    }
+    if (this.#isBinaryDump(bytes)) {
+      this.#encoding = 'binary';
+      this.#isGuess = true;
     }
     if (this.#encoding === undefined && !isAscii(bytes)) {
       this.#encoding = isUtf8(bytes) ? 'utf-8' : 'windows-1252';
@@ -101,13 +121,20 @@ export class Transcoder {
     return text;
   }
 
+  #isBinaryDump(bytes: Buffer): boolean {
+    if (this.#head === undefined || this.encoding !== 'utf-8') return false;
+    const head = (this.#head += bytes.toString('latin1', 0, DUMP_HEAD_BYTES - this.#head.length));
+    return !isUtf8(bytes) && DUMP_MARKS.every((mark) => mark.test(head));
+  }
+
   #start(bytes: Buffer): Buffer {
     this.#isStarted = true;
     const head = bytes.toString('latin1', 0, 1024);
     const kind = NOT_TEXT.find(([signature]) => signature.test(head))?.[1];
     if (kind !== undefined) throw invalidInput(`${this.#name} is ${kind}`);
     const [mark = '', marked] = MARKS.find(([one]) => head.startsWith(one)) ?? [];
-    this.#encoding = marked ?? this.#encoding ?? unmarkedUtf16(head);
+    if (marked !== 'utf-8' || this.#encoding !== 'binary')
+      this.#encoding = marked ?? this.#encoding ?? unmarkedUtf16(head);
     return bytes.subarray(mark.length);
   }
 
@@ -116,6 +143,7 @@ export class Transcoder {
       if (isUtf8(bytes)) return bytes;
       throw this.#notUtf8(bytes);
     }
+    if (this.encoding === 'binary') return bytesAsText(bytes);
     if (this.encoding === 'ascii') {
       if (isAscii(bytes)) return bytes;
       throw this.#invalid();
@@ -149,7 +177,8 @@ export class Transcoder {
     const problem = this.#isGuess
       ? 'the encoding is mixed or unknown: save the file as UTF-8, or import it with --encoding'
       : 'the text is not valid UTF-8: save the file as UTF-8';
-    return invalidInput(`${this.#name}, line ${this.#line + Math.max(0, at)}: ${problem}`);
+    const place = `${this.#name}, line ${this.#line + Math.max(0, at)}`;
+    return invalidInput(`${place}: ${problem}; ${BINARY_ADVICE}`);
   }
 }
 

@@ -1,5 +1,6 @@
 import { quoted } from '../../stdx/nearest.js';
-import { NUMBER } from './cell-types.js';
+import { countOf } from '../../stdx/wording.js';
+import { NUMBER, type DecimalMark } from './cell-types.js';
 import { RowError } from './file-errors.js';
 
 export const DAY_MS = 86_400_000;
@@ -28,43 +29,33 @@ export const PLAIN_NUMBER = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i;
 export const UNIX_TIME_MIN_S = 1e9;
 /** Bounds the time that the patterns for a duration or a date take. */
 export const TIME_CHARACTERS_MAX = 100;
-/** Names that mean seconds by convention. */
-const SECONDS_NAME = /(?:ttl|timetolive|maxage|expires?in)$/;
-
 export const unitName = (unit: TtlUnit): string => UNITS[unit][0];
 
 export function unitSpelt(word: string): TtlUnit | undefined {
   return TTL_UNITS.find((unit) => UNITS[unit][2].test(word.toLowerCase()));
 }
 
-/** Reads the unit from a name such as `ttl_days`, `hoursLeft` or `TTL (ms)`. The default is seconds. */
-export function unitOfColumn(column: string): { readonly unit: TtlUnit; readonly isSure: boolean } {
-  const words =
-    column
-      .replace(/\.(?:[NS]|\$\w+)$/, '')
-      .replace(/(?<=day|hour|minute|week)\(s\)/i, '')
-      .replaceAll(/(?<=[a-z])(?=[A-Z])/g, ' ')
-      .toLowerCase()
-      .replace(/(milli|micro|nano)[ _-](?=sec)/, '$1')
-      .replace(/ttl(?:in)?|(?=milli|minutes|hours)/, '$& ')
-      .match(/[\p{L}\d]+/gu) ?? [];
-  const named = words.filter((word) => unitSpelt(word) !== undefined);
-  // Elsewhere than at the end, a singular is probably no unit, as in `min_ttl` or `day_pass_ttl`.
-  const word = named.findLast((one) => one === words.at(-1) || /..s$/.test(one));
-  const unit = unitSpelt(word ?? '');
-  if (unit === undefined)
-    return { unit: 's', isSure: named.length === 0 && SECONDS_NAME.test(words.join('')) };
-  return { unit, isSure: word !== 'm' && unit !== 'mo' && unit !== 'y' };
+/**
+ * Reads a number. `mark` decides if it has two readings. `advice` says how to avoid those.
+ * @throws RowError
+ */
+export function amountIn(
+  text: string,
+  mark?: DecimalMark,
+  advice = 'remove a mark that groups thousands, or write a fraction with a point',
+): number | undefined {
+  const marked = mark && NUMBER.read(text, mark);
+  if (marked !== undefined || PLAIN_NUMBER.test(text)) return Number(marked ?? text);
+  const [first, second = first] = NUMBER.styles.flatMap((one) => NUMBER.read(text, one) ?? []);
+  if (first === second) return first === undefined ? undefined : Number(first);
+  throw new RowError(`${quoted(text)} is ambiguous: ${advice}`);
 }
 
-/** Reads a number in any spelling that has one meaning. @throws RowError */
-export function amountIn(text: string): number | undefined {
-  if (PLAIN_NUMBER.test(text)) return Number(text);
-  const [first, second = first] = NUMBER.styles.flatMap((mark) => NUMBER.read(text, mark) ?? []);
-  if (first === second) return first === undefined ? undefined : Number(first);
-  throw new RowError(
-    `${quoted(text)} is ambiguous: remove a mark that groups thousands, or write a fraction with a point`,
-  );
+/** Says a TTL in the largest unit that divides it, such as `30 days` or `86.4 seconds`. */
+export function ttlInWords(ttlMs: number): string {
+  const whole = (['d', 'h', 'm'] as const).find((unit) => ttlMs % UNITS[unit][1] === 0);
+  const [name, unitMs] = UNITS[whole ?? (ttlMs < 1000 ? 'ms' : 's')];
+  return countOf(ttlMs / unitMs, name.slice(0, -1));
 }
 
 /** Returns a number of units in milliseconds. @throws RowError if it is probably a Unix time */
@@ -77,8 +68,12 @@ export function ttlOfAmount(amount: number, unit: TtlUnit, isUnitGiven = false):
 }
 
 /** Reads `1h30m`, `30 days`, ISO 8601's `PT12H` or SQL's `1 day 02:00:00`, in milliseconds. @throws RowError */
-export function durationIn(text: string, warn: Warn): number {
+export function durationIn(text: string, warn: Warn, mark?: DecimalMark): number {
   const spelt = (text.length > TIME_CHARACTERS_MAX ? '' : text)
+    // The numbers of ISO 8601 and of a clock have no thousands.
+    .replaceAll(/(?<!^P.*|[:\d.,])\d[\d.,]*\d(?=\s*\p{L})/gu, (number) =>
+      mark === undefined ? number : (NUMBER.read(number, mark) ?? number),
+    )
     .replace(/^P([\d.YMWD]*)(?:T([\d.HMS]+))?$/, (_, days: string, time: string | undefined) =>
       (days.replace('M', 'mo') + (time ?? '')).toLowerCase(),
     )

@@ -67,6 +67,19 @@ it('previews, imports, exports, deletes and restores the sample', async () => {
   });
 });
 
+it("a dry run shows a sample, and uses the cluster's value limit", async () => {
+  const row = `k,v,ttl_days\na,${'x'.repeat(1_100_000)},30\n`;
+  const preview = 'import - --key k --value v --ttl-column ttl_days --dry-run';
+  expect(await kv(preview, row)).toMatchObject({ code: 65 });
+  expect(await kv('cluster settings --value-limit 2MiB')).toMatchObject({ code: 0 });
+  const { code, stderr } = await vi.waitUntil(
+    () => kv(preview, row).then((end) => end.code !== 65 && end),
+    { timeout: 60_000 },
+  );
+  expect(code).toBe(0);
+  expect(stderr).toContain('30 is read as 30 days');
+});
+
 it.each(['SIGINT', 'SIGKILL'] as const)('resumes after %s', async (signal) => {
   const child = startKv(words(load(signal)));
   await underWay();

@@ -247,6 +247,32 @@ describe('import', () => {
     expect(await previewImport(source, Date.now())).toMatchObject({ rejected: 1 });
   });
 
+  it.each([
+    [1024, undefined, 0, 0],
+    [2000, 1500, 2, 1],
+    [1_100_000, 2_000_000, 0, 1],
+    [1_100_000, undefined, 2, 1],
+  ])(
+    'judges values of %i bytes in a dry run by the limit %s',
+    async (...[size, limit, rejected, calls]) => {
+      const input = piped(`{"key":"a","value":"${'x'.repeat(size)}"}\n`.repeat(2));
+      let asked = 0;
+      const report = await previewImport(await partsOf(input, {}), Date.now(), async () => {
+        asked += 1;
+        return limit;
+      });
+      expect([report.rejected, asked]).toEqual([rejected, calls]);
+      expect(input.warnings).toHaveLength(limit === undefined && rejected > 0 ? 1 : 0);
+    },
+  );
+
+  it('keeps the raw bytes of a rejected row', async () => {
+    const row = Buffer.from('{"db":0,"key":"","type":"string","value":"\xff\x81"}\n', 'latin1');
+    const rejectedPath = join(dir, 'raw.rejected');
+    await load(piped(row), { rejectedPath }, {});
+    expect((await readFile(rejectedPath)).subarray(-row.length)).toEqual(row);
+  });
+
   it('resumes only the same import', async () => {
     const path = await file('same.csv', 'k,v\na,1\n');
     const edit = (name: string, from: string, to: string) => async () =>

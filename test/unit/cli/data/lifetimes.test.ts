@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { RowError } from '../../../../src/cli/data/file-errors.js';
-import { openSource, type SourceOptions } from '../../../../src/cli/data/import-source.js';
+import {
+  openSource,
+  tryFirstRows,
+  type SourceOptions,
+} from '../../../../src/cli/data/import-source.js';
 import { piped, read, readAndWarn } from '../../../support/data/piped.js';
 
 const has = (text: string): unknown => expect.stringContaining(text);
@@ -55,10 +59,45 @@ describe('--ttl-column', () => {
     ['ttl_min', '60', [HOUR]],
     ['TTL_MS', '3600000', [HOUR]],
     ['ttlMilliSeconds', '3600000', [HOUR]],
-    ['ttl_us', '3600000000', [HOUR]],
+    ['ttl_us', '3600000000', [HOUR, has('as microseconds')]],
     ['ttl_m', '60', [HOUR, has('as minutes')]],
     ['ttl_months', '1', [{ ttlMs: 30 * DAY_MS }, has('30 days')]],
     ['min_ttl', '3600', [HOUR, has('as seconds')]],
+    ...[
+      ...['secs_to_next_hour', 'minutes_to_next_hour', 'ttl_per_day', 'ttl_at_end_of_day'],
+      ...['ttl_last_30_days', 'ttl_after_hours', 'ttl_peak_hours', 'business_hours_ttl', 'plan_d'],
+      ...[
+        'days_pass_ttl',
+        'ttl_for_minutes_plan',
+        'happy_hour',
+        'ttl(duration_ms)',
+        'ttl(age_days)',
+      ],
+    ].map((name): [string, string, unknown[]] => [name, '3600', [HOUR, has('as seconds')]]),
+    ...['ttl(value)', 'ttl(name)', 'ttl_30_days_in_seconds', 'TTL(s)'].map(
+      (name): [string, string, unknown[]] => [name, '3600', [HOUR]],
+    ),
+    ...[
+      'day_pass_ttl_ms',
+      'time_to_next_hour_ms',
+      'millis_to_next_hour',
+      'TTL(ms)',
+      'redis_pttl',
+      'ttl_millis_raw',
+    ].map((name): [string, string, unknown[]] => [name, '3600000', [HOUR]]),
+    ...[
+      'min_ttl_hours',
+      'day_pass_ttl_hours',
+      'trial_hours_left',
+      'cache_hours',
+      'ttl_hours_raw',
+      'ttl_max_hours',
+      'ttlInHours',
+      'expires_after_hours',
+      'time_to_live_h',
+      'Haltbarkeit (h)',
+      'hours_until_expiry',
+    ].map((name): [string, string, unknown[]] => [name, '1', [HOUR]]),
     ['ttl_tage', '3600', [HOUR, has('as seconds')]],
     ['ttl', '1 Hour', [HOUR]],
     ['ttl', 'PT60M', [HOUR]],
@@ -81,15 +120,54 @@ describe('--ttl-column', () => {
   it('asks whether a point in a table groups thousands', async () => {
     const [file, flags] = ['key,ttl\nk,3.600', { key: 'key', ttlColumn: 'ttl' }];
     expect(await lifetimes(file, flags)).toEqual([has('thousands')]);
-    expect(await lifetimes(file, { ...flags, ttlUnit: 's' })).toEqual([{ ttlMs: 3600 }]);
+    expect(await lifetimes(file, { ...flags, decimal: 'point' })).toEqual([{ ttlMs: 3600 }]);
   });
 
   it('takes its unit from --ttl-unit', () =>
     expectInAll('3600000', { ttlColumn: 'ttl', ttlUnit: 'ms' }, [HOUR]));
 
-  it("prefers a row's unit to the flag, and the flag to the name", async () => {
+  it.each([
+    ['days,ttl(days)', 'ttl(days)', [HOUR]],
+    ['duration_ms,ttl(duration_ms)', 'ttl(duration_ms)', [HOUR]],
+    ['ttl_max,ttl_min', 'ttl_min', [HOUR, has('as seconds')]],
+  ])('reads seconds under the header %s', async (header, ttlColumn, wanted) => {
+    expect(await lifetimes(`key,${header}\nk,1,3600`, { key: 'key', ttlColumn })).toEqual(wanted);
+  });
+
+  it('takes no unit from the outer names of a path', async () => {
+    const file = '{"key":"k","opening_hours":{"ttl":3600},"ttl":{"hours":1}}';
+    for (const ttlColumn of ['opening_hours.ttl', 'ttl.hours'])
+      expect(await lifetimes(file, { key: 'key', ttlColumn })).toEqual([HOUR]);
+  });
+
+  it.each<[string, SourceOptions, unknown[]]>([
+    ['86.400', { decimal: 'comma' }, [{ ttlMs: DAY_MS }]],
+    ['86.400', { decimal: 'comma', ttlUnit: 's', numbers: ['n'] }, [{ ttlMs: DAY_MS }]],
+    ['86.400', { decimal: 'comma', numbers: ['TTL'] }, [{ ttlMs: DAY_MS }]],
+    ['86,400', { decimal: 'comma', numbers: ['ttl'] }, [{ ttlMs: 86_400 }]],
+    ['86,400', { decimal: 'comma' }, [{ ttlMs: 86_400 }]],
+    ['86,400', { decimal: 'point' }, [{ ttlMs: DAY_MS }]],
+    ['86.400', { decimal: 'point' }, [{ ttlMs: 86_400 }]],
+    ['86.400 s', { decimal: 'comma' }, [{ ttlMs: DAY_MS }]],
+    ['1,5h', { decimal: 'comma' }, [{ ttlMs: 5_400_000 }]],
+    ['PT86.400S', { decimal: 'comma' }, [{ ttlMs: 86_400 }]],
+    ['3600.0', { decimal: 'comma' }, [HOUR]],
+    ['86,400', {}, [has('--decimal')]],
+    ['86.400', { ttlUnit: 's' }, [{ ttlMs: 86_400 }, has('--decimal comma')]],
+    ['86.400 s', {}, [{ ttlMs: 86_400 }, has('--decimal comma')]],
+  ])('reads %s with %j', async (cell, flags, wanted) => {
+    const options = { key: 'key', ttlColumn: 'ttl', ...flags };
+    expect(await lifetimes(`key;n;ttl\nk;1;${cell}`, options)).toEqual(wanted);
+  });
+
+  it("prefers the flag to a row's unit, and both to the name", async () => {
     const flags = { key: 'key', ttlColumn: 'ttl', ttlUnit: 'm' } as const;
-    expect(await lifetimes('key,ttl,ttl_unit\na,1,HOURS\nb,60,', flags)).toEqual([HOUR, HOUR]);
+    const file = 'key,ttl,ttl_unit\na,60,HOURS\nb,60,';
+    expect(await lifetimes(file, flags)).toEqual([HOUR, HOUR, has('the row says hours')]);
+    expect(await lifetimes(file, { ...flags, ttlUnit: undefined })).toEqual([
+      { ttlMs: 216_000_000 },
+      { ttlMs: 60_000 },
+    ]);
     expect(await lifetimes('key,ttl,unit\na,60,days', flags)).toEqual([HOUR, has('not used')]);
     await expectInAll('1', { ttlColumn: 'ttl_days', ttlUnit: 'h' }, [HOUR, has('says days')]);
   });
@@ -165,6 +243,27 @@ describe('--expiry-column', () => {
     expect(await lifetimes(file, { key: 'id', expiryColumn: 'Item.ttl' })).toEqual([NOON, NOON]);
     expect((await lifetimes(file, { key: 'id' })).at(-1)).toEqual(has('--expiry-column Item.ttl'));
   });
+});
+
+it.each<[string, SourceOptions, string | undefined]>([
+  [
+    'key,ttl_days\na,\nb,soon\nc,30\nd,1',
+    { key: 'key', ttlColumn: 'ttl_days' },
+    '30 is read as 30 days',
+  ],
+  ['key,ttl\na,86.4', { key: 'key', ttlColumn: 'ttl' }, '86.4 is read as 86.4 seconds'],
+  [
+    'key,end\na,1896091200',
+    { key: 'key', expiryColumn: 'end' },
+    '1896091200 is read as 2030-01-31T12:00:00.000Z',
+  ],
+  ['{"db":0,"key":"k","type":"string","value":"v","ttl":3600}', {}, '3600 is read as 1 hour'],
+  ['{"key":"k","value":"v","ttl":"90m"}', {}, '90m is read as 90 minutes'],
+  ['{"key":"k","value":"v"}', {}, undefined],
+])('the first rows of %j give a sample', async (file, options, wanted) => {
+  const source = await openSource(piped(file), options);
+  tryFirstRows(source);
+  expect(source.input.sample.text).toBe(wanted);
 });
 
 describe('a likely column that no flag names', () => {
