@@ -141,15 +141,18 @@ describe('the latency of whole nodes', () => {
     expect((await view()).findings).toMatchObject([{ cause: 'few-requests', nodes: [] }]);
   });
 
-  it('names a disk that delays every tenth sync, although the quorums hide it', async () => {
-    const { cluster, load, view } = await measuredCluster();
-    let syncs = 0;
-    cluster.diskDelayMs = (name) => (name === 'n3' && ++syncs % 10 === 0 ? 150 : 0);
-    await load(20);
-    const { findings, writeP99Ms, targetMs } = await view();
-    expect(writeP99Ms).toBeLessThan(targetMs);
-    expect(findings).toMatchObject([{ cause: 'slow-disk', nodes: ['n3'], ongoing: true }]);
-  });
+  it.each([250, 700])(
+    'names a hidden disk that delays every tenth sync, with a write every %i ms',
+    async (ms) => {
+      const { cluster, load, view } = await measuredCluster();
+      let syncs = 0;
+      cluster.diskDelayMs = (name) => (name === 'n3' && ++syncs % 10 === 0 ? 150 : 0);
+      await load(10, () => cluster.scheduler.advance(ms));
+      const { findings, writeP99Ms, targetMs } = await view();
+      expect(writeP99Ms).toBeLessThan(targetMs);
+      expect(findings).toMatchObject([{ cause: 'slow-disk', nodes: ['n3'], ongoing: true }]);
+    },
+  );
 
   it('names a node that stood still once, although the quorums hide it', async () => {
     const { load, freeze, view } = await measuredCluster();
@@ -197,12 +200,18 @@ describe('the latency of whole nodes', () => {
   it('names a frozen node that counts as down, and not the node that holds its hints', async () => {
     const { cluster, load, view } = await measuredCluster();
     await load(3);
+    // The replay of its hints has begun when it freezes.
+    cluster.kill('n2');
+    await load(10);
+    await cluster.start('n2');
+    cluster.diskDelayMs = (name) => (name === 'n2' ? 1_500 : 0);
+    await load(2);
     cluster.at('n2').process.pause();
-    await load(12);
+    await load(8);
     expect(cluster.sees('n1', 'n2')).toBe('down');
     const { findings, nodes } = await view();
+    for (const { figures } of nodes) expect(figures?.backgroundShare ?? 0).toBeLessThan(0.02);
     expect(findings).toMatchObject([{ cause: 'down', nodes: ['n2'] }]);
-    for (const { figures } of nodes) expect(figures?.backgroundShare ?? 0).toBeLessThan(0.05);
   });
 });
 
