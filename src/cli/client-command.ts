@@ -45,6 +45,7 @@ export abstract class ClientCommand extends BaseCommand {
   #security: Promise<SecurityOptions> | undefined;
   /** The shell's connection, unless the command's flags choose another. */
   #shared: SharedConnection | undefined;
+  readonly #onInterrupt = new Set<() => Promise<void>>();
 
   protected override async prepareConnection(typed: GivenFlags): Promise<GivenFlags> {
     const names = ['endpoint', ...Object.keys(LOGIN_FLAGS)];
@@ -121,12 +122,26 @@ export abstract class ClientCommand extends BaseCommand {
     } catch (error) {
       // Closing the client is what stops the work that the command leaves behind.
       shared?.close();
+      const [report] = this.#onInterrupt;
+      if (report !== undefined && error instanceof Interrupted) {
+        await report();
+        throw new Interrupted('');
+      }
       const isHeldBack =
         error instanceof Interrupted && performance.now() < (this.#noticeEndMs ?? 0);
       throw isHeldBack ? new Interrupted('that change was not made') : error;
     } finally {
       if (shared === undefined) client.close();
     }
+  }
+
+  /**
+   * Has `report` say what Ctrl-C leaves behind, before `withClient` ends. Only the first of several
+   * runs. Returns an unsubscribe function.
+   */
+  onInterrupt(report: () => Promise<void>): () => void {
+    this.#onInterrupt.add(report);
+    return () => this.#onInterrupt.delete(report);
   }
 
   /** Returns the initial endpoints. @throws KvError KV_USAGE */

@@ -7,6 +7,12 @@ import { assert } from '../stdx/assert.js';
 
 type Connect = (endpoints: readonly Endpoint[]) => Promise<KvClient>;
 
+/** What a status says about where a cluster's nodes are. */
+export interface KnownMembers {
+  readonly clusterId: string;
+  readonly nodes: readonly { readonly address: string; readonly state?: string }[];
+}
+
 /** Polls cluster status, and fails over to a discovered node when the current one is lost. */
 export class FailoverClient {
   readonly #connect: Connect;
@@ -32,7 +38,7 @@ export class FailoverClient {
   }
 
   /** Remembers the nodes to fail over to. */
-  learn({ nodes }: StatusView): void {
+  learn({ nodes }: KnownMembers): void {
     this.#learned = nodes.flatMap((node) => {
       const address = parseAddress(node.address);
       return node.state === 'down' || 'wanted' in address ? [] : [address];
@@ -69,6 +75,8 @@ export class FailoverClient {
   #moveOn(): void {
     this.close();
     const all = [...this.#learned, ...this.#endpoints];
+    // A node that has left the cluster still responds, with a refusal, so it must not stay first.
+    this.#learned = [...this.#learned.slice(1), ...this.#learned.slice(0, 1)];
     const byAddress = new Map(all.map((one) => [`${one.host} ${one.port}`, one]));
     this.#endpoints = [...byAddress.values()];
   }

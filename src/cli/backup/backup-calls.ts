@@ -7,20 +7,18 @@ import {
   furtherPart,
   type BackupPartView,
 } from '../../core/backup/backup-views.js';
-import { isErrorCode, KvError } from '../../core/errors.js';
+import { expected, isErrorCode, KvError } from '../../core/errors.js';
 import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { backoffMs } from '../../stdx/backoff.js';
 import { queryEach, type QueriedNode } from '../each-node.js';
+import { detachedFrom, showing } from '../job/found-job.js';
+import { isOutage, NO_DISPLAY, pollJob, type JobDisplay, type JobWatch } from '../job/poll-job.js';
 import type { MissingPart } from '../output/envelope.js';
+import { silentText } from '../repair/known-repairs.js';
 
-const POLL_MS = { first: 25, max: 400 };
-/** A large cluster's progress is large, and changes only as often as its driver polls. */
-const POLL_MS_PER_NODE = 5;
 const SEARCH_EVERY_MS = 1000;
-/** How long a backup may have no driver, and no node may respond, before a command gives up. */
+/** How long a backup may have no driver before a search gives up. */
 const TAKEOVER_MS = 90_000;
-const OUTAGE_MS = 120_000;
 
 /** Sends backup calls to one node. */
 type SendBackupCall = (call: BackupCall) => Promise<BackupResult>;
@@ -52,16 +50,10 @@ export async function viewerBackupCaller(
   return call;
 }
 
-/** A backup, and the way to the node that drives or drove it. */
-interface DrivenBackup {
-  readonly call: SendBackupCall;
-  readonly job: BackupJobView;
-}
-
 interface Search {
   readonly status: StatusView;
   readonly missing: readonly MissingPart[];
-  readonly found: DrivenBackup | undefined;
+  readonly found: { readonly job: BackupJobView } | undefined;
   /** A backup that nodes are working on, but that no node which responds drives. */
   readonly undriven: BackupResult['running'];
 }
@@ -70,23 +62,17 @@ interface Search {
 async function search(client: KvClient, id: string | undefined): Promise<Search> {
   const status = await client.status();
   const queryAmong = (among: StatusView['nodes']) =>
-    queryEach({ among, name: undefined }, async (node) => {
-      const call = backupCallerOf(client, node);
-      return { call, ...(await call({ action: 'status', id })) };
-    });
+    queryEach({ among, name: undefined }, (node) =>
+      backupCallerOf(client, node)({ action: 'status', id }),
+    );
   const queryOne = async (name: string | undefined) =>
     (await queryAmong(status.nodes.filter((node) => node.name === name))).responses[0];
   const driver = await queryOne((await queryOne(status.viewedFrom))?.running?.driver);
   if (driver?.job?.state === 'running')
-    return {
-      status,
-      missing: [],
-      found: { call: driver.call, job: driver.job },
-      undriven: undefined,
-    };
+    return { status, missing: [], found: { job: driver.job }, undriven: undefined };
   const { responses, missing } = await queryAmong(status.nodes);
   const driven = responses
-    .flatMap(({ call, job }) => (job === undefined ? [] : { call, job }))
+    .flatMap(({ job }) => (job === undefined ? [] : { job }))
     .sort((a, b) => a.job.upToMs - b.job.upToMs);
   const running = driven.find(({ job }) => job.state === 'running');
   const undriven = responses
@@ -113,72 +99,95 @@ export async function findBackup(
   for (;;) {
     const { undriven, ...result } = await search(client, id);
     if (undriven === undefined) return result;
-    if (performance.now() > endMs)
-      throw new KvError(
-        'KV_UNAVAILABLE',
-        `backup ${undriven.id} is running, but no node has taken it over from ${undriven.driver} yet; try again`,
-        { hints: ['kv status'] },
-      );
+    if (performance.now() > endMs) throw notTakenOver(undriven, '; try again');
     await sleep(SEARCH_EVERY_MS, undefined, { signal });
   }
 }
 
+/** A backup, and a status that has the address of its driver. */
+interface SeenBackup {
+  readonly status: StatusView;
+  readonly job: BackupJobView;
+}
+
 interface FollowOptions {
-  readonly signal: AbortSignal;
-  readonly seen?: (job: BackupJobView) => Promise<void>;
+  readonly display?: JobDisplay<BackupJobView>;
   /** Is sent to each driver, in case the one before it did not get it. */
   readonly action?: 'status' | 'cancel';
 }
 
 /** Polls a backup until it ends, through restarts of its driver. @throws KvError KV_ANSWER_LOST */
 export async function followBackup(
-  client: KvClient,
-  started: DrivenBackup,
-  { signal, seen, action = 'status' }: FollowOptions,
+  watch: JobWatch,
+  started: SeenBackup,
+  { display = NO_DISPLAY, action = 'status' }: FollowOptions,
 ): Promise<BackupJobView> {
-  let { call: send, job } = started;
-  let call: BackupCall = { action, id: job.id };
+  let { status, job } = started;
+  const { id } = job;
+  let next = action;
   // A new driver does not know how far the old one had come.
   const shown = new Map<string, BackupPartView>();
-  const maxMs = Math.max(POLL_MS.max, job.parts.length * POLL_MS_PER_NODE);
-  const polling = { baseMs: POLL_MS.first, maxMs };
-  for (let polls = 0; job.state === 'running'; polls++) {
+  const furthest = (): BackupJobView => {
     const parts = job.parts.map((part) => furtherPart(shown.get(part.node), part));
     for (const part of parts) shown.set(part.node, part);
-    await seen?.({ ...job, parts });
-    if (call.action === 'status') await sleep(backoffMs(polling, polls), undefined, { signal });
-    const polled: BackupJobView | undefined = (await send(call).catch(ignoreTransient))?.job;
-    call = { action: polled === undefined ? action : 'status', id: job.id };
-    ({ call: send, job } =
-      polled === undefined ? await findAgain(client, job, signal) : { call: send, job: polled });
-  }
+    return { ...job, parts };
+  };
+  const isKnown = await pollJob(watch, {
+    members: status,
+    begin: () => Promise.resolve(true),
+    look: async (client) => {
+      const polled = await askDriver(client, { status, job }, { action: next, id });
+      next = polled === undefined ? action : 'status';
+      const found = polled ?? (await findAgain(client, id));
+      if (found !== undefined) ({ status, job } = found);
+      return found !== undefined;
+    },
+    isActive: (isFound) => isFound && job.state === 'running',
+    display: showing(display, furthest),
+    detached: detachedFrom('the backup', id, action === 'cancel'),
+    failure: (error, wasOutage) => (wasOutage ? lostBackup(job) : error),
+  });
+  if (!isKnown) throw lostBackup(job);
   return job;
 }
 
-async function findAgain(
+/** Returns undefined if the driver does not respond, or no longer drives the backup. */
+async function askDriver(
   client: KvClient,
-  { id, driver }: BackupJobView,
-  signal: AbortSignal,
-): Promise<DrivenBackup> {
-  const endMs = performance.now() + OUTAGE_MS;
-  while (performance.now() < endMs) {
-    await sleep(SEARCH_EVERY_MS, undefined, { signal });
-    const result = await findBackup(client, signal, id).catch(ignoreTransient);
-    if (result?.found !== undefined) return result.found;
-    if (result?.missing.length === 0) break;
-  }
-  throw new KvError(
+  { status, job: { driver } }: SeenBackup,
+  call: BackupCall,
+): Promise<SeenBackup | undefined> {
+  const reply = await queryEach({ among: status.nodes, name: driver }, (node) =>
+    backupCallerOf(client, node)(call),
+  ).catch(expected);
+  if (reply instanceof KvError && !isOutage(reply)) throw reply;
+  const job = reply instanceof KvError ? undefined : reply.responses[0]?.job;
+  return job && { status, job };
+}
+
+/** Returns undefined if no node knows the backup. @throws KvError while one may yet drive it */
+async function findAgain(client: KvClient, id: string): Promise<SeenBackup | undefined> {
+  const { status, found, missing, undriven } = await search(client, id);
+  if (undriven !== undefined) throw notTakenOver(undriven);
+  if (found !== undefined) return { status, job: found.job };
+  if (missing.length > 0) throw new KvError('KV_UNAVAILABLE', silentText(missing));
+  return undefined;
+}
+
+function notTakenOver({ id, driver }: NonNullable<Search['undriven']>, advice = ''): KvError {
+  return new KvError(
+    'KV_UNAVAILABLE',
+    `backup ${id} is running, but no node has taken it over from ${driver} yet${advice}`,
+    { hints: ['kv status'] },
+  );
+}
+
+function lostBackup({ id, driver }: BackupJobView): KvError {
+  return new KvError(
     'KV_ANSWER_LOST',
     `lost contact with ${driver}, which drove backup ${id}, and found no node that continues it`,
     { outcome: 'unknown', hints: [`kv job show ${id}`, 'kv status'] },
   );
-}
-
-/** Ignores an error that a restarting node causes. */
-function ignoreTransient(error: unknown): undefined {
-  if (error instanceof KvError && (error.row.retryable || error.code === 'KV_ANSWER_LOST'))
-    return undefined;
-  throw error;
 }
 
 /** @throws KvError why the backup failed, if it did */

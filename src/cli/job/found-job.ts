@@ -1,25 +1,19 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
-import { isActive, type JobView } from '../../core/views/job-views.js';
+import type { JobView } from '../../core/views/job-views.js';
 import { jobLine } from '../../wording/job-progress.js';
 import type { CommandResult, Printer } from '../base-command.js';
-import type { ClientCommand, ConnectionFlags } from '../client-command.js';
-import { FailoverClient } from '../failover-client.js';
-import type { Progress } from '../output/progress.js';
+import type { ConnectionFlags } from '../client-command.js';
+import { Progress } from '../output/progress.js';
 import { cleanText } from '../output/show-key.js';
-import { pollOnce } from '../poll.js';
+import type { JobDisplay, JobWatch, PolledJob } from './poll-job.js';
 
 export type JobVerb = 'show' | 'watch' | 'pause' | 'resume' | 'cancel';
 
 export type JobFlags = ConnectionFlags & { readonly yes?: boolean; readonly 'no-input'?: boolean };
 
 /** One command on one job. */
-export interface JobCall {
-  readonly command: ClientCommand;
+export interface JobCall extends JobWatch {
   readonly flags: JobFlags;
-  readonly client: KvClient;
-  readonly signal: AbortSignal;
   readonly id: string;
 }
 
@@ -28,14 +22,18 @@ export interface FoundJob extends CommandResult {
   readonly progress: JobView;
 }
 
-export type SeenJob = (progress: JobView) => Promise<void>;
+/** An active job's progress. Only `-o ndjson` shows the `details`. */
+export interface JobUpdate {
+  readonly progress: JobView;
+  readonly details?: object;
+}
 
 /** How `kv job` reaches one kind of job. Plans, which can also pause, have `plan-verbs.ts`. */
 export interface JobDriver {
   /** @throws KvError KV_USAGE if there is no such job */
   readonly find: (call: JobCall) => Promise<FoundJob>;
   /** Returns the job once it is no longer active. */
-  readonly follow: (call: JobCall, seen: SeenJob) => Promise<FoundJob>;
+  readonly follow: (call: JobCall) => Promise<FoundJob>;
   /** Returns a job that has already ended as it is. */
   readonly cancel: (call: JobCall) => Promise<FoundJob>;
   /** Why the job cannot be paused or resumed, and what to do instead. */
@@ -46,48 +44,34 @@ export function unknownJob(id: string, why = ''): KvError {
   return new KvError('KV_USAGE', `job ${id} not found${why}`, { hints: ['kv job list'] });
 }
 
-/** Prints an update: a document for `-o ndjson`, which also gets `details`, and otherwise a line. */
-export async function printProgress(
-  printer: Printer,
-  line: Progress,
-  update: { readonly progress: JobView; readonly details?: object },
-): Promise<void> {
-  const { progress, details = { job: progress.job } } = update;
-  if (printer.format === 'ndjson')
-    await printer.output.data(`${JSON.stringify({ event: 'progress', ...details, progress })}\n`);
-  else await line.print(() => cleanText(jobLine(progress)));
+/** Shows each update as a document for `-o ndjson`, and otherwise as a line. */
+export function progressDisplay(printer: Printer): JobDisplay<JobUpdate> {
+  const line = new Progress(printer, printer.quiet);
+  return {
+    seen: async ({ progress, details = { job: progress.job } }) => {
+      if (printer.format === 'ndjson')
+        await printer.output.data(
+          `${JSON.stringify({ event: 'progress', ...details, progress })}\n`,
+        );
+      else await line.print(() => cleanText(jobLine(progress)));
+    },
+    end: () => line.end(),
+  };
 }
 
-/** A status asks every node for a report, so a large cluster is polled less often. */
-const POLL_MS = { min: 500, perNode: 10 };
-const OUTAGE_MS = 120_000;
+/** Adapts a display to what the looks at one kind of job find. */
+export function showing<T, U>(display: JobDisplay<U>, updateOf: (found: T) => U): JobDisplay<T> {
+  return { seen: (found) => display.seen(updateOf(found)), end: display.end };
+}
 
-/**
- * Repeats `look` until the job is no longer active. It moves on to other nodes, because a rolling
- * restart also stops the one that it asks.
- * @throws KvError if a retry cannot help, or after two minutes without a response
- */
-export async function pollJob(
-  { command, flags, signal }: JobCall,
-  seen: SeenJob,
-  look: (cluster: FailoverClient) => Promise<FoundJob>,
-): Promise<FoundJob> {
-  const cluster = new FailoverClient(command.endpoints(), (to) => command.connect(flags, to));
-  let answeredMs = performance.now();
-  try {
-    for (;;) {
-      const found = await pollOnce(() => look(cluster), signal);
-      if (found instanceof KvError) {
-        const mayPass = found.row.retryable || found.code === 'KV_ANSWER_LOST';
-        if (!mayPass || performance.now() - answeredMs > OUTAGE_MS) throw found;
-      } else {
-        if (!isActive(found.progress)) return found;
-        answeredMs = performance.now();
-        await seen(found.progress);
-      }
-      await sleep(Math.max(POLL_MS.min, POLL_MS.perNode * cluster.size), undefined, { signal });
-    }
-  } finally {
-    cluster.close();
-  }
+/** What Ctrl-C leaves behind in a command that waits for a job, or for its cancellation. */
+export function detachedFrom(
+  what: string,
+  id: string,
+  isCancelled = false,
+): PolledJob<unknown>['detached'] {
+  return () => [
+    `${what} ${isCancelled ? 'may not have stopped yet' : 'continues'}`,
+    `kv job watch ${id}`,
+  ];
 }

@@ -5,10 +5,8 @@ import { isActive, type JobView } from '../../core/views/job-views.js';
 import { jobLine } from '../../wording/job-progress.js';
 import type { ClientCommand } from '../client-command.js';
 import { EXIT } from '../errors/exit-codes.js';
-import { Progress } from '../output/progress.js';
 import { cleanText } from '../output/show-key.js';
 import {
-  printProgress,
   unknownJob,
   type FoundJob,
   type JobCall,
@@ -84,12 +82,7 @@ const VERBS: Readonly<Record<JobVerb, (driver: JobDriver, call: JobCall) => Prom
   cancel: (driver, call) => driver.cancel(call),
   pause: (driver, call) => refusePause(driver, call, 'paused'),
   resume: (driver, call) => refusePause(driver, call, 'resumed'),
-  watch: async (driver, call) => {
-    const line = new Progress(call.command, call.command.quiet);
-    return await driver
-      .follow(call, (progress) => printProgress(call.command, line, { progress }))
-      .finally(() => line.end());
-  },
+  watch: (driver, call) => driver.follow(call),
 };
 
 async function refusePause(driver: JobDriver, call: JobCall, asked: string): Promise<never> {

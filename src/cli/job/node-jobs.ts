@@ -1,6 +1,7 @@
 import type { KvClient } from '../../client/client.js';
 import type { BackupJobView } from '../../core/backup/backup-views.js';
 import { KvError } from '../../core/errors.js';
+import { isActive } from '../../core/views/job-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import type { StorageJobKind, StorageJobView } from '../../core/views/storage-views.js';
 import { backupJob, storageJob } from '../../wording/job-progress.js';
@@ -12,8 +13,18 @@ import { cancelRepair, followRepair, repairResult } from '../repair/follow-repai
 import { knownRepair, silentText } from '../repair/known-repairs.js';
 import { repairsOfAll } from '../repair/repairs-of-all.js';
 import { renderJobs } from '../storage/render-storage-jobs.js';
+import { restartedDuringJob } from '../storage/storage-calls.js';
 import { verdictExit, verdictLines } from '../storage/storage-verdict.js';
-import { pollJob, unknownJob, type FoundJob, type JobCall, type JobDriver } from './found-job.js';
+import {
+  detachedFrom,
+  progressDisplay,
+  showing,
+  unknownJob,
+  type FoundJob,
+  type JobCall,
+  type JobDriver,
+} from './found-job.js';
+import { NO_DISPLAY, pollJob } from './poll-job.js';
 
 // One node drives each of these jobs, and only that node knows its progress.
 
@@ -22,9 +33,9 @@ export const REPAIR_DRIVER: JobDriver = {
     const all = await repairsOfAll(client, id);
     return repairResult(knownRepair(all, id).job, all.status);
   },
-  follow: async ({ command, client, signal, id }) => {
-    const all = await repairsOfAll(client, id);
-    const job = await followRepair(command, knownRepair(all, id), { client, signal });
+  follow: async (call) => {
+    const all = await repairsOfAll(call.client, call.id);
+    const job = await followRepair(call, all.status, knownRepair(all, call.id));
     return repairResult(job, all.status);
   },
   cancel: ({ client, id }) => cancelRepair(client, id),
@@ -57,53 +68,74 @@ export const BACKUP_DRIVER: JobDriver = {
     const { status, found } = await drivenBackup(call);
     return foundBackup(status, found.job);
   },
-  follow: async (call, seen) => {
+  follow: async (call) => {
     const { status, found } = await drivenBackup(call);
-    const how = { signal: call.signal, seen: (job: BackupJobView) => seen(backupJob(job)) };
-    return foundBackup(status, await followBackup(call.client, found, how));
+    const display = showing(progressDisplay(call.command), (job: BackupJobView) => ({
+      progress: backupJob(job),
+    }));
+    return foundBackup(status, await followBackup(call, { status, job: found.job }, { display }));
   },
   cancel: async (call) => {
     const { status, found } = await drivenBackup(call);
-    const how = { signal: call.signal, action: 'cancel' } as const;
-    return foundBackup(status, await followBackup(call.client, found, how));
+    const started = { status, job: found.job };
+    return foundBackup(status, await followBackup(call, started, { action: 'cancel' }));
   },
   noPause: 'cancel it, and the next backup reuses its copies; its --rate slows it',
 };
 
 /** Returns the driver for the ids `KIND-NODE`. */
 export function storageDriver(kind: StorageJobKind): JobDriver {
+  const nodeOf = (id: string): string => id.slice(kind.length + 1);
+  /** Returns undefined if the node has run no such job since it started. */
   const ask = async (
     { client, id, status }: { client: KvClient; id: string; status: StatusView },
     stops = false,
-  ): Promise<FoundJob> => {
-    const selection = { among: status.nodes, name: id.slice(kind.length + 1) };
-    const { responses } = await queryEach(selection, ({ endpoint }) =>
-      client.askNode(endpoint, async (node, ms) => {
-        const job = (await node.storage(ms)).jobs.find((one) => one.kind === kind);
-        if (!stops || job?.state !== 'running') return job;
-        return await node.storageJob({ kind, action: 'stop', range: undefined }, ms);
-      }),
+  ): Promise<StorageJobView | undefined> => {
+    const { responses } = await queryEach(
+      { among: status.nodes, name: nodeOf(id) },
+      ({ endpoint }) =>
+        client.askNode(endpoint, async (node, ms) => {
+          const job = (await node.storage(ms)).jobs.find((one) => one.kind === kind);
+          if (!stops || job?.state !== 'running') return job;
+          return await node.storageJob({ kind, action: 'stop', range: undefined }, ms);
+        }),
     );
-    const [job] = responses;
-    if (job === undefined)
-      throw unknownJob(id, `: ${selection.name} has run none since it started`);
-    return foundStorage(status, job);
+    return responses[0];
   };
-  const follow: JobDriver['follow'] = (call, seen) => {
+  const find = async ({ client, id }: JobCall, stops = false): Promise<FoundJob> => {
+    const status = await client.status();
+    return foundStorage(status, (await ask({ client, id, status }, stops)) ?? none(id));
+  };
+  const none = (id: string): never => {
+    throw unknownJob(id, `: ${nodeOf(id)} has run none since it started`);
+  };
+  const follow = async (call: JobCall, isCancelled = false): Promise<FoundJob> => {
+    const { id } = call;
     let status: StatusView | undefined;
-    return pollJob(call, seen, (cluster) =>
-      cluster.use(async (client) =>
-        ask({ client, id: call.id, status: (status ??= await client.status()) }),
-      ),
-    );
+    let wasSeen = isCancelled;
+    const found = await pollJob<FoundJob | undefined>(call, {
+      look: async (client, learn) => {
+        if (status === undefined) learn((status = await client.status()));
+        const job = await ask({ client, id, status });
+        wasSeen ||= job !== undefined;
+        return job && foundStorage(status, job);
+      },
+      isActive: (one) => one !== undefined && isActive(one.progress),
+      display: isCancelled
+        ? NO_DISPLAY
+        : showing(progressDisplay(call.command), (one) => one ?? none(id)),
+      detached: detachedFrom(id, id, isCancelled),
+    });
+    if (found === undefined && wasSeen) throw restartedDuringJob(nodeOf(id));
+    return found ?? none(id);
   };
   return {
-    find: async ({ client, id }) => ask({ client, id, status: await client.status() }),
+    find,
     follow,
     // The job stops after its current part.
     cancel: async (call) => {
-      await ask({ ...call, status: await call.client.status() }, true);
-      return await follow(call, () => Promise.resolve());
+      await find(call, true);
+      return await follow(call, true);
     },
     noPause: 'cancel it, and start it again later',
   };

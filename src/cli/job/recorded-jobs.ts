@@ -1,10 +1,10 @@
 import type { KvClient } from '../../client/client.js';
 import { expected, KvError } from '../../core/errors.js';
 import { restartId } from '../../core/metadata/restart-lease.js';
-import type { JobView } from '../../core/views/job-views.js';
+import { isActive, type JobView } from '../../core/views/job-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { recordedJobs, restartJob, restoreId } from '../../wording/job-progress.js';
-import type { FailoverClient } from '../failover-client.js';
+import type { KnownMembers } from '../failover-client.js';
 import { changeNamespace } from '../namespace/change-namespace.js';
 import { cleanText } from '../output/show-key.js';
 import { askYes } from '../rebalance/plan-workflow.js';
@@ -13,9 +13,17 @@ import { surveyThrough } from '../restart/survey.js';
 import { abandonRestore } from '../restore/abandon-restore.js';
 import { responsesOf } from '../ring/fetch-ring.js';
 import type { RingResponses } from '../ring/ring-snapshot.js';
-import { pollJob, unknownJob, type FoundJob, type JobCall, type JobDriver } from './found-job.js';
+import {
+  detachedFrom,
+  progressDisplay,
+  unknownJob,
+  type FoundJob,
+  type JobCall,
+  type JobDriver,
+} from './found-job.js';
 import { recordsOf } from './job-records.js';
 import { isLoading, loadingJobs } from './loading-nodes.js';
+import { pollJob } from './poll-job.js';
 
 // A command drives a rolling restart or a restore, and the metadata records how far it has come.
 // This file reads the records itself, because an upgrade restarts nodes whose status lacks them.
@@ -57,14 +65,18 @@ function endedAs(job: JobView, state: 'done' | 'cancelled'): JobView {
 
 /** Follows a job. Its record may vanish, and `ending` then judges it from the responses before and after. */
 function following(
+  what: string,
   ending: (id: string, before: RingResponses, after: RingResponses) => JobView,
 ): JobDriver['follow'] {
-  return (call, seen) => {
+  return (call) => {
     const { id } = call;
     let before: RingResponses | undefined;
-    const look = async (cluster: FailoverClient): Promise<FoundJob> => {
-      const ring = await cluster.use(fetchRecords);
-      cluster.learn(ring.status);
+    const look = async (
+      client: KvClient,
+      learn: (members: KnownMembers) => void,
+    ): Promise<FoundJob> => {
+      const ring = await fetchRecords(client);
+      learn(ring.status);
       // A node that has just restarted may be behind, and lack the record.
       if (before !== undefined && ring.namespaces.epoch < before.namespaces.epoch)
         return foundIn(before, jobIn(before, id), id);
@@ -75,7 +87,12 @@ function following(
         return foundIn(ring, { ...job, state: 'interrupted' }, id);
       return foundIn(ring, job ?? (before && ending(id, before, ring)), id);
     };
-    return pollJob(call, seen, (cluster) => orLoading(call, look(cluster)));
+    return pollJob<FoundJob>(call, {
+      look: (client, learn) => orLoading(call, look(client, learn)),
+      isActive: ({ progress }) => isActive(progress),
+      display: progressDisplay(call.command),
+      detached: detachedFrom(what, id),
+    });
   };
 }
 
@@ -88,7 +105,7 @@ function runOf(ring: RingResponses, id: string): RunRecord {
 export const RESTART_DRIVER: JobDriver = {
   find,
   // A run also drops its lock if it fails before any node has restarted, or if another replaces it.
-  follow: following((id, before, after) => {
+  follow: following('the restart', (id, before, after) => {
     const job = restartJob(runOf(before, id), recordsOf(after));
     return endedAs(job, job.done > 0 && runsIn(after).length === 0 ? 'done' : 'cancelled');
   }),
@@ -134,7 +151,7 @@ const BY_NODE_CANCELLED: Readonly<Record<string, string>> = {
 export const RESTORE_DRIVER: JobDriver = {
   find: (call) => orLoading(call, find(call)),
   // A complete restore keeps its record.
-  follow: following((id, before) =>
+  follow: following('the restore', (id, before) =>
     endedAs(foundIn(before, jobIn(before, id), id).progress, 'cancelled'),
   ),
   cancel: async (call) => {

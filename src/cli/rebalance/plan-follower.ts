@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type {
@@ -7,23 +7,17 @@ import type {
   PlanView,
   TopologyView,
 } from '../../core/rebalance/topology-views.js';
-import type { MemberCaller } from '../member-caller.js';
+import type { DescribeView } from '../../core/views/describe-views.js';
+import { formatAddress } from '../../stdx/address.js';
+import { assert } from '../../stdx/assert.js';
+import type { KnownMembers } from '../failover-client.js';
+import { detachedFrom } from '../job/found-job.js';
+import { pollJob, type JobWatch } from '../job/poll-job.js';
+import { endpointOf } from '../member-caller.js';
+import { cleanText } from '../output/show-key.js';
 import { planEnd, type PlanEnd } from './plan-end.js';
-
-const POLL_MS = 500;
-/** Each poll costs a report from every member. */
-const POLL_MS_PER_NODE = 5;
-/** Stop watching if no node responds for this long. */
-const LOST_MS = 60_000;
-
-/** Receives a plan's progress. */
-export interface PlanObserver {
-  readonly seen: (view: TopologyView & { readonly plan: PlanView }) => Promise<void>;
-  /** Called once for each plan that interrupts it. Polling continues. */
-  readonly interrupted?: (by: PlanView) => Promise<void>;
-  /** Called when no node responds. Polling continues. */
-  readonly lost: (error: KvError) => Promise<void>;
-}
+import { PlanProgressPrinter } from './plan-progress-printer.js';
+import { changesText } from './plan-text.js';
 
 /** The outcome of a finished plan. */
 export interface EndedPlan {
@@ -36,58 +30,65 @@ export interface EndedPlan {
   readonly epoch: number;
 }
 
+/** The view of one node, and the plan's outcome once it is known. */
+interface PlanLook {
+  readonly view: TopologyView;
+  readonly end?: EndedPlan | undefined;
+}
+
 /**
- * Polls a plan until it finishes and returns its outcome. Reports nothing after `signal` aborts.
- * @throws KvError if no node responds for a minute; on abort, the signal's reason or an AbortError
+ * Polls a plan until it finishes, printing progress to standard error, and returns its outcome.
+ * @throws KvError, Interrupted
  */
 export async function followPlan(
-  members: Pick<MemberCaller, 'query'>,
+  watch: JobWatch & { readonly described: DescribeView },
   plan: PlanSummary,
-  { seen, interrupted, lost, signal }: PlanObserver & { readonly signal: AbortSignal },
 ): Promise<EndedPlan> {
-  const caller: typeof members = {
-    query: async (query) => {
-      const response = await members.query(query);
-      // A reply can arrive after the abort. Drawing it would erase the output printed since.
-      signal.throwIfAborted();
-      return response;
-    },
-  };
-  let lastReplyMs = performance.now();
-  let hasReported = false;
-  let interrupter: number | undefined;
-  let pollMs = POLL_MS;
-  for (;;) {
-    try {
-      const view = await caller.query((node, ms) => node.topology(ms));
-      if (view.epoch >= plan.id) lastReplyMs = performance.now();
-      else if (performance.now() - lastReplyMs > LOST_MS) break;
-      hasReported = false;
-      pollMs = Math.max(POLL_MS, POLL_MS_PER_NODE * (view.preview?.nodes.length ?? 0));
-      if (isRunning(view, plan)) await seen(view);
-      else if (view.plan?.interrupted?.id === plan.id) {
-        if (interrupter !== view.plan.id) await interrupted?.(view.plan);
-        interrupter = view.plan.id;
-      }
-      // A lagging node has not seen the plan yet.
-      else if (view.epoch >= plan.id) {
-        const end = await ended(caller, plan, view);
-        if (end !== undefined) return end;
-      }
-    } catch (error) {
-      if (signal.aborted || !(error instanceof KvError)) throw error;
-      const isLost = performance.now() - lastReplyMs > LOST_MS;
-      if (isLost || !error.row.retryable) throw unwatched(error, plan);
-      if (!hasReported) await lost(error);
-      hasReported = true;
-    }
-    await sleep(pollMs, undefined, { signal });
-  }
-  throw new KvError(
+  const { command, signal } = watch;
+  const job = jobOf(plan);
+  const unknown = new KvError(
     'KV_UNAVAILABLE',
-    `the node that responds does not know plan ${jobOf(plan)}: it is cut off, or the cluster was rolled back`,
+    `the node that responds does not know plan ${job}: it is cut off, or the cluster was rolled back`,
     { hints: ['kv status', 'kv job list'] },
   );
+  const progress = new PlanProgressPrinter(command);
+  let interrupter: number | undefined;
+  const seen = async ({ view }: PlanLook): Promise<void> => {
+    const by = view.plan;
+    if (isRunning(view, plan)) await progress.print(view);
+    else if (by?.interrupted?.id === plan.id && interrupter !== by.id) {
+      interrupter = by.id;
+      await progress.end();
+      await command.note(
+        `Plan ${job} is interrupted by ${jobOf(by)} (${changesText(by.changes)}), and resumes afterwards.`,
+      );
+    }
+  };
+  const { end } = await pollJob<PlanLook>(watch, {
+    members: membersOf(watch.described),
+    look: async (client) => {
+      const view = await client.askAny((node, ms) => node.topology(ms));
+      if (isRunning(view, plan) || view.plan?.interrupted?.id === plan.id) return { view };
+      if (view.epoch < plan.id) throw unknown;
+      return { view, end: await ended(client, plan, view) };
+    },
+    isActive: (look) => look.end === undefined,
+    // The last frame stays on screen after a detach.
+    display: { seen, end: () => (signal.aborted ? Promise.resolve() : progress.end()) },
+    detached: detachedFrom('the plan', job),
+    waiting: ({ message }) => `${cleanText(message)}; retrying while the plan continues`,
+    failure: (error) => (error === unknown ? error : unwatched(error, plan)),
+  });
+  assert(end !== undefined, 'a plan is active until its outcome is known');
+  return end;
+}
+
+function membersOf({ clusterId, nodes }: DescribeView): KnownMembers {
+  const members = nodes.filter(({ membership }) => membership !== 'removed');
+  return {
+    clusterId,
+    nodes: members.map((node) => ({ address: formatAddress(endpointOf(node)) })),
+  };
 }
 
 /** Builds the error for a failed watch. The plan continues without a watcher. */
@@ -108,7 +109,7 @@ function isRunning(
 }
 
 async function ended(
-  caller: Pick<MemberCaller, 'query'>,
+  client: KvClient,
   plan: PlanSummary,
   { cluster, viewedFrom, epoch, ended: remembered }: TopologyView,
 ): Promise<EndedPlan | undefined> {
@@ -117,8 +118,8 @@ async function ended(
   const known = remembered.find(({ id }) => id === plan.id);
   if (known !== undefined) return { ...found, end: known.end };
   // Nodes record only the last few plans, and older releases record none.
-  const described = await caller.query((node, ms) => node.describe(ms));
-  const named = await caller.query((node, ms) => node.namespaces(ms));
+  const described = await client.askAny((node, ms) => node.describe(ms));
+  const named = await client.askAny((node, ms) => node.namespaces(ms));
   // These replies may come from another node that has not seen the plan finish.
   if (Math.min(described.epoch, named.epoch) < epoch) return undefined;
   const end = planEnd(changes, { nodes: described.nodes, namespaces: named.namespaces });

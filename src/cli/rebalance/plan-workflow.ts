@@ -24,26 +24,22 @@ import type { DescribeView } from '../../core/views/describe-views.js';
 import type { Printer } from '../base-command.js';
 import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import { confirmByName, confirmYes, type Confirmation } from '../confirm.js';
-import { EXIT, Interrupted } from '../errors/exit-codes.js';
-import { describedEndpoint, MemberCaller } from '../member-caller.js';
+import { EXIT } from '../errors/exit-codes.js';
+import type { JobWatch } from '../job/poll-job.js';
+import { describedEndpoint } from '../member-caller.js';
 import { adviceLines, document } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { followPlan, type EndedPlan } from './plan-follower.js';
-import { PlanProgressPrinter } from './plan-progress-printer.js';
 import { changesText, waitingText } from './plan-text.js';
 import { renderPlan } from './render-plan.js';
 import type { planFlags } from './topology-flags.js';
 
 /** What the steps of a command that changes the ring share. */
-export interface PlanSession {
-  readonly client: KvClient;
+export interface PlanSession extends JobWatch {
   /** Changes go to the node that supplied this description. */
   readonly described: DescribeView;
   readonly printer: Printer;
-  readonly signal: AbortSignal;
-  /** Id of the watched plan, which continues if the user detaches. */
-  followed?: string;
 }
 
 /** The flags that say how far a change goes, and that confirm it in advance. */
@@ -69,7 +65,7 @@ export interface PlanRequest {
 }
 
 /**
- * Runs `use` on a described cluster. If Ctrl-C interrupts a watch, it notes that the plan continues.
+ * Runs `use` on a described cluster.
  * @throws KvError, Interrupted
  */
 export async function withPlan<T>(
@@ -77,19 +73,10 @@ export async function withPlan<T>(
   flags: ConnectionFlags,
   use: (session: PlanSession) => Promise<T>,
 ): Promise<T> {
-  let session: PlanSession | undefined;
-  try {
-    return await command.withClient(flags, async (client, signal) => {
-      session = { client, signal, printer: command, described: await client.describe() };
-      return await use(session);
-    });
-  } catch (error) {
-    const isDetached = error instanceof Interrupted && error.outcome === undefined;
-    if (!isDetached || session?.followed === undefined) throw error;
-    const next = adviceLines([`kv job watch ${session.followed}`], command.noteOptions);
-    await command.note(['Detached; the plan continues.', ...next].join('\n'));
-    throw new Interrupted('');
-  }
+  return await command.withClient(flags, async (client, signal) => {
+    const described = await client.describe();
+    return await use({ command, flags, client, signal, printer: command, described });
+  });
 }
 
 /** Asks for agreement, unless `--yes` gives it. @throws KvError KV_NOT_CONFIRMED */
@@ -193,33 +180,7 @@ export async function carryOut(session: PlanSession, request: PlanRequest): Prom
  * @throws KvError, Interrupted
  */
 export async function watchPlan(session: PlanSession, plan: PlanSummary): Promise<void> {
-  const { client, described, printer, signal } = session;
-  const caller = new MemberCaller(client, described);
-  const progress = new PlanProgressPrinter(printer);
-  session.followed = jobOf(plan);
-  try {
-    const end = await followPlan(caller, plan, {
-      seen: (view) => progress.print(view),
-      interrupted: async (by) => {
-        await progress.end();
-        await printer.note(
-          `Plan ${jobOf(plan)} is interrupted by ${jobOf(by)} (${changesText(by.changes)}), and resumes afterwards.`,
-        );
-      },
-      lost: async (error) => {
-        // Clear the progress first, or the next redraw would erase this note.
-        await progress.end();
-        await printer.note(`${error.message}; retrying while the plan continues`);
-      },
-      signal,
-    });
-    await progress.end();
-    await printEnd(printer, end);
-  } catch (error) {
-    // Leave the last frame on screen after a detach.
-    if (!signal.aborted) await progress.end();
-    throw error;
-  }
+  await printEnd(session.printer, await followPlan(session, plan));
 }
 
 /** Prints a plan's outcome. A cancelled plan exits with 1 unless this command cancelled it. */

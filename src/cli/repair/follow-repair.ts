@@ -1,38 +1,19 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { KvClient } from '../../client/client.js';
 import type { NodeEndpoint } from '../../client/cluster/node-calls.js';
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { parseAddress } from '../../host/host-port.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { repairJob } from '../../wording/job-progress.js';
-import type { Printer } from '../base-command.js';
-import { Interrupted } from '../errors/exit-codes.js';
-import { printProgress, type FoundJob } from '../job/found-job.js';
+import { detachedFrom, progressDisplay, showing, type FoundJob } from '../job/found-job.js';
+import { isOutage, OUTAGE_MS, pollJob, type JobWatch } from '../job/poll-job.js';
 import { missingWarnings, type MissingPart, type Warning } from '../output/envelope.js';
 import { adviceLines } from '../output/lines.js';
-import { ReaderGone } from '../output/output.js';
-import { Progress } from '../output/progress.js';
 import { endedText, knownRepair, type FoundRepair } from './known-repairs.js';
 import { renderRepairJob } from './render-repair.js';
 import { repairsOfAll } from './repairs-of-all.js';
-
-const POLL_MS = 250;
-/**
- * Report an unresponsive node after this long. It is polled less often, and abandoned after
- * `LOST_MS`.
- */
-const SILENT_MS = 3_000;
-const SILENT_POLL_MS = 1_000;
-const LOST_MS = 60_000;
-
-interface RepairWatch {
-  readonly client: KvClient;
-  readonly progress: Progress;
-  readonly signal: AbortSignal;
-}
 
 /**
  * Watches a repair until it finishes, printing progress to standard error. Ctrl-C detaches.
@@ -42,29 +23,36 @@ interface RepairWatch {
  * @throws KvError KV_UNREACHABLE if the node does not return; Interrupted
  */
 export async function followRepair(
-  printer: Printer,
+  watch: JobWatch,
+  members: StatusView,
   found: FoundRepair,
-  { client, signal }: Omit<RepairWatch, 'progress'>,
 ): Promise<RepairJobView> {
-  const progress = new Progress(printer, printer.quiet);
-  let last = found;
-  try {
-    while (last.job.state === 'running') {
-      await printProgress(printer, progress, { progress: repairJob(last.job), details: last.job });
-      await sleep(POLL_MS, undefined, { signal });
-      last =
-        (await pollRepair(client, last)) ??
-        (await awaitNode(printer, last, { client, progress, signal }));
-    }
-    return last.job;
-  } catch (error) {
-    if (!signal.aborted || isUnread(signal)) throw error;
-    throw new Interrupted();
-  } finally {
-    await progress.end();
-    if (signal.aborted && !isUnread(signal))
-      await printer.note(withWatchAdvice(printer, 'Detached; the repair continues.', found.job.id));
-  }
+  const { command } = watch;
+  const { id, node } = found.job;
+  let { endpoint, job } = found;
+  const isKnown = await pollJob(watch, {
+    members,
+    begin: () => Promise.resolve(true),
+    look: async (client) => {
+      const next = await lookAtRepair(client, { endpoint, job });
+      if (next !== undefined) ({ endpoint, job } = next);
+      return next !== undefined;
+    },
+    isActive: (hasRecord) => hasRecord && job.state === 'running',
+    display: showing(progressDisplay(command), () => ({ progress: repairJob(job), details: job })),
+    detached: detachedFrom('the repair', id),
+    waiting: () =>
+      [
+        `${node} is not responding. Waiting for it: repair ${id} will continue, even after a restart.`,
+        ...adviceLines([`kv job watch ${id}`], command.noteOptions),
+      ].join('\n'),
+    back: `${node} is responding again.`,
+    failure: (error, wasOutage) => (wasOutage ? lost(job) : error),
+  });
+  if (isKnown) return job;
+  throw new KvError('KV_UNAVAILABLE', `${node} no longer has a record of repair ${id}`, {
+    hints: ['kv job list', 'kv repair'],
+  });
 }
 
 type RepairContext = Partial<StatusView> & {
@@ -106,79 +94,25 @@ export async function cancelRepair(client: KvClient, id: string): Promise<FoundJ
   return repairResult(after, { hasReported, ...all.status });
 }
 
-/** Polls an unresponsive node long enough for it to restart. @throws KvError KV_UNREACHABLE */
-async function awaitNode(
-  printer: Printer,
-  last: FoundRepair,
-  { client, progress, signal }: RepairWatch,
-): Promise<FoundRepair> {
-  const { id, node } = last.job;
-  const sinceMs = performance.now();
-  let hasWarned = false;
-  for (;;) {
-    await sleep(SILENT_POLL_MS, undefined, { signal });
-    const next = (await pollRepair(client, last)) ?? (await findInCluster(client, last));
-    const silentMs = performance.now() - sinceMs;
-    if (next !== undefined && hasWarned) await printer.note(`${node} is responding again.`);
-    if (next !== undefined) return next;
-    if (silentMs > LOST_MS) throw lost(last.job);
-    if (hasWarned || silentMs < SILENT_MS) continue;
-    hasWarned = true;
-    await progress.end();
-    await printer.note(
-      withWatchAdvice(
-        printer,
-        `${node} is not responding. Waiting for it: repair ${id} will continue, even after a restart.`,
-        id,
-      ),
-    );
-  }
-}
-
-/** Appends the command that reattaches to the repair. */
-function withWatchAdvice(printer: Printer, text: string, id: string): string {
-  return [text, ...adviceLines([`kv job watch ${id}`], printer.noteOptions)].join('\n');
-}
-
 /**
- * Polls the repair. Returns undefined if its node does not respond.
- * @throws KvError KV_UNAVAILABLE if the node no longer has the job
+ * Returns undefined if the repair's node no longer has it.
+ * @throws KvError if the node does not respond
  */
-async function pollRepair(
+async function lookAtRepair(
   client: KvClient,
   { endpoint, job }: FoundRepair,
 ): Promise<FoundRepair | undefined> {
-  try {
-    const { node, jobs } = await client.repair(endpoint, { action: 'jobs', job: job.id });
-    // Another node may have taken over the address.
-    if (node !== job.node) return undefined;
-    if (jobs[0] !== undefined) return { endpoint, job: jobs[0] };
-  } catch (error) {
-    if (error instanceof KvError && error.row.retryable) return undefined;
-    throw error;
+  const reply = await client.repair(endpoint, { action: 'jobs', job: job.id }).catch(expected);
+  if (reply instanceof KvError) {
+    if (!isOutage(reply)) throw reply;
   }
-  throw new KvError('KV_UNAVAILABLE', `${job.node} no longer has a record of repair ${job.id}`, {
-    hints: ['kv job list', 'kv repair'],
-  });
-}
-
-/** Finds the repair through the cluster, in case its node has a new address. */
-async function findInCluster(
-  client: KvClient,
-  { job }: FoundRepair,
-): Promise<FoundRepair | undefined> {
-  try {
-    const { found } = await repairsOfAll(client, job.id);
-    return found.find((one) => one.job.node === job.node);
-  } catch (error) {
-    if (error instanceof KvError && error.row.retryable) return undefined;
-    throw error;
-  }
-}
-
-/** Whether the signal aborted because the reader closed standard output. */
-function isUnread({ reason }: AbortSignal): boolean {
-  return reason instanceof ReaderGone;
+  // Another node may have taken over the address.
+  else if (reply.node === job.node) return reply.jobs[0] && { endpoint, job: reply.jobs[0] };
+  // The node may have a new address.
+  const { found } = await repairsOfAll(client, job.id);
+  const moved = found.find((one) => one.job.node === job.node);
+  if (moved === undefined) throw new KvError('KV_UNREACHABLE', `${job.node} did not respond`);
+  return moved;
 }
 
 /** Same as KV_UNAVAILABLE: a retry may succeed. */
@@ -218,7 +152,7 @@ function jobWarnings({ state, partial, failed, away, problem }: RepairJobView): 
 function lost({ id, node }: RepairJobView): KvError {
   return new KvError(
     'KV_UNREACHABLE',
-    `${node}, which drives repair ${id}, has not responded for ${LOST_MS / 1000} s; the repair will resume when it is back`,
+    `${node}, which drives repair ${id}, has not responded for ${OUTAGE_MS / 1000} s; the repair will resume when it is back`,
     { hints: [`kv job watch ${id}`, 'kv status'] },
   );
 }

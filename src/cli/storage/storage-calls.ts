@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Flags } from '@oclif/core';
+import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { StorageJobRequest, StorageJobView } from '../../core/views/storage-views.js';
@@ -8,7 +8,7 @@ import { namesText } from '../../stdx/wording.js';
 import { storageJob } from '../../wording/job-progress.js';
 import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import { queryEach, queryNodes, type QueriedNode, type NodeResponses } from '../each-node.js';
-import { Interrupted } from '../errors/exit-codes.js';
+import { pollJob, type JobWatch, type PolledJob } from '../job/poll-job.js';
 import { missingWarnings, type Facts } from '../output/envelope.js';
 import { Progress } from '../output/progress.js';
 import { progressOf } from './render-storage-jobs.js';
@@ -58,8 +58,10 @@ export async function runStorageJob(
 ): Promise<NodeResponses<StorageJobView>> {
   const progress = new Progress(command);
   const working = new Set<string>();
-  try {
-    return await command.withClient(flags, async (client, signal) => {
+  const detached = () =>
+    [onInterrupt(namesText([...working]), working.size), 'kv job list'] as const;
+  return await command
+    .withClient(flags, async (client, signal) => {
       const status = await client.status();
       const isLarge = status.nodes.length > VIEW_LIMITS.completeMembers;
       const atOnce = flags.parallel ?? (isLarge ? VIEW_LIMITS.nodesAtOnce : 1);
@@ -73,15 +75,16 @@ export async function runStorageJob(
         const count = isCounted ? `${ended}/${total} nodes  ` : '';
         await progress.print(() => `${count}${progressOf(job)}`);
       };
+      const watch = { command, flags, client, signal };
+      const display = { seen, end: () => progress.end(), isShared: true };
       const selection = { among: status.nodes, name: flags.node, atOnce };
       const found = await queryEach(selection, async ({ name, endpoint }) => {
-        if (signal.aborted) throw new Interrupted();
+        signal.throwIfAborted();
         if (cancelled !== undefined)
           throw new KvError('KV_CANCELLED', `not started, because ${cancelled} was cancelled`);
         working.add(name);
-        const call = (action: StorageJobRequest['action']): Promise<StorageJobView> =>
-          client.askNode(endpoint, (node, ms) => node.storageJob({ ...request, action }, ms));
-        const job = await followJob({ range: request.range, call }, signal, seen).finally(() => {
+        const followed = { endpoint, request, members: status, display, detached };
+        const job = await followJob(watch, followed).finally(() => {
           if (!signal.aborted) working.delete(name);
           ended += 1;
         });
@@ -89,23 +92,15 @@ export async function runStorageJob(
         return job;
       });
       return { status, ...found };
-    });
-  } catch (error) {
-    await progress.end();
-    // No job can be running before the first node is contacted.
-    if (error instanceof Interrupted && working.size > 0)
-      await command.note(onInterrupt(namesText([...working]), working.size));
-    throw error;
-  } finally {
-    await progress.end();
-  }
+    })
+    .finally(() => progress.end());
 }
 
 /** Sends a quick request to every node, or only to the named node. */
 export async function queryStorage<T>(
   command: ClientCommand,
   flags: JobFlags,
-  call: (node: QueriedNode, client: Parameters<typeof queryNodes>[0]) => Promise<T>,
+  call: (node: QueriedNode, client: KvClient) => Promise<T>,
 ): Promise<NodeResponses<T>> {
   return await command.withClient(flags, (client) =>
     queryNodes(client, flags.node, (node) => call(node, client)),
@@ -131,36 +126,37 @@ export function withProgress(job: StorageJobView): object {
   return job.state === 'none' ? job : { ...job, progress: storageJob(job) };
 }
 
-const POLL_MS = 300;
-
-/** A job's token range and the function that sends its requests. */
-interface FollowedJob extends Pick<StorageJobRequest, 'range'> {
-  readonly call: (action: StorageJobRequest['action']) => Promise<StorageJobView>;
+/** A job to start on one node, and how its command shows it. */
+interface FollowedJob extends Pick<PolledJob<StorageJobView>, 'members' | 'display' | 'detached'> {
+  readonly endpoint: QueriedNode['endpoint'];
+  readonly request: Pick<StorageJobRequest, 'kind' | 'range'>;
 }
 
 /**
  * Starts a job and polls until it finishes.
- * @throws KvError, KV_NOT_READY if the node is running the job on another range, Interrupted on
- * abort
+ * @throws KvError, KV_NOT_READY if the node is running the job on another range
  */
-export async function followJob(
-  { range, call }: FollowedJob,
-  signal: AbortSignal,
-  seen: (job: StorageJobView) => Promise<void>,
+function followJob(
+  watch: JobWatch,
+  { endpoint, request, ...shown }: FollowedJob,
 ): Promise<StorageJobView> {
-  for (let action: StorageJobRequest['action'] = 'start'; ; action = 'status') {
-    if (signal.aborted) throw new Interrupted();
-    const job = await call(action);
-    if (job.state === 'none')
-      throw new KvError(
-        'KV_UNAVAILABLE',
-        `${job.node} restarted during its job: run the command again`,
-      );
-    refuseOther(job, range);
-    if (job.state !== 'running') return job;
-    await seen(job);
-    await sleep(POLL_MS);
-  }
+  const call = (client: KvClient, action: StorageJobRequest['action']): Promise<StorageJobView> =>
+    client.askNode(endpoint, (node, ms) => node.storageJob({ ...request, action }, ms));
+  return pollJob(watch, {
+    begin: () => call(watch.client, 'start'),
+    look: (client) => call(client, 'status'),
+    isActive: (job) => {
+      if (job.state === 'none') throw restartedDuringJob(job.node);
+      refuseOther(job, request.range);
+      return job.state === 'running';
+    },
+    ...shown,
+  });
+}
+
+/** A node does not continue a storage job after a restart, and keeps no record of it. */
+export function restartedDuringJob(node: string): KvError {
+  return new KvError('KV_UNAVAILABLE', `${node} restarted during its job: run the command again`);
 }
 
 /**

@@ -22,7 +22,9 @@ export default class BackupCancel extends ClientCommand {
     const { status, missing, job } = await this.withClient(flags, async (client, signal) => {
       const { found, ...nodes } = await findBackup(client, signal);
       if (found?.job.state !== 'running') return { ...nodes, job: undefined };
-      return { ...nodes, job: await followBackup(client, found, { signal, action: 'cancel' }) };
+      const watch = { command: this, flags, client, signal };
+      const started = { status: nodes.status, job: found.job };
+      return { ...nodes, job: await followBackup(watch, started, { action: 'cancel' }) };
     });
     await this.print({
       cluster: status.cluster,

@@ -45,8 +45,11 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
     const { args, flags } = await this.parse(BackupCreate);
     const spec = specOf(args.dir, flags);
     const progress = new Progress(this);
-    const seen = (running: BackupJobView): Promise<void> =>
-      progress.print(() => cleanText(jobLine(backupJob(running))));
+    const display = {
+      seen: (running: BackupJobView) =>
+        progress.print(() => cleanText(jobLine(backupJob(running)))),
+      end: () => progress.end(),
+    };
     let outcome = 'nothing was done';
     const { cluster, job } = await this.withClient(flags, async (client, signal) => {
       const status = await client.status();
@@ -57,15 +60,14 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
       );
       const { job: started } = await call({ action: 'create', order: spec });
       assert(started !== undefined, 'a node returns the backup that it starts');
+      const watch = { command: this, flags, client, signal };
       const ended = flags.detach
         ? started
-        : await followBackup(client, { call, job: started }, { signal, seen });
+        : await followBackup(watch, { status, job: started }, { display });
       return { cluster: status.cluster, job: ended };
-    })
-      .catch((error: unknown) => {
-        throw error instanceof Interrupted ? new Interrupted(outcome) : error;
-      })
-      .finally(() => progress.end());
+    }).catch((error: unknown) => {
+      throw error instanceof Interrupted ? new Interrupted(error.outcome ?? outcome) : error;
+    });
     throwIfFailed(job);
     await this.print({
       cluster,

@@ -49,11 +49,7 @@ Nodes compact one at a time, or 16 at a time above 32 members. Ctrl-C detaches; 
         )
       : await runStorageJob(this, flags, {
           ...request,
-          onInterrupt: (nodes, count) =>
-            [
-              `Detached; ${nodes} ${count === 1 ? 'continues' : 'continue'}.`,
-              ...adviceLines(['kv job list'], this.noteOptions),
-            ].join('\n'),
+          onInterrupt: (nodes, count) => `${nodes} ${count === 1 ? 'continues' : 'continue'}`,
         });
     await this.print({
       ...storageFacts(found, { detached: flags.detach, jobs: found.responses.map(withProgress) }),

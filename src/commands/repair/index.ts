@@ -1,6 +1,7 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { KEY_FLAGS } from '../../cli/flags.js';
+import type { JobWatch } from '../../cli/job/poll-job.js';
 import { parseKey } from '../../cli/keys/keys.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import {
@@ -54,7 +55,11 @@ export default class Repair extends ClientCommand {
     await this.withClient(flags, async (client, signal) => {
       const status = await client.status();
       if (flags['dry-run']) await this.#plan(client, status, scope);
-      else await this.#repair(client, { status, scope, detach: flags.detach, signal });
+      else
+        await this.#repair(
+          { command: this, flags, client, signal },
+          { status, scope, detach: flags.detach },
+        );
     });
   }
 
@@ -69,20 +74,14 @@ export default class Repair extends ClientCommand {
   }
 
   async #repair(
-    client: KvClient,
+    watch: JobWatch,
     {
       status,
       scope,
       detach,
-      signal,
-    }: {
-      readonly status: StatusView;
-      readonly scope: RepairScope;
-      readonly detach: boolean;
-      readonly signal: AbortSignal;
-    },
+    }: { readonly status: StatusView; readonly scope: RepairScope; readonly detach: boolean },
   ): Promise<void> {
-    const { plan, jobs } = await this.#call(client, status, { action: 'start', scope });
+    const { plan, jobs } = await this.#call(watch.client, status, { action: 'start', scope });
     const [job] = jobs;
     if (job === undefined) throw new KvError('KV_NOT_A_KV_NODE', 'the node did not start a repair');
     if (!this.wantsJson)
@@ -104,9 +103,7 @@ export default class Repair extends ClientCommand {
       `Repair ${job.id} started on ${job.node}. Ctrl-C detaches; the repair continues.`,
     );
     const endpoint = endpointOf(viewing(status));
-    await this.print(
-      repairResult(await followRepair(this, { endpoint, job }, { client, signal }), status),
-    );
+    await this.print(repairResult(await followRepair(watch, status, { endpoint, job }), status));
   }
 
   /** Calls the node that returned the status. That node drives the repair. */

@@ -29,7 +29,8 @@ export default class RepairWatch extends ClientCommand {
     const { status, job } = await this.withClient(flags, async (client, signal) => {
       const all = await repairsOfAll(client, args.repair);
       const one = knownRepair(all, args.repair);
-      return { status: all.status, job: await followRepair(this, one, { client, signal }) };
+      const watch = { command: this, flags, client, signal };
+      return { status: all.status, job: await followRepair(watch, all.status, one) };
     });
     await this.print(repairResult(job, status));
   }

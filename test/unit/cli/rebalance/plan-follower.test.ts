@@ -1,36 +1,46 @@
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { MemberCaller } from '../../../../src/cli/member-caller.js';
-import { followPlan } from '../../../../src/cli/rebalance/plan-follower.js';
+import { describe, expect, it } from 'vitest';
+import type { ClientConnection } from '../../../../src/client/transport.js';
+import JobWatch from '../../../../src/commands/job/watch.js';
 import { KvError } from '../../../../src/core/errors.js';
+import { jobOf } from '../../../../src/core/rebalance/topology-plan.js';
+import type { TopologyView } from '../../../../src/core/rebalance/topology-views.js';
+import { runCommand } from '../../../support/cli/run-command.js';
+import { skippingTime } from '../../../support/cli/skipping-time.js';
 import { ChangingCluster } from '../../../support/cluster/changing-cluster.js';
+import { defined } from '../../../support/defined.js';
+import { DESCRIBE } from '../../../support/views/every-field.js';
+import { noPlan, runningPlan } from '../../../support/views/example-plans.js';
+
+const ENDED: TopologyView = {
+  ...noPlan,
+  ...{ epoch: 50, ended: [{ id: 43, end: 'done', epoch: 50, changes: ['n6 joins'] }] },
+};
+const members = ['n1', 'n2'].map((name) => ({
+  ...defined(DESCRIBE.nodes[0]),
+  ...({ nodeId: name, name, membership: 'normal', addressHost: name, clientPort: 7400 } as const),
+}));
+const described = { ...DESCRIBE, nodes: members };
+
+type Node = Pick<ClientConnection, 'describe' | 'topology'>;
+
+/** Watches a plan through n1. After the request that finds it, the nodes respond as `later` says. */
+function watch(later: (host: string) => Partial<Node>, first: TopologyView = runningPlan()) {
+  let isFound = false;
+  const find: Node = {
+    describe: async () => described,
+    topology: async () => ((isFound = true), first),
+  };
+  const nodes = (host: string): Node => {
+    const node = (): Node => (isFound ? { ...find, ...later(host) } : find);
+    return { describe: (ms) => node().describe(ms), topology: (ms) => node().topology(ms) };
+  };
+  return runCommand(JobWatch, [jobOf(defined(first.plan)), '-o', 'ndjson'], { nodes });
+}
 
 describe('an aborted plan watch', () => {
   it('reports nothing more, even for a response in flight', async () => {
-    const cluster = await ChangingCluster.of(3);
-    await cluster.join('n4');
-    const { plan } = await cluster.change('n1', { action: 'commit' });
-    if (plan === undefined) throw new Error('expected a plan to start');
-    const { client } = cluster.client('c1');
-    const caller = new MemberCaller(client, await cluster.run(client.describe()));
-    const leaving = new AbortController();
-    const messages: string[] = [];
-    const followed = followPlan(
-      {
-        query: async (query) => {
-          const response = await caller.query(query);
-          leaving.abort(new Error('left'));
-          return response;
-        },
-      },
-      plan,
-      {
-        seen: async () => void messages.push('seen'),
-        lost: async () => void messages.push('lost'),
-        signal: leaving.signal,
-      },
-    );
-    await expect(cluster.run(followed)).rejects.toThrow();
-    expect(messages).toEqual([]);
+    const topology = async () => (process.emit('SIGINT'), runningPlan());
+    expect(await watch(() => ({ topology }))).toMatchObject({ exit: 130, stdout: '' });
   });
 });
 
@@ -39,49 +49,43 @@ describe('a cancelled rebalance', () => {
     const cluster = await ChangingCluster.of(3);
     const member = cluster.view('n1').metadata.members.find(({ name }) => name === 'n1');
     const moves = (member?.tokens ?? []).slice(0, 1).map((token) => ({ token, to: 'n2' }));
-    const { plan } = await cluster.change('n1', { action: 'rebalance', moves }, { commit: true });
-    if (plan === undefined) throw new Error('expected a plan to start');
-    await cluster.change('n1', { action: 'cancel', plan: plan.id });
-    const { client } = cluster.client('c1');
-    const caller = new MemberCaller(client, await cluster.run(client.describe()));
-    const followed = followPlan(caller, plan, {
-      seen: async () => undefined,
-      lost: async () => undefined,
-      signal: new AbortController().signal,
-    });
-    await expect(cluster.run(followed)).resolves.toMatchObject({ end: 'cancelled' });
+    const begun = await cluster.change('n1', { action: 'rebalance', moves }, { commit: true });
+    await cluster.change('n1', { action: 'cancel', plan: defined(begun.plan).id });
+    const topology = () => cluster.run(cluster.at('n1').node.admin.topology.view());
+    const { stdout } = await watch(() => ({ topology }), begun);
+    expect(JSON.parse(stdout)).toMatchObject({ result: { end: 'cancelled' } });
   });
 });
 
 describe('a watch whose node leaves', () => {
-  it.each(['KV_USAGE', 'KV_ANSWER_LOST'] as const)(
+  it.each(['KV_IDENTITY_REMOVED', 'KV_CLUSTER_MISMATCH', 'KV_ANSWER_LOST'] as const)(
     'moves to another member after %s',
     async (code) => {
-      const cluster = await ChangingCluster.of(2);
-      const { client } = cluster.client('c1');
-      const described = await cluster.run(client.describe());
-      // The simulator forwards no admin calls, so this stands in for the node that would.
-      const askNode: typeof client.askNode = (endpoint, query) =>
-        'node' in endpoint && endpoint.node === described.nodeId
-          ? Promise.reject(new KvError(code, 'no such node'))
-          : client.askNode(endpoint, query);
-      const caller = new MemberCaller({ askNode }, described);
-      const { viewedFrom } = await cluster.run(caller.query((node, ms) => node.topology(ms)));
-      expect(viewedFrom).not.toBe(described.name);
+      const { exit } = await watch((host) => ({
+        topology: () =>
+          host === 'n1' ? Promise.reject(new KvError(code, 'gone')) : Promise.resolve(ENDED),
+      }));
+      expect(exit).toBeUndefined();
     },
   );
+
+  it('does not take the outcome from another cluster at the same addresses', async () => {
+    const skip = skippingTime();
+    const foreign = {
+      describe: async () => (skip(20_000), { ...described, clusterId: '0000000000000000' }),
+      topology: async () => ENDED,
+    };
+    const stopping = {
+      topology: () => (skip(1), Promise.reject(new KvError('KV_UNREACHABLE', 'stopped'))),
+    };
+    expect(await watch(() => (skip(0) === 0 ? stopping : foreign))).toMatchObject({ exit: 69 });
+  });
 });
 
 it('the watch of a plan that a rollback has removed ends with a code', async () => {
-  let nowMs = 0;
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
-  onTestFinished(() => clock.mockRestore());
-  const query = async <T>(): Promise<T> => {
-    nowMs += 40_000;
-    if (nowMs > 120_000) throw new Error('still watching');
-    return { epoch: 3 } as T;
-  };
-  const observer = { seen: vi.fn(), lost: vi.fn(), signal: new AbortController().signal };
-  const followed = followPlan({ query }, { id: 9, changes: [] }, observer);
-  await expect(followed).rejects.toMatchObject({ code: 'KV_UNAVAILABLE' });
+  const skip = skippingTime();
+  const topology = async () => (skip(40_000), { ...noPlan, epoch: 3 });
+  const { stdout } = await watch(() => ({ topology }));
+  expect(JSON.parse(stdout)).toMatchObject({ error: { code: 'KV_UNAVAILABLE' } });
+  expect(stdout).toContain('does not know plan p-43');
 });

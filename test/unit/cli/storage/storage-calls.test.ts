@@ -1,11 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { Interrupted } from '../../../../src/cli/errors/exit-codes.js';
 import { progressOf } from '../../../../src/cli/storage/render-storage-jobs.js';
-import { followJob } from '../../../../src/cli/storage/storage-calls.js';
 import { verdictExit, verdictLines } from '../../../../src/cli/storage/storage-verdict.js';
 import { parseTokenRange } from '../../../../src/cli/storage/token-range.js';
+import type { ClientConnection } from '../../../../src/client/transport.js';
+import StorageVerify from '../../../../src/commands/storage/verify.js';
 import type { StorageJobView, VerdictView } from '../../../../src/core/views/storage-views.js';
 import { NO_JOB } from '../../../../src/store/upkeep/storage-job.js';
+import { runCommand } from '../../../support/cli/run-command.js';
+import { DESCRIBE } from '../../../support/views/every-field.js';
+import { healthyStatus } from '../../../support/views/example-views.js';
 
 const running: StorageJobView = {
   ...{ ...NO_JOB, node: 'n1', kind: 'verify', state: 'running' },
@@ -13,53 +16,37 @@ const running: StorageJobView = {
 };
 const done: StorageJobView = { ...running, state: 'done', doneParts: 4 };
 
+/** Runs `kv storage verify` on a node whose job has the states that `respond` returns. */
+async function verify(respond: () => StorageJobView, ...flags: readonly string[]) {
+  const requests: string[] = [];
+  const nodes: Partial<ClientConnection> = {
+    status: async () => healthyStatus,
+    describe: async () => ({ ...DESCRIBE, clusterId: healthyStatus.clusterId }),
+    storageJob: async ({ action }) => (requests.push(action), respond()),
+  };
+  return { requests, ...(await runCommand(StorageVerify, ['--node', 'n1', ...flags], { nodes })) };
+}
+
 describe('a watched storage job', () => {
   it('is started once and polled until it ends', async () => {
-    const responses = [running, running, done];
-    const requests: string[] = [];
-    const seen: StorageJobView[] = [];
-    const end = await followJob(
-      {
-        range: undefined,
-        call: async (action) => (requests.push(action), responses.shift() ?? done),
-      },
-      new AbortController().signal,
-      async (job) => void seen.push(job),
-    );
-    expect(end).toEqual(done);
+    const responses = [running, running];
+    const { requests, stdout } = await verify(() => responses.shift() ?? done, '--json');
+    expect(JSON.parse(stdout)).toMatchObject({ result: { jobs: [{ state: 'done' }] } });
     expect(requests).toEqual(['start', 'status', 'status']);
-    expect(seen).toHaveLength(2);
   });
 
   it('sends no more requests after an interrupt', async () => {
-    const abort = new AbortController();
-    const requests: string[] = [];
-    const following = followJob(
-      {
-        range: undefined,
-        call: async (action) => {
-          requests.push(action);
-          abort.abort();
-          return running;
-        },
-      },
-      abort.signal,
-      async () => undefined,
-    );
-    await expect(following).rejects.toBeInstanceOf(Interrupted);
-    expect(requests).toEqual(['start']);
+    const run = await verify(() => (process.emit('SIGINT'), running));
+    expect(run).toMatchObject({ exit: 130, requests: ['start'] });
+    expect(run.stderr).toContain('Detached; n1 will stop verifying within a minute.');
   });
 
   it('is not confused with a job on another range', async () => {
-    const range = { start: 0, end: 4096 };
-    const follow = async (job: StorageJobView) =>
-      await followJob(
-        { range, call: async () => job },
-        new AbortController().signal,
-        async () => undefined,
-      );
-    await expect(follow(done)).rejects.toMatchObject({ code: 'KV_NOT_READY' });
-    expect(await follow({ ...done, range: { ...range } })).toMatchObject({ state: 'done' });
+    const flags = ['--range', '0..4096', '--json'];
+    const other = await verify(() => done, ...flags);
+    expect(JSON.parse(other.stdout)).toMatchObject({ error: { code: 'KV_NOT_READY' } });
+    const own = await verify(() => ({ ...done, range: { start: 0, end: 4096 } }), ...flags);
+    expect(JSON.parse(own.stdout)).toMatchObject({ result: { jobs: [{ state: 'done' }] } });
   });
 
   it('shows its progress on one line', () => {

@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { ClientConnection } from '../../../../src/client/transport.js';
 import JobWatch from '../../../../src/commands/job/watch.js';
 import { KvError } from '../../../../src/core/errors.js';
@@ -6,6 +6,7 @@ import type { TopologyView } from '../../../../src/core/rebalance/topology-views
 import type { DescribeView } from '../../../../src/core/views/describe-views.js';
 import { noPlan, runningPlan } from '../../../support/views/example-plans.js';
 import { runCommand } from '../../../support/cli/run-command.js';
+import { skippingTime } from '../../../support/cli/skipping-time.js';
 
 const running = runningPlan();
 const ended: TopologyView = {
@@ -44,21 +45,22 @@ function saying(
 
 describe('watching a plan while no node responds', () => {
   it('draws progress below the warning, not over it', async () => {
-    // The first two requests find the plan; the rest watch it.
-    const nodes = saying([running, running, running, undefined, running, ended]);
+    const skip = skippingTime();
+    // The first request finds the plan; the rest watch it.
+    const nodes = saying([running, running, running, undefined, running, ended], () => skip(3_000));
     const { stderr, exit } = await runCommand(JobWatch, ['p-43'], { nodes, onTerminal: true });
     expect(exit).toBeUndefined();
-    const [, after = ''] = stderr.split('retrying while the plan continues\n');
+    const [, after = ''] = stderr.split(
+      'retrying while the plan continues\nThe cluster is responding again.\n',
+    );
     expect(after).not.toBe('');
     expect(after.startsWith('\x1b[')).toBe(false);
   });
 
   it('times out without reporting the plan as failed', async () => {
-    let nowMs = 0;
-    const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
-    const nodes = saying([running, running], () => (nowMs += 61_000));
+    const skip = skippingTime();
+    const nodes = saying([running, running], () => skip(61_000));
     const { stderr, exit } = await runCommand(JobWatch, ['p-43'], { nodes });
-    clock.mockRestore();
     expect(stderr).toContain('n1:7400: no response; plan p-43 continues\n  outcome  unknown');
     expect(stderr).toContain(
       'try      kv job watch p-43 -e n1:7400\n           kv status -e n1:7400\n',
