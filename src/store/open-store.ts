@@ -1,7 +1,8 @@
 import { assert } from '../stdx/assert.js';
 import { NoteLog } from './feed/note-log.js';
 import { HashTree } from './hash-tree/hash-tree.js';
-import { Store, type StoreParts } from './store.js';
+import type { StoreParts } from './opened-shard.js';
+import { Store } from './store.js';
 
 /** A node's records, and the hash tree used to compare them with other replicas. */
 export interface OpenedStore {

@@ -1,11 +1,8 @@
 import type { KvError } from '../core/errors.js';
-import { slotOf } from '../core/ring/token.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
 import { decodeDataKey, encodeDataKey } from '../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../core/version/record-codec.js';
 import type { RecordHead } from '../core/version/record.js';
-import type { NodeEnv } from '../env/env.js';
-import type { PacerEnv } from '../env/pacer.js';
 import type {
   HeadEntry,
   KeyRange,
@@ -21,10 +18,9 @@ import { CorruptRecords } from './corrupt-records.js';
 import type { SpaceUse } from './disk-reserve.js';
 import { FreshKeys, OpenRuns } from './fresh-keys.js';
 import { RECORD_INDEXES } from './indexes/record-indexes.js';
-import { KeyCounts } from './key-counts.js';
-import { DroppedFrames } from './loss/dropped-frames.js';
-import { advised, openShard, type ShardParts } from './loss/open-shard.js';
-import { noteRun } from './loss/run-note.js';
+import type { KeyCounts } from './key-counts.js';
+import type { DroppedFrames } from './loss/dropped-frames.js';
+import { advised, openShard } from './loss/open-shard.js';
 import { MeasuredSize } from './measured-size.js';
 import {
   shapedMerge,
@@ -39,58 +35,28 @@ import {
   type Update,
 } from './mutation.js';
 import { QUEUE_OVERHEAD, queuedBytesOf } from './mutation-queue.js';
-import { PurgeWatermarks } from './purge-watermarks.js';
+import { readOpenedShard, type OpenedShard, type StoreParts } from './opened-shard.js';
+import type { PurgeWatermarks } from './purge-watermarks.js';
 import { readMany, type Raw } from './read-many.js';
-import { RecordBytes } from './record-bytes.js';
+import type { RecordBytes } from './record-bytes.js';
 import { RecordCache } from './record-cache.js';
-import type { Derivation } from './record-change.js';
 import { SequenceMarkers } from './sequence-markers.js';
 import type { RecoveredShard, WriterId } from './shard-recovery.js';
 import { SetMerge } from './siblings/set-changes.js';
 import { ShardSiblings } from './siblings/shard-siblings.js';
+import { StoreFaults } from './store-faults.js';
 import { storeMetrics } from './store-metrics.js';
 import { STORE_OPTIONS } from './store-options.js';
 import { StoreReader } from './store-reader.js';
-import { closing, damagedIndex, garbled, newerFormat } from './store-refusals.js';
+import { closing, garbled, newerFormat } from './store-refusals.js';
 import { sizeOf, StoreWriter } from './store-writer.js';
 import type { BatchRules } from './write-batch.js';
-
-export interface StoreParts {
-  readonly env: PacerEnv &
-    Pick<NodeEnv, 'random' | 'disk' | 'records' | 'metrics' | 'log' | 'buggify'>;
-  readonly readiness: { fail(error: KvError): void };
-  readonly acceptLoss?: ShardParts['acceptLoss'];
-  readonly isRolledBack?: ShardParts['isRolledBack'];
-  readonly isExpected?: ShardParts['isExpected'];
-  readonly options?: StorageOptions | undefined;
-  /** Size of the record cache. 0 or undefined disables it. */
-  readonly cacheBytes?: number | undefined;
-  /** Admits a record's bytes, or returns an error if the disk has no room for that use. */
-  readonly refuses?: ((use: SpaceUse, bytes: number) => KvError | undefined) | undefined;
-  /**
-   * Opens the derived state that is written in the same batches as the records. `sequence` is the
-   * shard's last batch.
-   */
-  readonly derivations?: (
-    storage: RecordStorage,
-    sequence: number,
-  ) => Promise<readonly Derivation[]>;
-}
 
 /** The storage engine operations that maintenance jobs use. */
 export type StoreEngine = Pick<
   RecordStorage,
   'figures' | 'logFigures' | 'logUpkeep' | 'compact' | 'flush' | 'approximateSize'
 >;
-
-interface OpenedShard {
-  readonly recovered: RecoveredShard;
-  readonly derivations: readonly Derivation[];
-  readonly watermarks: PurgeWatermarks;
-  readonly size: RecordBytes;
-  readonly counts: KeyCounts;
-  readonly droppedFrames: DroppedFrames;
-}
 
 /**
  * Stores the records of one shard. An acknowledged write is durable and stays visible until a newer
@@ -113,12 +79,11 @@ export class Store {
   readonly #options: StorageOptions;
   readonly #size: RecordBytes;
   readonly #measured: MeasuredSize;
+  readonly #faults: StoreFaults;
   readonly #runs = new OpenRuns();
   #runBytes = 0;
   #openedSequence = 0;
   #closing = false;
-  #indexDamage: KvError | undefined;
-  #damageNoted: Promise<void> | undefined;
 
   private constructor(parts: StoreParts, storage: RecordStorage, opened: OpenedShard) {
     const { recovered, derivations, watermarks, size } = opened;
@@ -145,10 +110,8 @@ export class Store {
       { name: 'kv_store_keys_with_siblings', help: 'Stored keys with more than one value.' },
       () => this.keysWithSiblings(),
     );
-    const upkeep = storage.logUpkeep();
-    void upkeep.indexDamage().then((detail) => {
-      this.reportIndexDamage(detail);
-    });
+    const { env, readiness } = parts;
+    this.#faults = new StoreFaults({ env, readiness, storage, watermarks });
     const { cacheBytes = 0 } = parts;
     const cache = cacheBytes === 0 ? undefined : new RecordCache(cacheBytes, parts.env.metrics);
     const rules: BatchRules = {
@@ -158,10 +121,7 @@ export class Store {
         metrics.corrupt.inc();
         cache?.invalidate(dataKey);
         this.corruptRecords.note(dataKey);
-        this.#resetWatermarkOf(dataKey);
-        upkeep.checkEntry(dataKey).catch((error: unknown) => {
-          parts.env.log.warn('could not check the index entry of a corrupt record', { error });
-        });
+        this.#faults.reportCorrupt(dataKey);
       },
     };
     this.#writer = new StoreWriter({
@@ -181,7 +141,7 @@ export class Store {
       ],
       markers: new SequenceMarkers(recovered.markers),
       onFailed: (error) => {
-        this.#reportFailure(error);
+        this.#faults.reportFailedWrite(error);
       },
     });
     this.#reader = new StoreReader({ storage, clock, rules }, this.#options.diskReads);
@@ -196,19 +156,9 @@ export class Store {
     const options = parts.options ?? STORE_OPTIONS;
     const { storage, recovered } = await openShard({ ...parts, options });
     try {
-      const { last } = recovered.markers;
-      const size = await RecordBytes.open(storage, last);
-      const counts = await KeyCounts.open(storage, last);
-      const derivations = (await parts.derivations?.(storage, last)) ?? [];
-      const watermarks = await PurgeWatermarks.read(storage, (namespace) => {
-        parts.env.log.warn('the purge watermarks of a namespace are damaged; resetting them to 0', {
-          namespace,
-        });
-      });
-      const droppedFrames = await DroppedFrames.read(parts.env);
-      const opened = { recovered, derivations, watermarks, size, counts, droppedFrames };
+      const opened = await readOpenedShard(parts, storage, recovered);
       const store = new Store(parts, storage, opened);
-      await droppedFrames.replaceBatch(() => store.reserveCeiling(recovered.ceilingMs));
+      await opened.droppedFrames.replaceBatch(() => store.reserveCeiling(recovered.ceilingMs));
       store.#openedSequence = store.sequence();
       await store.#measured.measure();
       return store;
@@ -396,13 +346,13 @@ export class Store {
 
   /** Iterates in key order over a snapshot taken at the call, which excludes in-flight writes. */
   scan(range: KeyRange): AsyncIterable<StorageEntry> {
-    if (this.#indexDamage !== undefined) throw this.#indexDamage;
+    if (this.#faults.indexDamage !== undefined) throw this.#faults.indexDamage;
     return this.#storage.iterate(range);
   }
 
   /** Like `scan`, but reads one page, and no value beyond it. */
   async readPage(range: PageRange): Promise<StoragePage> {
-    if (this.#indexDamage !== undefined) throw this.#indexDamage;
+    if (this.#faults.indexDamage !== undefined) throw this.#faults.indexDamage;
     return await this.#storage.readPage(range);
   }
 
@@ -559,11 +509,11 @@ export class Store {
         );
       });
     await this.#storage.close();
-    await this.#damageNoted;
+    await this.#faults.noted;
   }
 
   get isIndexDamaged(): boolean {
-    return this.#indexDamage !== undefined;
+    return this.#faults.indexDamage !== undefined;
   }
 
   /**
@@ -571,38 +521,11 @@ export class Store {
    * startup rebuilds the index.
    */
   reportIndexDamage(detail: string): void {
-    if (this.#indexDamage !== undefined) return;
-    const { env, readiness } = this.#parts;
-    const upkeep = this.#storage.logUpkeep();
-    this.#indexDamage = damagedIndex(detail, upkeep.isRebuildable());
-    upkeep.reportIndexDamage(detail);
-    readiness.fail(this.#indexDamage);
-    this.#damageNoted = noteRun(env.disk, { state: 'damaged', detail }).catch((error: unknown) => {
-      env.log.warn('could not record the index damage for the next startup', { error });
-    });
+    this.#faults.reportIndexDamage(detail);
   }
 
   #refusal(): KvError | undefined {
-    return this.#closing ? closing() : this.#indexDamage;
-  }
-
-  /**
-   * Resets the watermark of a corrupt record's slot, because the lost record may be older than the
-   * watermark.
-   */
-  #resetWatermarkOf(dataKey: Uint8Array): void {
-    const { namespace, token } = decodeDataKey(dataKey);
-    this.watermarks.reset(namespace, slotOf(token)).catch((error: unknown) => {
-      this.#parts.env.log.warn('could not persist the watermark reset of a damaged slot', {
-        error,
-      });
-    });
-  }
-
-  #reportFailure(error: KvError): void {
-    if (this.#indexDamage !== undefined) return;
-    this.#parts.env.log.error('the store failed and no longer acknowledges writes', { error });
-    this.#parts.readiness.fail(error);
+    return this.#closing ? closing() : this.#faults.indexDamage;
   }
 }
 

@@ -27,7 +27,8 @@ import type {
 } from '../../../src/store/mutation.js';
 import type { Derivation } from '../../../src/store/record-change.js';
 import { STORE_OPTIONS } from '../../../src/store/store-options.js';
-import { Store, type StoreParts } from '../../../src/store/store.js';
+import type { StoreParts } from '../../../src/store/opened-shard.js';
+import { Store } from '../../../src/store/store.js';
 import { sealU48 } from '../../../src/store/system-keys.js';
 import { UnlikelyBranches } from '../unlikely-branches.js';
 
