@@ -8,7 +8,6 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { formatOf, DERIVED_SINCE, withoutDerived } from '../../core/metadata/metadata-format.js';
-import { majority, recoveryVoters } from '../../core/metadata/voters.js';
 import { forgottenIn } from '../../core/rebalance/forgotten.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
 import { blockersOf, undecidedAsWarnings } from '../../core/rebalance/plan-blockers.js';
@@ -25,12 +24,10 @@ import type {
   TopologyView,
 } from '../../core/rebalance/topology-views.js';
 import type { Requester } from '../../core/security/requester.js';
-import { faultOf, linkFailureOf, remedyText } from '../../core/views/link-failures.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { inBackground, nextTurn } from '../../env/incremental.js';
 import { allSteps, type Steps } from '../../stdx/steps.js';
-import { namesText } from '../../stdx/wording.js';
 import { joinedView } from '../joined-view.js';
 import type { RecoveryRequest } from '../metadata/log-recovery.js';
 import { claimantsIn } from '../metadata/name-claims.js';
@@ -58,10 +55,11 @@ import {
   levelChecks,
   oneDcChecks,
 } from './namespace-effects.js';
-import { checksOf, nodesThatSee } from './plan-checks.js';
+import { checksOf } from './plan-checks.js';
 import { previewOf, type PlanInputs } from './plan-preview.js';
 import type { PlanTracker } from './plan-tracker.js';
 import { plannedViews } from './planned-views.js';
+import { afterLostVoters, refuseShutOut } from './recovery-requests.js';
 import { entriesOf, namesIn, startEntryOf, tryOut, type LoggedChange } from './request-entries.js';
 import {
   refuseOtherStaged,
@@ -105,6 +103,14 @@ interface RequestContext {
   /** Adapts an entry to the oldest live member. */
   readonly readable: (entry: MetadataChange) => MetadataChange;
   readonly by: Requester | undefined;
+}
+
+/** The checks that only one action needs. Each throws a KvError to refuse the request. */
+interface ActionChecks {
+  /** Runs before the trial. */
+  readonly first?: () => Promise<void> | void;
+  /** Runs when each entry is proposed, because the metadata may have changed since. */
+  readonly again?: (view: ClusterView, entry: MetadataChange) => void;
 }
 
 /** Actions that change membership or data placement. */
@@ -179,27 +185,30 @@ export class TopologyAdmin {
       );
       return await this.#forget(entry, context);
     }
-    const logged: LoggedRequest = { change: wanted, commit, claimants: inputs.claimants };
-    if (request.commit) refuseOtherStaged(before, request.change);
-    if (request.change.action === 'resume') refuseEarlyResume(before, inputs);
-    const isChecked = wanted.action === 'maintain' && request.checks !== 'skip';
-    const out = isChecked ? namesIn(before, wanted) : [];
-    const checkOutage = (view: ClusterView): Steps<void> =>
-      refuseOutage(view, out, { ...inputs, wallMs: clock.wallMs() });
-    if (isChecked) await inBackground(this.#parts, checkOutage(this.#current()));
-    if (wanted.action === 'cancel') refuseLossyCancel(before);
-    if (isInPlace(wanted)) await refuseUnreadable(this.#parts, before, 'inPlace');
-    const begins = request.commit || request.change.action === 'commit';
+    return await this.#changeLogged(
+      { change: wanted, commit, claimants: inputs.claimants },
+      context,
+    );
+  }
+
+  /** Tries a request on the current metadata, and then appends its entries. */
+  async #changeLogged(logged: LoggedRequest, context: RequestContext): Promise<TopologyView> {
+    const { request, inputs, readable, by } = context;
+    const { change: wanted, commit } = logged;
+    const before = this.#current().metadata;
+    if (commit) refuseOtherStaged(before, wanted);
+    const checks = this.#checksFor(wanted, context);
+    if (checks.first !== undefined) await checks.first();
     const tried = this.#entriesOf(before, logged)
       .filter((change) => !isDone(before, change))
       .reduce(
-        (state, change) => tryOut(state, readable(withDecisions(state, change, decisions))),
+        (state, change) => tryOut(state, readable(withDecisions(state, change, request.decisions))),
         before,
       );
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
     // Check this here too, or a dry run would pass for a change that is later refused.
     await admitFormat(this.#parts, before, { format: formatNeeded(tried, wanted), by });
-    if (begins)
+    if (commit || wanted.action === 'commit')
       refuseBlocked(
         await inBackground(this.#parts, this.#previewOf(tried, inputs, before)),
         request,
@@ -208,21 +217,41 @@ export class TopologyAdmin {
     const { expected = textsOf(tried, tried.plan?.changes) } = request;
     const decide = (view: ClusterView, change: MetadataChange): MetadataChange | undefined => {
       const state = view.metadata;
-      if (isChecked && state.epoch !== before.epoch) allSteps(checkOutage(view));
-      if (isStart(change)) {
-        // The plan that was to be interrupted may have ended since the trial.
-        const start = change.kind === 'begin-plan' ? change : startEntryOf(state);
-        return checkedStart(state, readable(withDecisions(state, start, decisions)), {
-          ...request,
-          expected,
-        });
-      }
-      if (wanted.action === 'cancel') refuseLossyCancel(state);
-      if (wanted.action === 'discard') refuseUnseenDiscard(state, change, request.expected);
-      return isDone(state, change) ? undefined : readable(change);
+      checks.again?.(view, change);
+      if (!isStart(change)) return isDone(state, change) ? undefined : readable(change);
+      // The plan that was to be interrupted may have ended since the trial.
+      const start = change.kind === 'begin-plan' ? change : startEntryOf(state);
+      const entry = readable(withDecisions(state, start, request.decisions));
+      return checkedStart(state, entry, { ...request, expected });
     };
     await this.#append(this.#entriesOf(before, logged), decide, context);
     return await this.#viewOf(this.#current().metadata, inputs);
+  }
+
+  #checksFor(wanted: LoggedChange, { request, inputs }: RequestContext): ActionChecks {
+    const current = this.#current();
+    const before = current.metadata;
+    if (isInPlace(wanted)) return { first: () => refuseUnreadable(this.#parts, before, 'inPlace') };
+    if (wanted.action === 'resume') return { first: () => refuseEarlyResume(before, inputs) };
+    if (wanted.action === 'cancel')
+      return {
+        first: () => refuseLossyCancel(before),
+        again: ({ metadata }) => refuseLossyCancel(metadata),
+      };
+    if (wanted.action === 'discard')
+      return {
+        again: ({ metadata }, entry) => refuseUnseenDiscard(metadata, entry, request.expected),
+      };
+    if (wanted.action !== 'maintain' || request.checks === 'skip') return {};
+    const out = namesIn(before, wanted);
+    const checkOutage = (view: ClusterView): Steps<void> =>
+      refuseOutage(view, out, { ...inputs, wallMs: this.#parts.clock.wallMs() });
+    return {
+      first: () => inBackground(this.#parts, checkOutage(current)),
+      again: (view) => {
+        if (view.metadata.epoch !== before.epoch) allSteps(checkOutage(view));
+      },
+    };
   }
 
   async #append(
@@ -494,73 +523,6 @@ function halfDoneError(
     ],
     cause: failure,
   });
-}
-
-/**
- * Refuses to continue without a node that rejects this node's connections. Such a node is running,
- * so the cluster would fork. The exceptions are a node whose own fault breaks the link, such as a
- * revoked certificate, and one that has already forked.
- */
-function refuseShutOut(nodeIds: readonly NodeId[], { peers, name }: TopologyAdminParts): void {
-  for (const nodeId of nodeIds) {
-    const error = peers.linkTo(nodeId)?.failure()?.error;
-    const failure = error && linkFailureOf(error, name);
-    if (failure === undefined || failure.cause === 'other-history') continue;
-    if (faultOf(failure) !== 'own' && faultOf(failure) !== 'either') continue;
-    const to = peers.nameOf(nodeId);
-    throw refused(`${to} is alive, but ${remedyText(failure, { from: 'this node', to })}`);
-  }
-}
-
-/**
- * Chooses the electorate and the new voters after a majority of voters is permanently lost.
- * @throws KvError KV_PLAN_REFUSED if the majority is not lost, if liveness is uncertain, or if at
- * most half of the members are up and `isMinorityMeant` is false
- */
-function afterLostVoters(
-  { metadata }: ClusterView,
-  { stateOf, reports, abstains }: PlanInputs & { readonly abstains: (id: NodeId) => boolean },
-  isMinorityMeant: boolean,
-): { readonly participants: readonly NodeId[]; readonly voters: readonly NodeId[] } {
-  const present = metadata.members.filter(({ state }) => state !== 'removed');
-  const nameOf = (id: NodeId): string => present.find(({ nodeId }) => nodeId === id)?.name ?? id;
-  const total = metadata.voters.length;
-  const alive = metadata.voters.filter((id) => stateOf(id) !== 'down');
-  if (alive.filter((id) => !abstains(id)).length >= majority(total))
-    throw refused(
-      `${alive.length} of ${total} voters are alive (${alive.map(nameOf).join(' ')}) and a majority is ${majority(total)}: no recovery is needed`,
-    );
-  const unsure = present.filter(({ nodeId }) => stateOf(nodeId) === 'suspect');
-  if (unsure.length > 0)
-    throw refused(
-      `${namesOf(unsure)} may still be alive: wait until every node is marked up or down`,
-    );
-  const live = present.filter(({ nodeId }) => stateOf(nodeId) === 'up');
-  const silent = live.filter(({ nodeId }) => !reports.has(nodeId));
-  if (silent.length > 0)
-    throw refused(`${namesOf(silent)} did not respond, and all live nodes must agree`);
-  for (const voter of metadata.voters.filter((id) => !alive.includes(id))) {
-    const observers = nodesThatSee(voter, reports);
-    if (observers.length > 0)
-      throw refused(
-        `${nameOf(voter)} is alive according to ${namesText(observers)}: its vote still counts`,
-      );
-  }
-  if (live.length * 2 <= present.length && !isMinorityMeant)
-    throw new KvError(
-      'KV_PLAN_REFUSED',
-      `only ${live.length} of ${present.length} nodes are up: the others may still be running behind a network partition`,
-      { hints: ['kv status', '--minority'] },
-    );
-  return { participants: live.map(({ nodeId }) => nodeId), voters: recoveryVoters(live) };
-}
-
-function namesOf(nodes: readonly { readonly name: string }[]): string {
-  return namesText(nodes.map(({ name }) => name));
-}
-
-function refused(message: string): KvError {
-  return new KvError('KV_PLAN_REFUSED', message, { hints: ['kv status'] });
 }
 
 /**
