@@ -25,12 +25,18 @@ export function isMissing(error: unknown): boolean {
   return ['ENOENT', 'ESTALE'].includes(errorCode(error));
 }
 
-/** Resolves to undefined if the operation fails because its file does not exist. */
-export async function unlessMissing<T>(operation: Promise<T>): Promise<T | undefined> {
+/**
+ * Resolves to undefined if the operation fails because its file does not exist. A path that leads
+ * through a file is an error unless `also` allows it, or a misplaced directory would look empty.
+ */
+export async function unlessMissing<T>(
+  operation: Promise<T>,
+  also?: 'ENOTDIR',
+): Promise<T | undefined> {
   try {
     return await operation;
   } catch (error) {
-    if (isMissing(error)) return undefined;
+    if (isMissing(error) || errorCode(error) === also) return undefined;
     throw error;
   }
 }

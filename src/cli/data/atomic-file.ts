@@ -1,7 +1,8 @@
 import { open, realpath, stat, type FileHandle } from 'node:fs/promises';
 import { uniqueDraft, writeViaDraft } from '../../host/draft-file.js';
+import { unlessMissing } from '../../host/file-errors.js';
 import { ReaderGone } from '../output/output.js';
-import { fileError, unlessMissing } from './file-errors.js';
+import { fileError } from './file-errors.js';
 
 /**
  * Writes a file under a temporary name and renames it when `fill` has finished, so the path never

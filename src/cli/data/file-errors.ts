@@ -19,14 +19,3 @@ export function fileError(action: string, cause: unknown, advice?: string): KvEr
   const tail = advice === undefined ? '' : `; ${advice}`;
   return new KvError('KV_IO_FAILED', `cannot ${action}: ${reason}${tail}`, { cause });
 }
-
-/** Resolves to undefined if the operation fails because its file does not exist. */
-export async function unlessMissing<T>(operation: Promise<T>): Promise<T | undefined> {
-  try {
-    return await operation;
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    throw error;
-  }
-}

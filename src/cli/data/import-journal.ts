@@ -1,6 +1,7 @@
 import { lstat, readFile, rm } from 'node:fs/promises';
 import { uniqueDraft, writeViaDraft } from '../../host/draft-file.js';
-import { fileError, unlessMissing } from './file-errors.js';
+import { unlessMissing } from '../../host/file-errors.js';
+import { fileError } from './file-errors.js';
 import { candidatePaths } from './numbered-paths.js';
 import { RejectedFile, type RejectedOptions, type RejectedState } from './rejected-file.js';
 
@@ -166,7 +167,7 @@ async function placeOf(
   wanted: string,
 ): Promise<{ readonly path: string; readonly saved?: Checkpoint }> {
   for (const [, path] of candidatePaths(wanted)) {
-    const stats = await unlessMissing(lstat(path));
+    const stats = await unlessMissing(lstat(path), 'ENOTDIR');
     if (stats === undefined) return { path };
     if (!stats.isFile() || stats.size > CHECKPOINT_BYTES_MAX) continue;
     const saved = checkpointIn(await readFile(path, 'utf8'));

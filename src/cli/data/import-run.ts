@@ -7,11 +7,12 @@ import { badUsage, KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { DEFAULT_SETTINGS, SETTINGS } from '../../core/settings.js';
 import { ttlRefusal } from '../../core/version/time-to-live.js';
+import { unlessMissing } from '../../host/file-errors.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { Interrupted } from '../errors/exit-codes.js';
 import { cleanText } from '../output/show-key.js';
 import { clusterClock } from './cluster-clock.js';
-import { fileError, RowError, unlessMissing } from './file-errors.js';
+import { fileError, RowError } from './file-errors.js';
 import { ImportJournal, noCounts, type ImportCounts } from './import-journal.js';
 import type { ImportParts, PartRow } from './import-parts.js';
 import { Pipeline, type RowOutcome, type Task } from './pipeline.js';
@@ -120,7 +121,7 @@ export async function runImport(
   const { parts } = source;
   const { profile, name } = parts[0]!;
   const rejectedPath = options.rejectedPath ?? defaultRejectedPath(parts[0]!);
-  const earlier = await unlessMissing(stat(rejectedPath)).catch((cause: unknown) => {
+  const earlier = await unlessMissing(stat(rejectedPath), 'ENOTDIR').catch((cause: unknown) => {
     throw fileError(`write ${rejectedPath}`, cause, 'choose another place with --rejected');
   });
   const isInput = (file: Stats): boolean =>

@@ -4,8 +4,9 @@ import { stat } from 'node:fs/promises';
 import { extname } from 'node:path';
 import type { Readable } from 'node:stream';
 import { badUsage } from '../../core/errors.js';
+import { unlessMissing } from '../../host/file-errors.js';
 import { requireInput } from '../shell/standard-input.js';
-import { fileError, unlessMissing } from './file-errors.js';
+import { fileError } from './file-errors.js';
 import { unpacked } from './gunzip.js';
 import { BINARY_ADVICE, Transcoder } from './transcoder.js';
 
@@ -80,7 +81,7 @@ export class Input {
       if (!process.stdin.isTTY) return new Input('standard input', process.stdin, options);
       throw badUsage('standard input is a terminal: name a file, or pipe data in');
     }
-    const stats = await unlessMissing(stat(path)).catch((cause: unknown) => {
+    const stats = await unlessMissing(stat(path), 'ENOTDIR').catch((cause: unknown) => {
       throw fileError(`read ${path}`, cause);
     });
     if (stats === undefined) throw badUsage(`cannot read ${path}: no such file`);

@@ -1,7 +1,8 @@
 import { createHash, type Hash } from 'node:crypto';
 import { createReadStream, type Stats } from 'node:fs';
 import { open, stat, truncate, type FileHandle } from 'node:fs/promises';
-import { fileError, unlessMissing } from './file-errors.js';
+import { unlessMissing } from '../../host/file-errors.js';
+import { fileError } from './file-errors.js';
 import { candidatePaths, numberedPath } from './numbered-paths.js';
 
 /** The part of a file of rejected rows that a checkpoint covers. */

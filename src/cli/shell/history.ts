@@ -1,8 +1,9 @@
 import { appendFile, mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ERRORS } from '../../core/errors.js';
+import { unlessMissing } from '../../host/file-errors.js';
 import { writeAtomically } from '../data/atomic-file.js';
-import { fileError, unlessMissing } from '../data/file-errors.js';
+import { fileError } from '../data/file-errors.js';
 import { document } from '../output/lines.js';
 
 const LINES = 1_000;
