@@ -2,45 +2,31 @@ import type { LevelFigures } from '../../../env/storage.js';
 
 const MIB = 1024 * 1024;
 /** `  1        5        5         0        5         6`: level, files, MiB, seconds, MiB read, MiB written. */
-const STATS_LINE = /^ *(\d+) +(\d+) +(\d+) +\d+ +(\d+) +(\d+)$/;
-const LEVEL_LINE = /^--- level (\d+) ---$/;
-/** ` 17:123['a' .. 'd']`: file number, size in bytes and escaped key range. */
-const TABLE_LINE = /^ \d+:(\d+)\[/;
-/** Listing more tables would hold up requests, and sizes in whole MiB are then exact enough. */
-const LISTED_TABLES = 256;
+const STATS_LINE = /^ *(\d+) +\d+ +\d+ +\d+ +(\d+) +(\d+)$/;
+
+interface SizedRun {
+  readonly level: number;
+  readonly tables: readonly { readonly listed: { readonly bytes: number } }[];
+}
 
 /**
- * Parses per-level statistics from `leveldb.stats` and `leveldb.sstables`. Omits levels with no
- * files and no I/O.
+ * Takes each level's I/O from `leveldb.stats`, and its exact size from the tables that we hold open.
+ * Omits levels with no files and no I/O.
  */
-export function readLevels(stats: string, listTables: () => string): readonly LevelFigures[] {
+export function readLevels(stats: string, runs: readonly SizedRun[]): readonly LevelFigures[] {
   const levels = new Map<number, { -readonly [K in keyof LevelFigures]: LevelFigures[K] }>();
-  const at = (level: number): { -readonly [K in keyof LevelFigures]: LevelFigures[K] } => {
-    const known = levels.get(level);
-    if (known !== undefined) return known;
-    const fresh = { level, files: 0, bytes: 0, readBytes: 0, writtenBytes: 0 };
-    levels.set(level, fresh);
-    return fresh;
-  };
+  const empty = { files: 0, bytes: 0, readBytes: 0, writtenBytes: 0 };
   for (const line of stats.split('\n')) {
-    const [, level, files, size, read, written] = STATS_LINE.exec(line) ?? [];
+    const [, level, read, written] = STATS_LINE.exec(line) ?? [];
     if (level === undefined) continue;
-    at(Number(level)).files = Number(files);
-    at(Number(level)).bytes = Number(size) * MIB;
-    at(Number(level)).readBytes = Number(read) * MIB;
-    at(Number(level)).writtenBytes = Number(written) * MIB;
+    const io = { readBytes: Number(read) * MIB, writtenBytes: Number(written) * MIB };
+    levels.set(Number(level), { level: Number(level), ...empty, ...io });
   }
-  const rounded = [...levels.values()];
-  if (rounded.reduce((sum, { files }) => sum + files, 0) > LISTED_TABLES) return rounded;
-  for (const level of rounded) level.files = level.bytes = 0;
-  let current = 0;
-  for (const line of listTables().split('\n')) {
-    const [, level] = LEVEL_LINE.exec(line) ?? [];
-    if (level !== undefined) current = Number(level);
-    const [, bytes] = TABLE_LINE.exec(line) ?? [];
-    if (bytes === undefined) continue;
-    at(current).files += 1;
-    at(current).bytes += Number(bytes);
+  for (const { level, tables } of runs) {
+    const figures = levels.get(level) ?? { level, ...empty };
+    figures.files += tables.length;
+    for (const { listed } of tables) figures.bytes += listed.bytes;
+    levels.set(level, figures);
   }
   return [...levels.values()].sort((a, b) => a.level - b.level);
 }

@@ -226,10 +226,9 @@ export class LevelStorage implements Storage {
     await this.#whenUnlocked();
     try {
       const stats = this.#level.getProperty('leveldb.stats');
-      const tables = (): string => this.#level.getProperty('leveldb.sstables');
       let memoryBytes = Number(this.#level.getProperty('leveldb.approximate-memory-usage'));
       for (const { sizeBytes } of [this.#cache, ...this.#memtables]) memoryBytes += sizeBytes;
-      return { levels: readLevels(stats, tables), memoryBytes };
+      return { levels: readLevels(stats, this.#tables.current.runs), memoryBytes };
     } catch (error) {
       throw failed('read its statistics', error);
     }

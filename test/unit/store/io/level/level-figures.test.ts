@@ -1,12 +1,15 @@
 import { expect, it } from 'vitest';
 import { readLevels } from '../../../../../src/store/io/level/level-figures.js';
 
-it('lists the tables of a small index for their exact size, but not those of a large one', () => {
-  const list = (): string => "--- level 1 ---\n 17:123['a' .. 'd']";
-  expect(readLevels('  1  1  0  0  5  6', list)).toMatchObject([
-    { level: 1, files: 1, bytes: 123 },
-  ]);
-  expect(readLevels('  4  9000  18000  0  5  6', () => expect.unreachable())).toMatchObject([
-    { level: 4, files: 9_000, bytes: 18_000 * 2 ** 20 },
+it('gives the exact size of any number of tables, without a list from LevelDB', () => {
+  const runOf = (level: number, count: number) => ({
+    level,
+    tables: Array.from({ length: count }, () => ({ listed: { bytes: 123 } })),
+  });
+  const stats = '  1  0  0  0  5  6\n  4  9000  1  0  0  1';
+  expect(readLevels(stats, [runOf(0, 1), runOf(0, 1), runOf(4, 9_000)])).toEqual([
+    { level: 0, files: 2, bytes: 246, readBytes: 0, writtenBytes: 0 },
+    { level: 1, files: 0, bytes: 0, readBytes: 5 * 2 ** 20, writtenBytes: 6 * 2 ** 20 },
+    { level: 4, files: 9_000, bytes: 9_000 * 123, readBytes: 0, writtenBytes: 2 ** 20 },
   ]);
 });
