@@ -37,8 +37,12 @@ export const SCAN_LIMITS = {
   budgetBytes: 128 * 1024 * 1024,
   /** A feed's page up to this size never waits for memory. */
   smallPageBytes: 16 * 1024,
+  /** The share of that memory that is kept for calls which arrive behind unread pages. */
+  spareShare: 1 / 16,
+  /** The longest wait for memory before a call starves. `unserved` applies if its user has no page. */
+  patienceMs: { shortCallMs: 10_000, unserved: 30_000, max: 300_000 },
   /**
-   * How long a page may stay unread while a call waits for its memory, by that call's deadline.
+   * How long a page may stay unread while a call starves, by that call's deadline.
    * `alike` applies between calls of one connection with similar deadlines.
    */
   unreadMs: { min: 1_000, max: 5_000, alike: 30_000 },

@@ -37,10 +37,14 @@ export function remainingOf(
   wallMs: number,
   defaultMs: number = LIMITS.requestMs,
 ): number {
+  const leftMs = untilDeadline(call, wallMs);
+  return boundedMs((leftMs === Infinity ? defaultMs : leftMs) - (waitedMs.get(call) ?? 0));
+}
+
+/** Returns the ms that a whole stream has left, or Infinity. */
+export function untilDeadline(call: TimedCall, wallMs: number): number {
   const deadline = call.getDeadline();
-  const atMs = typeof deadline === 'number' ? deadline : deadline.getTime();
-  const leftMs = atMs === Infinity ? defaultMs : atMs - wallMs;
-  return boundedMs(leftMs - (waitedMs.get(call) ?? 0));
+  return (typeof deadline === 'number' ? deadline : deadline.getTime()) - wallMs;
 }
 
 /** Clamps a remaining time from the wire. 0 selects the default. */

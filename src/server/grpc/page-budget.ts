@@ -9,10 +9,20 @@ import { onAbort } from '../../stdx/on-abort.js';
 /** A stream, which holds at most one page. */
 export interface PageHolder {
   readonly owner: StreamOwner;
-  /** How long another stream's page may stay unread while this one waits for memory. */
+  /** How long it could wait for memory from now on, before it starves. */
   readonly patienceMs: number;
   /** Ends the stream, and discards its page. */
   evict(): void;
+}
+
+/** A stream's wait for memory. A feed's wait goes on through the empty pages that it sends. */
+interface Wait {
+  readonly sinceMs: number;
+  readonly patienceMs: number;
+  /** It arrived behind unread pages, so it is unlikely to be one of their kind. */
+  isNewcomer: boolean;
+  /** It does not start a new wait, or each of its pages could take as long. */
+  hasStarved: boolean;
 }
 
 const REVIEW_MS = 100;
@@ -20,11 +30,15 @@ const REVIEW_MS = 100;
 /**
  * Bounds the bytes of the pages that a listener's streams are reading or sending. A stream gets
  * memory while more is free than its user and its connection hold together. So one connection takes
- * at most a third, and one user half, of what the others leave.
+ * at most a third, and one user half, of what the others leave. Other streams wait, and a page is
+ * discarded only for a stream that starves. A few spare pages make that rare.
  */
 export class PageBudget {
   readonly #clock: Clock;
   readonly #limitBytes: number;
+  readonly #sparePages: number;
+  readonly #onSpare = new Set<PageHolder>();
+  readonly #waits = new WeakMap<PageHolder, Wait>();
   readonly #evictions: Counter;
   readonly #shares = new Shares();
   readonly #held = new Map<PageHolder, { readonly bytes: number; readonly sentMs: number }>();
@@ -37,7 +51,8 @@ export class PageBudget {
     limitBytes: number = SCAN_LIMITS.budgetBytes,
   ) {
     this.#clock = clock;
-    this.#limitBytes = limitBytes;
+    this.#sparePages = Math.floor((limitBytes * SCAN_LIMITS.spareShare) / SCAN_LIMITS.pageBytes);
+    this.#limitBytes = limitBytes - this.#sparePages * SCAN_LIMITS.pageBytes;
     metrics.gaugeFrom(
       {
         name: 'kv_page_memory_bytes',
@@ -57,6 +72,7 @@ export class PageBudget {
     if (this.#held.has(holder)) return true;
     const turn = new Deferred<void>();
     this.#waiting.set(holder, turn);
+    this.#waitOf(holder).isNewcomer = !this.#fits(holder) && this.#isStuck(holder.owner);
     this.#review();
     if (!this.#held.has(holder) && waitMs > 0) {
       const forget = onAbort(signal, () => this.#endWait(holder));
@@ -80,6 +96,7 @@ export class PageBudget {
 
   #hold(holder: PageHolder, bytes: number, sentMs = Infinity): void {
     this.#shares.add(holder.owner, bytes - (this.#held.get(holder)?.bytes ?? 0));
+    if (bytes === 0) this.#onSpare.delete(holder);
     if (bytes === 0) this.#held.delete(holder);
     else this.#held.set(holder, { bytes, sentMs });
   }
@@ -94,17 +111,59 @@ export class PageBudget {
     return shares.ofUser(owner) + shares.ofConnection(owner) < this.#limitBytes - shares.total;
   }
 
+  #waitOf(holder: PageHolder): Wait {
+    const wait = this.#waits.get(holder) ?? {
+      sinceMs: this.#clock.monotonicMs(),
+      patienceMs: holder.patienceMs,
+      isNewcomer: false,
+      hasStarved: false,
+    };
+    this.#waits.set(holder, wait);
+    return wait;
+  }
+
+  #isPatient(holder: PageHolder): boolean {
+    return (this.#waits.get(holder) ?? holder).patienceMs >= SCAN_LIMITS.unreadMs.max;
+  }
+
+  /** Whether none of a user's regular pages has moved lately. */
+  #isStuck({ user }: StreamOwner): boolean {
+    const sinceMs = this.#clock.monotonicMs() - SCAN_LIMITS.unreadMs.min;
+    return [...this.#held].every(
+      ([one, { sentMs }]) => one.owner.user !== user || sentMs <= sinceMs || this.#onSpare.has(one),
+    );
+  }
+
   #admit(holder: PageHolder): void {
-    if (!this.#fits(holder)) return;
+    if (!this.#fits(holder)) {
+      // Calls with a short deadline keep half of the spare pages to themselves.
+      const patientShare = this.#waitOf(holder).isNewcomer ? 0.5 : 0;
+      const share = this.#isPatient(holder) ? patientShare : 1;
+      if (this.#onSpare.size >= share * this.#sparePages) return;
+      this.#onSpare.add(holder);
+    }
+    this.#grant(holder);
+  }
+
+  #grant(holder: PageHolder): void {
+    if (!this.#waitOf(holder).hasStarved) this.#waits.delete(holder);
     this.#hold(holder, SCAN_LIMITS.pageBytes);
     this.#endWait(holder);
+  }
+
+  #starves(holder: PageHolder, nowMs: number): boolean {
+    const wait = this.#waitOf(holder);
+    const isServed = this.#shares.ofUser(holder.owner) > 0;
+    const limitMs = isServed ? Infinity : SCAN_LIMITS.patienceMs.unserved;
+    return (wait.hasStarved ||= nowMs - wait.sinceMs >= Math.min(wait.patienceMs, limitMs));
   }
 
   /** Users who hold less come first, and then calls with a short deadline. */
   #waiters(): readonly PageHolder[] {
     const shares = this.#shares;
     return [...this.#waiting.keys()].sort(
-      (a, b) => shares.compare(a.owner, b.owner) || Number(isPatient(a)) - Number(isPatient(b)),
+      (a, b) =>
+        shares.compare(a.owner, b.owner) || Number(this.#isPatient(a)) - Number(this.#isPatient(b)),
     );
   }
 
@@ -113,39 +172,41 @@ export class PageBudget {
     if (this.#waiting.size > 0) this.#timer ??= this.#clock.after(REVIEW_MS, () => this.#reclaim());
   }
 
-  /** Gives the memory of unread pages to those who wait, but never to a user who holds more. */
+  /** Gives the memory of unread pages to those who starve, but never to a user who holds more. */
   #reclaim(): void {
     const [shares, nowMs] = [this.#shares, this.#clock.monotonicMs()];
     const evicted: PageHolder[] = [];
     const unread = [...this.#held]
       .filter(([, { bytes }]) => bytes > SCAN_LIMITS.smallPageBytes)
       .sort(([a], [b]) => shares.compare(b.owner, a.owner));
+    const { min, max, alike } = SCAN_LIMITS.unreadMs;
     for (const waiter of this.#waiters()) {
+      if (!this.#starves(waiter, nowMs)) continue;
+      const unreadMs = this.#isPatient(waiter) ? max : min;
+      // Large pages can exceed a share, and the waiter needs only the place of one.
+      const enoughBytes = shares.total - SCAN_LIMITS.pageBytes;
+      const hasRoom = (): boolean => this.#fits(waiter) || shares.total <= enoughBytes;
       for (const [holder, { sentMs }] of unread) {
-        if (nowMs - sentMs < waiter.patienceMs || !this.#held.has(holder)) continue;
-        if (this.#fits(waiter) || shares.compare(holder.owner, waiter.owner) < 0) continue;
-        if (isAlike(holder, waiter) && nowMs - sentMs < SCAN_LIMITS.unreadMs.alike) continue;
+        if (hasRoom()) break;
+        if (nowMs - sentMs < (this.#isAlike(holder, waiter) ? alike : unreadMs)) continue;
+        if (!this.#held.has(holder) || shares.compare(holder.owner, waiter.owner) < 0) continue;
         this.#hold(holder, 0);
         evicted.push(holder);
       }
-      this.#admit(waiter);
+      if (hasRoom()) this.#grant(waiter);
     }
     this.#evictions.inc(evicted.length);
     for (const holder of evicted) holder.evict();
     this.#timer = undefined;
     this.#review();
   }
-}
 
-function isPatient({ patienceMs }: PageHolder): boolean {
-  return patienceMs >= SCAN_LIMITS.unreadMs.max;
-}
-
-/** On a slow connection, such streams would keep discarding each other's pages in transit. */
-function isAlike(a: PageHolder, b: PageHolder): boolean {
-  return (
-    a.owner.connection === b.owner.connection &&
-    a.owner.user === b.owner.user &&
-    isPatient(a) === isPatient(b)
-  );
+  /** On a slow connection, such streams would keep discarding each other's pages in transit. */
+  #isAlike(a: PageHolder, b: PageHolder): boolean {
+    return (
+      a.owner.connection === b.owner.connection &&
+      a.owner.user === b.owner.user &&
+      this.#isPatient(a) === this.#isPatient(b)
+    );
+  }
 }

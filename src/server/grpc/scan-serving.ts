@@ -8,7 +8,7 @@ import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type { ScannedKey, ScanResult } from '../../core/scan/scan-messages.js';
 import type { ChangesRequest, ChangesResponse, ScanRequest } from '../../generated/kv/v1/kv.js';
 import { changesToMessage } from '../../rpc/wire/feed-message.js';
-import { remainingOf } from './call-deadline.js';
+import { remainingOf, untilDeadline } from './call-deadline.js';
 import type { DataServiceEnv } from './data-service-env.js';
 import type { PageBudget } from './page-budget.js';
 import { PagedCalls } from './paged-call.js';
@@ -42,10 +42,13 @@ export function pageHandlers(
     return (call) =>
       calls.serve(call, (paged) => {
         const { owner, ended } = paged;
-        const { min, max } = SCAN_LIMITS.unreadMs;
-        const callMs = remainingOf(call, env.clock.wallMs(), Infinity);
-        const patienceMs = Math.min(max, Math.max(min, callMs / 8));
-        const holder = { owner, patienceMs, evict: () => paged.evict(calls.overloaded()) };
+        const holder = {
+          owner,
+          get patienceMs(): number {
+            return patienceOf(untilDeadline(call, env.clock.wallMs()));
+          },
+          evict: () => paged.evict(calls.overloaded()),
+        };
         const release = (): void => budget.release(holder);
         const reserve = (waitMs: number): Promise<boolean> => budget.reserve(holder, waitMs, ended);
         const send = (page: R, bytes: number): Promise<void> => {
@@ -57,6 +60,12 @@ export function pageHandlers(
       });
   };
   return { scan: handler('scans', sendScan), changes: handler('change feeds', sendChanges) };
+}
+
+/** A call with a short deadline has someone waiting for it. Any other can use most of its time. */
+function patienceOf(leftMs: number): number {
+  const { shortCallMs, max } = SCAN_LIMITS.patienceMs;
+  return leftMs < shortCallMs ? leftMs / 8 : Math.min(max, 0.75 * leftMs);
 }
 
 async function sendScan(
@@ -75,7 +84,8 @@ async function sendScan(
     return send(page, bytesOf(page.entries));
   };
   for (let pagesLeft = request.maxPages || Infinity; pagesLeft > 0 && keysLeft > 0; pagesLeft--) {
-    if (!(await reader.reserve(remainingOf(call, clock.wallMs(), Infinity) * WORK_SHARE))) {
+    const leftMs = Math.min(untilDeadline(call, clock.wallMs()), 2 * SCAN_LIMITS.patienceMs.max);
+    if (!(await reader.reserve(leftMs * WORK_SHARE))) {
       if (ended.aborted) return;
       throw new KvError(
         'KV_OVERLOADED',

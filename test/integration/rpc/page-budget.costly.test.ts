@@ -8,7 +8,7 @@ import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { openClientPort } from '../../support/rpc/grpc-fixtures.js';
 
-const { pageBytes, streams, unreadMs } = SCAN_LIMITS;
+const { pageBytes, streams, patienceMs } = SCAN_LIMITS;
 const WAIT = { timeout: 10_000, interval: 5 };
 const HEADERS = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' };
 const ENTRY = {
@@ -43,7 +43,7 @@ async function openPort(method: 'scan' | 'changes') {
     return calls;
   };
   const heldPages = (): number => Math.round(metrics.value('kv_page_memory_bytes') / pageBytes);
-  return { scheduler, open, heldPages };
+  return { scheduler, metrics, open, heldPages };
 }
 
 async function pagesIn(calls: readonly ClientHttp2Stream[]): Promise<number> {
@@ -81,11 +81,13 @@ it.each(METHODS)(
   },
 );
 
-it('an unread page is discarded only for a call that waits', async () => {
-  const { scheduler, open, heldPages } = await openPort('scan');
+it('an unread page is discarded only for a call that starves', async () => {
+  const { scheduler, metrics, open, heldPages } = await openPort('scan');
   const calls = await open(3);
   await expect.poll(heldPages, WAIT).toBe(2);
-  await scheduler.advance(10 * unreadMs.max);
+  await scheduler.advance(patienceMs.max - 1_000);
+  expect(metrics.value('kv_page_evictions_total')).toBe(0);
+  await scheduler.advance(2_000);
   expect(await pagesIn(calls.slice(1))).toBe(2);
   expect(calls[0]?.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM);
 });

@@ -50,3 +50,41 @@ it('the streams of one slow connection let each other finish their pages', async
   expect(await scheduler.settle(waiting, 10_000)).toBe(true);
   expect(sending.evict).not.toHaveBeenCalled();
 });
+
+/** 100 streams without a deadline get or await a page, and read none. The budget is that of 512 MiB. */
+async function paused(bytes: number) {
+  const scheduler = new Scheduler(eachTurn);
+  const metrics = new MetricsRecorder();
+  const budget = new PageBudget(
+    { clock: new SimProcess('n1', scheduler), metrics },
+    64 * pageBytes,
+  );
+  const open = (connection: number, patienceMs: number = SCAN_LIMITS.patienceMs.max) => {
+    const stream = { ...streamOf('ann', connection), patienceMs };
+    return { stream, granted: budget.reserve(stream, 600_000, new AbortController().signal) };
+  };
+  const streams = Array.from({ length: 100 }, (_, i) => open(i));
+  for (const { stream, granted } of streams)
+    void granted.then((has) => has && budget.charge(stream, bytes));
+  await scheduler.advance(2_000);
+  const evictions = (): number => metrics.value('kv_page_evictions_total');
+  return { scheduler, metrics, open, evictions };
+}
+
+it.each([1, 2])('streams wait for minutes behind unread pages of %i MiB', async (size) => {
+  const { scheduler, metrics, evictions } = await paused(size * pageBytes);
+  await scheduler.advance(290_000);
+  expect(evictions()).toBe(0);
+  expect(metrics.value('kv_page_memory_bytes')).toBeLessThanOrEqual(64 * pageBytes);
+  await scheduler.advance(10_000);
+  expect(evictions()).toBeGreaterThan(0);
+});
+
+it('newcomers get the spare pages at once, and then each one that starves ends one stream', async () => {
+  const { scheduler, open, evictions } = await paused(2 * pageBytes);
+  for (const { granted } of [open(100), open(101), open(102, 500), open(103, 500)])
+    expect(await scheduler.settle(granted, 1)).toBe(true);
+  expect(evictions()).toBe(0);
+  expect(await scheduler.settle(open(104, 500).granted, 1_000)).toBe(true);
+  expect(evictions()).toBe(1);
+});
