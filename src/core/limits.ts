@@ -43,6 +43,12 @@ export const LIMITS = {
    * each counts as at least 64 bytes.
    */
   frameFields: 16_384,
+  /**
+   * Fields of a request on the client port, nested ones included. The largest transaction has 1,800.
+   * The second limit is for methods that only operators or admins may call, such as a restore's batch.
+   */
+  requestFields: 4_096,
+  operatorRequestFields: 16_384,
   /** gRPC's own receive limit, kept at its default. */
   grpcReceiveBytes: 4 * 1024 * 1024,
   /** Receive limit for admin responses, some of which have a row per member or range. */

@@ -5,6 +5,7 @@ import type { Version } from '../../core/version/version.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
+import { FieldBudget } from './field-budget.js';
 import {
   decodeSnapshotQuery,
   decodeTransaction,
@@ -14,6 +15,9 @@ import {
 } from './mode-message.js';
 import { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
+
+/** Fields in all transactions and snapshots of a frame. Only a chunked frame has room for more. */
+const NESTED_FIELDS = 262_144;
 
 /** An operation in a session frame. */
 export interface ClientOp {
@@ -91,12 +95,13 @@ export function writeClientOp(writer: ProtoWriter, op: ClientOp): void {
 /** Decodes a ClientFrame. @throws BadFrame if it is malformed */
 export function decodeClientFrame(bytes: Uint8Array): ClientFrame {
   const reader = new ProtoReader(bytes);
+  const budget = bytes.length > 2 * NESTED_FIELDS ? new FieldBudget(NESTED_FIELDS) : undefined;
   const ops: ClientOp[] = [];
   let chunk: Chunk | undefined;
   for (let tag = reader.frameTag(); tag !== 0; tag = reader.frameTag()) {
     if (tag === 10 || tag === 18) {
       const outer = reader.enter();
-      if (tag === 10) ops.push(readOp(reader));
+      if (tag === 10) ops.push(readOp(reader, budget));
       else chunk = readChunk(reader);
       reader.leave(outer);
     } else {
@@ -129,7 +134,7 @@ interface OpFields {
   etag: Uint8Array | undefined;
 }
 
-function readOp(reader: ProtoReader): ClientOp {
+function readOp(reader: ProtoReader, budget: FieldBudget | undefined): ClientOp {
   const fields: OpFields = {
     id: 0,
     kind: 0,
@@ -154,7 +159,7 @@ function readOp(reader: ProtoReader): ClientOp {
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readOpField(reader, tag, fields);
   const { id, remainingMs, callerProof: key, callerAddress: address } = fields;
   const claim = key === '' ? undefined : { key, address };
-  return { id, remainingMs, request: requestOf(fields), claim };
+  return { id, remainingMs, request: requestOf(fields, budget), claim };
 }
 
 function readOpField(reader: ProtoReader, tag: number, fields: OpFields): void {
@@ -221,7 +226,7 @@ function readOpField(reader: ProtoReader, tag: number, fields: OpFields): void {
   }
 }
 
-function requestOf(fields: OpFields): ClientRequest {
+function requestOf(fields: OpFields, budget: FieldBudget | undefined): ClientRequest {
   const { namespace, key, level, trace, version, context } = fields;
   const kind = KINDS[fields.kind];
   // Ignoring it would turn a conditional write into an unconditional one.
@@ -241,7 +246,7 @@ function requestOf(fields: OpFields): ClientRequest {
       );
     }
     case 'snapshot':
-      return { kind, namespace, level, trace, ...decodeSnapshotQuery(fields.snapshot) };
+      return { kind, namespace, level, trace, ...decodeSnapshotQuery(fields.snapshot, budget) };
     case 'delete':
       return { kind, namespace, key, level, trace, version, context };
     case 'transact':
@@ -251,7 +256,7 @@ function requestOf(fields: OpFields): ClientRequest {
         level,
         trace,
         version,
-        ...decodeTransaction(fields.transaction ?? EMPTY),
+        ...decodeTransaction(fields.transaction ?? EMPTY, budget),
       };
     case 'unspecified':
     case undefined:

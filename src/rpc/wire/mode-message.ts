@@ -27,6 +27,7 @@ import {
 import { shortened } from '../../stdx/nearest.js';
 import { keptBytes } from '../../stdx/transient-bytes.js';
 import { BadFrame } from './bad-frame.js';
+import type { FieldBudget } from './field-budget.js';
 import { ProtoReader } from './proto-reader.js';
 import { versionFromBytes, versionToBytes } from './version-bytes.js';
 
@@ -78,8 +79,10 @@ function conditionToMessage(one: Condition): ConditionMessage {
 }
 
 /** Decodes the Transaction message of a session operation. @throws BadFrame if it is malformed */
-export function decodeTransaction(bytes: Uint8Array): TransactFields {
-  return bounded(bytes, 'transaction', () => transactionFromMessage(Transaction.decode(bytes)));
+export function decodeTransaction(bytes: Uint8Array, budget?: FieldBudget): TransactFields {
+  return bounded(bytes, 'transaction', () =>
+    transactionFromMessage(Transaction.decode(budget?.readerOf(bytes) ?? bytes)),
+  );
 }
 
 export function encodeSnapshotQuery({ keys, keysOnly }: SnapshotRequest): Uint8Array {
@@ -89,8 +92,11 @@ export function encodeSnapshotQuery({ keys, keysOnly }: SnapshotRequest): Uint8A
 /** @throws BadFrame if it is malformed */
 export function decodeSnapshotQuery(
   bytes: Uint8Array,
+  budget?: FieldBudget,
 ): Pick<SnapshotRequest, 'key' | 'keys' | 'keysOnly'> {
-  const { keys, keysOnly } = bounded(bytes, 'snapshot', () => SnapshotQuery.decode(bytes));
+  const { keys, keysOnly } = bounded(bytes, 'snapshot', () =>
+    SnapshotQuery.decode(budget?.readerOf(bytes) ?? bytes),
+  );
   return { key: keys[0] ?? EMPTY, keys, keysOnly };
 }
 

@@ -12,6 +12,7 @@ import type { Clock } from '../../env/clock.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { staleInput } from '../../env/pause-watch.js';
 import type { ForwardRequest, ForwardResponse } from '../../generated/kv/v1/admin.js';
+import { KvService } from '../../generated/kv/v1/kv.js';
 import { VIEW, type Rule } from '../../rpc/access-rule.js';
 import { claimIn, NOTICE_HEADER } from '../../rpc/caller-header.js';
 import { assert } from '../../stdx/assert.js';
@@ -25,6 +26,7 @@ import type { CallObserver, ObservedCall } from './call-observer.js';
 import { failure } from './failure.js';
 import { forwardedCallOf, methodName, outcomeIn, type RequestedCall } from './forwarded-call.js';
 import type { Call, GrpcListener } from './grpc-listener.js';
+import { boundedDeserializer, EncodedRequest } from './large-requests.js';
 import { StreamQuota } from './stream-quota.js';
 
 interface GateParts {
@@ -43,7 +45,7 @@ interface GateParts {
 interface AnyCall extends Call, EventEmitter {
   readonly metadata: Metadata;
   readonly cancelled: boolean;
-  readonly request?: unknown;
+  request?: unknown;
   getDeadline(): Date | number;
 }
 
@@ -91,8 +93,14 @@ export class AccessGate {
     // All methods pass through `register`, including those that libraries add. A gRPC interceptor
     // would cost time for every frame of a session, and could not stop the node at start.
     const register = listener.server.register.bind(listener.server);
-    listener.server.register = (path, handler, ...rest) =>
-      register(path, this.#guard(path, handler as Handler), ...rest);
+    listener.server.register = (path, handler, ...[serialize, deserialize, type]) => {
+      const guarded = this.#guard(path, handler as Handler);
+      const passesGate = type !== 'bidi' && ACCESS_RULES.get(path) !== 'public';
+      // A session decodes its frames itself.
+      const isRaw = path === KvService.session.path;
+      const decode = isRaw ? deserialize : boundedDeserializer(deserialize, passesGate);
+      return register(path, guarded, serialize, decode, type);
+    };
   }
 
   /** Returns the caller of a call that has reached its handler. */
@@ -116,7 +124,7 @@ export class AccessGate {
     const proof: Proof =
       user === undefined ? { kind: 'none', tls: true } : { kind: 'peer', user, login: call.login };
     const caller = new Caller(proof, address, this.#parts.metadata);
-    const { need } = forwardedCallOf(call);
+    const { need } = forwardedCallOf(call, caller);
     const refusal = authorizeNeed(caller, need);
     if (refusal !== undefined) throw refusal;
     return admittedCaller(caller, need, call.wantsNotice);
@@ -193,6 +201,9 @@ export class AccessGate {
     try {
       const claim = claimIn(arrival.call.metadata);
       const caller = claim === undefined ? sender : this.routedBy(sender).callerOf(claim);
+      const { call, rule, method, pausedMs } = arrival;
+      if (call.request instanceof EncodedRequest)
+        call.request = call.request.decodeFor(caller, rule, method);
       const requested = requestedBy(caller, arrival);
       const refusal = authorizeNeed(caller, requested.need);
       if (refusal !== undefined) {
@@ -202,7 +213,6 @@ export class AccessGate {
       }
       // The client may have left during the password check, and the handler would never learn it.
       if (arrival.call.cancelled) return;
-      const { call, pausedMs } = arrival;
       const mayBeStale = pausedMs > 0 && !onlyReads(arrival, requested);
       if (mayBeStale && !deductWait(call, pausedMs, this.#parts.clock.wallMs()))
         throw staleInput(pausedMs);
@@ -272,7 +282,7 @@ function requestedBy(caller: Caller, { method, rule, call: { request } }: Arriva
     return { method, request, need: needOf(rule, request) };
   // Only `Forward` has this rule.
   const forward = request as ForwardRequest;
-  return { node: forward.node, ...forwardedCallOf(forward) };
+  return { node: forward.node, ...forwardedCallOf(forward, caller) };
 }
 
 /** A late read undoes nothing, so a pause is no reason to refuse it. */

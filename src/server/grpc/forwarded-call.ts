@@ -1,10 +1,12 @@
 import { badUsage, KvError } from '../../core/errors.js';
 import type { AdminCall } from '../../core/messages.js';
 import type { Need } from '../../core/security/authorize.js';
+import type { Caller } from '../../core/security/caller.js';
 import { AdminService, type ForwardResponse } from '../../generated/kv/v1/admin.js';
 import { errorFromMessage } from '../../rpc/wire/error-message.js';
 import { ACCESS_RULES, needOf } from './access-rules.js';
 import type { ObservedCall } from './call-observer.js';
+import { EncodedRequest } from './large-requests.js';
 
 /** What a call asks for. */
 export interface RequestedCall extends Pick<ObservedCall, 'method' | 'node' | 'request'> {
@@ -24,19 +26,19 @@ export function methodName(path: string): string {
 }
 
 /** Returns what the call inside a `Forward` asks for. @throws KvError KV_USAGE if it is malformed */
-export function forwardedCallOf(call: Pick<AdminCall, 'method' | 'request'>): RequestedCall {
+export function forwardedCallOf(
+  call: Pick<AdminCall, 'method' | 'request'>,
+  caller: Caller,
+): RequestedCall {
   const definition = METHODS.get(methodKey(call.method));
   const rule = definition && ACCESS_RULES.get(definition.path);
   // The target may run a later release that knows the method, and it checks the call again.
   if (definition === undefined || rule === undefined)
     return { method: 'Forward', need: { action: 'change-cluster' } };
   const method = methodName(definition.path);
-  try {
-    const request = definition.requestDeserialize(Buffer.from(call.request));
-    return { method, request, need: needOf(rule, request) };
-  } catch (cause) {
-    throw badUsage(`the forwarded ${method} request is malformed`, { cause });
-  }
+  const encoded = new EncodedRequest(Buffer.from(call.request), definition.requestDeserialize);
+  const request = encoded.decodeFor(caller, rule, `forwarded ${method}`);
+  return { method, request, need: needOf(rule, request) };
 }
 
 /** Returns how the call inside a `Forward` ended on its target. */

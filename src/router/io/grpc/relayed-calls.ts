@@ -8,6 +8,7 @@ import { grpcCallerOf } from '../../../client/grpc/grpc-client-transport.js';
 import { pollTicks } from '../../../client/grpc/poll-ticks.js';
 import { badUsage } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import type { Caller } from '../../../core/security/caller.js';
 import type { Action } from '../../../core/security/rights.js';
 import type { RoutedCaller } from '../../../core/security/routed-caller.js';
 import type { WatchQuery, WatchTick } from '../../../core/views/event-views.js';
@@ -87,7 +88,7 @@ function addRelayed(
 ): void {
   const raw = { ...method, responseSerialize: asIs, responseDeserialize: asIs };
   const relay = unary(env, async (request: unknown, remainingMs, { caller }) => {
-    if (!VIEWING.has(actionOf(method.path, request)))
+    if (!VIEWING.has(actionOf(method.path, request, caller)))
       throw badUsage(
         `this is a router, which serves only data and views: use a node, such as -e ${router.nodeAddress()}`,
       );
@@ -99,11 +100,11 @@ function addRelayed(
   env.listener.server.addService({ relay: raw }, { relay });
 }
 
-function actionOf(path: string, request: unknown): Action {
+function actionOf(path: string, request: unknown, caller: Caller): Action {
   const rule = ACCESS_RULES.get(path);
   assert(rule !== undefined, `${path} needs an access rule`);
   // Only `Forward` has this rule.
-  if (rule === 'forwarded') return forwardedCallOf(request as ForwardRequest).need.action;
+  if (rule === 'forwarded') return forwardedCallOf(request as ForwardRequest, caller).need.action;
   return needOf(rule, request).action;
 }
 
