@@ -38,7 +38,9 @@ func main() {
 	}
 	login := must(tls.LoadX509KeyPair(os.Args[3], os.Args[4]))
 	secure := credentials.NewTLS(&tls.Config{RootCAs: authority, Certificates: []tls.Certificate{login}})
-	connection := must(grpc.NewClient(os.Args[1], grpc.WithTransportCredentials(secure)))
+	// A reply has all siblings of a key, which can exceed the default of 4 MiB.
+	large := grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(18 << 20))
+	connection := must(grpc.NewClient(os.Args[1], grpc.WithTransportCredentials(secure), large))
 	defer connection.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()

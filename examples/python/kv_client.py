@@ -21,6 +21,8 @@ VALUE_BYTES_MAX = 1024 * 1024
 CHANNEL_OPTIONS = [
     # By default, gRPC waits for up to two minutes before it dials a restarted node again.
     ("grpc.max_reconnect_backoff_ms", 1000),
+    # A reply has all siblings of a key, which can exceed the default of 4 MiB.
+    ("grpc.max_receive_message_length", 18 * 1024 * 1024),
 ]
 
 # Without an error from the node, these mean that it was unreachable or did not reply.

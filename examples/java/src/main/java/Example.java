@@ -29,7 +29,9 @@ public record Example(KvGrpc.KvBlockingStub stub) {
       var login = TlsChannelCredentials.newBuilder()
           .trustManager(new File(args[1]))
           .keyManager(new File(args[2]), new File(args[3]));
-      var channel = Grpc.newChannelBuilder(args[0], login.build()).build();
+      // A reply has all siblings of a key, which can exceed the default of 4 MiB.
+      var channel =
+          Grpc.newChannelBuilder(args[0], login.build()).maxInboundMessageSize(18 << 20).build();
       new Example(KvGrpc.newBlockingStub(channel)).run();
       channel.shutdown();
     } catch (IOException | StatusRuntimeException error) {
