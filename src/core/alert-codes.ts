@@ -232,6 +232,10 @@ export const ALERTS = {
       'The load generator was too busy or too late, so the cluster may be faster than reported.',
     next: 'Raise --jobs, or use a machine with idle cores.',
   },
+  KV_PROFILE_STALL: {
+    means: 'A node stands still while a CPU profile starts, however short the profile is.',
+    next: 'Profile one node at a time, so that the other replicas keep serving.',
+  },
   KV_BENCH_NAMESPACE: {
     means: 'Another benchmark is running, or was killed and left its namespace.',
     next: 'Drop that namespace once its benchmark has ended.',

@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
 import { Args } from '@oclif/core';
 import type { KvClient } from '../../client/client.js';
@@ -15,6 +16,8 @@ import { formatSize } from '../../stdx/size.js';
 
 /** Each node on the way keeps a tenth of a call's time for itself. */
 const DEADLINE_FACTOR = 1.3;
+/** Time to cancel after the warning. A prompt would block scripts that run in a terminal. */
+const NOTICE_MS = 3_000;
 
 /** Saves a CPU profile of a running node. */
 export default class DebugProfile extends ClientCommand {
@@ -22,7 +25,7 @@ export default class DebugProfile extends ClientCommand {
 
   static override readonly description = `Samples the node's main thread, and writes a file for the Performance panel of Chrome's developer tools. It needs the admin role, and opens no port on the node.
 
-The node keeps serving, but stands still for a moment when the profile starts and ends. It takes one profile at a time. The file holds the names and paths of functions, but no keys or values.`;
+The node stands still while the profile starts, however short it is: for 0.1 to 0.5 s of processor time, and longer on a busy machine. The command warns of this first, and in a terminal gives you 3 s to cancel. The node takes one profile at a time. The file holds the names and paths of functions, but no keys or values.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n1',
@@ -70,10 +73,21 @@ The node keeps serving, but stands still for a moment when the profile starts an
       await this.note("Open it in the Performance panel of Chrome's developer tools.");
   }
 
+  /** V8 walks the whole heap to list its functions when a profile starts, and nothing avoids that. */
+  async #announce(name: string, durationMs: number): Promise<void> {
+    this.warnOnce({
+      code: 'KV_PROFILE_STALL',
+      message: `${name} will stand still for up to half a second when the profile starts, and longer on a busy machine; requests to it wait meanwhile`,
+    });
+    if (!this.mayPrompt({})) return;
+    await this.note(`Starting in ${formatDuration(NOTICE_MS)}. Press Ctrl-C to cancel.`);
+    await setTimeout(NOTICE_MS);
+    await this.note(`Profiling ${name} for ${formatDuration(durationMs)}...`);
+  }
+
   async #take(client: KvClient, node: string, durationMs: number): Promise<Uint8Array> {
     const { responses } = await queryNodes(client, node, async ({ name, endpoint }) => {
-      if (process.stderr.isTTY)
-        await this.note(`Profiling ${name} for ${formatDuration(durationMs)}...`);
+      await this.#announce(name, durationMs);
       return await client
         .askNode(
           endpoint,
