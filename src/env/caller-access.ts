@@ -31,8 +31,10 @@ export interface CallerAccess {
   scan(request: ScanRequest, remainingMs: number): Promise<ScanResult>;
   /** Returns the error that an operation would get for a missing role, and audits the refusal. */
   refusal(action: 'read' | 'write', namespace: string): KvError | undefined;
-  /** Unlike `refusal`, this audits nothing. */
-  mayRead(namespace: string): boolean;
+  /** Unlike `refusal`, this audits nothing. Without a namespace, the role must cover all of them. */
+  mayRead(namespace: string | undefined): boolean;
+  /** Returns the id that a namespace has as far as it is known here, or 0. */
+  idOf(namespace: string): number;
   /** Returns the mode of a namespace as far as it is known here, without waiting. */
   modeOf(namespace: string): NamespaceMode | undefined;
   /**

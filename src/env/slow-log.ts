@@ -1,6 +1,9 @@
 import {
+  namespaceIdIn,
   SLOW_LIMITS,
   slowest,
+  withoutDroppedKey,
+  type NamespaceIds,
   type RequestWait,
   type SlowRequest,
   type WaitKind,
@@ -17,6 +20,10 @@ export interface SlowLogParts {
   readonly stalls?: () => readonly Interval[];
   /** Returns a namespace's default level. */
   readonly levelOf?: (namespace: string) => string | undefined;
+  /** The namespaces as this process knows them. Every request calls it. */
+  readonly namespaces?: () => NamespaceIds | undefined;
+  /** Asks for the namespaces, where a caller's roles can be newer than `namespaces`. Never rejects. */
+  readonly lookUpNamespaces?: () => Promise<NamespaceIds>;
   /** Called for each change that does not come through `apply`. */
   readonly changed?: (change: SlowChange) => void;
 }
@@ -30,6 +37,8 @@ interface EndedRequest
   extends Interval, Omit<SlowRequest, 'atMs' | 'tookMs' | 'keyBytes' | 'waits'> {
   /** The longest that it may have waited before `startMs`. */
   readonly unreadMs: number;
+  /** `SlowLog.namespaces` when it started, because a request can outlast its namespace. */
+  readonly startedIn?: NamespaceIds | undefined;
 }
 
 interface Entry {
@@ -44,6 +53,7 @@ interface Entry {
 const MARGIN = 1.05;
 /** A wait below this share of its request is left out. */
 const MIN_SHARE = 0.05;
+const NO_NAMESPACES: NamespaceIds = [];
 
 /** Keeps a server's slowest requests of the last hour, in fixed memory. It holds no values. */
 export class SlowLog {
@@ -65,6 +75,10 @@ export class SlowLog {
     return this.#parts.targetMs();
   }
 
+  get namespaces(): NamespaceIds {
+    return this.#parts.namespaces?.() ?? NO_NAMESPACES;
+  }
+
   /** Whether to `record` a request. This is all that the others cost, even if all are slow. */
   wants(tookMs: number, nowMs: number): boolean {
     return tookMs > (nowMs < this.#fullUntilMs ? this.#floorMs : this.#parts.targetMs());
@@ -76,6 +90,7 @@ export class SlowLog {
       tookMs: ended.unreadMs + ended.endMs - ended.startMs,
       keyBytes: ended.key?.length ?? 0,
       waits: this.#waitsOf(ended),
+      namespaceId: namespaceIdIn(ended.startedIn ?? NO_NAMESPACES, ended.namespace),
       ...ended,
     });
     this.#parts.changed?.({ kind: 'request', request });
@@ -110,6 +125,13 @@ export class SlowLog {
       .sort((a, b) => b.id - a.id);
   }
 
+  /** Like `latest`, for a caller to see: without the keys of dropped namespaces. */
+  async shownTo(user: string): Promise<Entry[]> {
+    const entries = this.latest(user);
+    const namespaces = (await this.#parts.lookUpNamespaces?.()) ?? this.namespaces;
+    return entries.map((one) => ({ ...one, request: withoutDroppedKey(one.request, namespaces) }));
+  }
+
   #add(given: SlowRequest): SlowRequest {
     const { periodMs, perRecentPeriod, recentMs, perOlderPeriod, keptMs } = SLOW_LIMITS;
     const addedMs = this.#parts.clock.monotonicMs();
@@ -121,10 +143,15 @@ export class SlowLog {
         if (older.endMs < addedMs - recentMs && older.entries.length > perOlderPeriod)
           older.entries = older.entries.slice(0, perOlderPeriod);
     }
-    const request = boundedCopy(
-      given,
-      given.level || (this.#parts.levelOf?.(given.namespace) ?? ''),
-    );
+    const request = boundedCopy({
+      ...given,
+      level: given.level || (this.#parts.levelOf?.(given.namespace) ?? ''),
+      // The request may have created its namespace, or come from a router that did not know the id.
+      namespaceId:
+        (given.namespaceId ?? 0) > 0
+          ? given.namespaceId
+          : namespaceIdIn(this.namespaces, given.namespace),
+    });
     const entry = { id: this.#nextId++, addedMs, tookMs: request.tookMs, request };
     period.entries = slowest([...period.entries, entry], perRecentPeriod);
     const last = period.entries[perRecentPeriod - 1];
@@ -166,7 +193,7 @@ function coveredMs(span: Interval, stalls: readonly Interval[]): number {
 }
 
 /** Clients and routers choose these fields, and a slice would keep its whole frame or string alive. */
-function boundedCopy(request: SlowRequest, level: string): SlowRequest {
+function boundedCopy(request: SlowRequest): SlowRequest {
   const { textLength, keyBytes, waits } = SLOW_LIMITS;
   const text = (given: string): string =>
     given.length <= textLength ? given : utf8Decode(utf8Encode(given.slice(0, textLength)));
@@ -180,10 +207,11 @@ function boundedCopy(request: SlowRequest, level: string): SlowRequest {
     clientName: request.clientName && text(request.clientName),
     user: request.user && text(request.user),
     namespace: text(request.namespace),
+    namespaceId: request.namespaceId,
     key: request.key && new Uint8Array(request.key.subarray(0, keyBytes)),
     keyBytes: request.keyBytes,
     sizeBytes: figure(request.sizeBytes),
-    level: text(level),
+    level: text(request.level),
     outcome: text(request.outcome),
     waits: request.waits
       .slice(0, waits)

@@ -1299,12 +1299,14 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"waits","number":13,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.RequestWait","jsonName":"waits"},
             {"name":"router","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":2,"jsonName":"router","proto3Optional":true},
             {"name":"client_name","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":3,"jsonName":"clientName","proto3Optional":true},
+            {"name":"namespace_id","number":16,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":4,"jsonName":"namespaceId","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_user"},
             {"name":"_key"},
             {"name":"_router"},
             {"name":"_client_name"},
+            {"name":"_namespace_id"},
           ],
         },
         {
@@ -1515,6 +1517,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"copies","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.DescribedNamespace.CopiesEntry","jsonName":"copies"},
             {"name":"mode","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"mode","proto3Optional":true},
             {"name":"home","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"home","proto3Optional":true},
+            {"name":"id","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":2,"jsonName":"id","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -1529,6 +1532,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           oneofDecl: [
             {"name":"_mode"},
             {"name":"_home"},
+            {"name":"_id"},
           ],
         },
         {

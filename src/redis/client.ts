@@ -4,6 +4,7 @@ import { assert } from '../stdx/assert.js';
 import { onAbort } from '../stdx/on-abort.js';
 import type { DataSession } from './data/data-session.js';
 import { failureReply } from './data/failure-reply.js';
+import type { LockChannels } from './lock-channels.js';
 import type { Protocol } from './reply-writer.js';
 import { errorReply, type Reply } from './reply.js';
 
@@ -15,6 +16,7 @@ export interface ClientParts {
   /** Monotonic. */
   readonly openedMs: number;
   readonly session: DataSession;
+  readonly channels: LockChannels;
   readonly logIn: LogIn;
   /** Called when the login is no longer accepted. */
   readonly lockedOut: () => void;
@@ -76,6 +78,7 @@ export class Client {
   }
 
   logOut(): void {
+    this.parts.channels.clear();
     this.#stopWatching?.();
     this.#access?.close();
     this.#stopWatching = undefined;

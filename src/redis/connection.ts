@@ -1,4 +1,5 @@
 import { asKvError, KvError } from '../core/errors.js';
+import type { NamespaceIds } from '../core/views/slow-views.js';
 import type { LogIn } from '../env/caller-access.js';
 import type { Timer } from '../env/clock.js';
 import type { Logger } from '../env/log.js';
@@ -14,6 +15,7 @@ import { failureReply } from './data/failure-reply.js';
 import { replyBytes } from './data/run-steps.js';
 import { InputAge, type Staleness } from './input-age.js';
 import { LISTENER_LIMITS } from './listener-limits.js';
+import { LockChannels } from './lock-channels.js';
 import { ReplyWriter } from './reply-writer.js';
 import { errorReply, isErrorReply, type ErrorReply, type Reply } from './reply.js';
 import { RequestParser, type ParsedCommand, type ParseProblem } from './request-parser.js';
@@ -62,6 +64,7 @@ export interface ConnectionContext {
 interface Slot {
   readonly sizeBytes: number;
   readonly startMs: number;
+  readonly startedIn: NamespaceIds | undefined;
   readonly command: Command | undefined;
   readonly staleness: Staleness;
   readonly database: number;
@@ -147,6 +150,11 @@ export class Connection {
       localAddress: socket.localAddress,
       openedMs: listener.clock.monotonicMs(),
       session: data.openSession(),
+      channels: new LockChannels(listener.clock, (messages) => {
+        if (this.#slots.size > 0 || this.#unsentBytes > 0 || this.#client.isClosing) return;
+        for (const message of messages) this.#encode(message);
+        this.#schedule();
+      }),
       logIn,
       lockedOut: () => this.drain('login_ended'),
     });
@@ -435,6 +443,7 @@ export class Connection {
     const slot = {
       sizeBytes,
       startMs,
+      startedIn: this.#context.listener.slow?.namespaces,
       command,
       staleness,
       database: this.#client.database,
@@ -486,6 +495,7 @@ export class Connection {
     if (!command || !args || !client.isLoggedIn || command.flags.includes('no_auth')) return;
     slow?.record({
       startMs,
+      startedIn: slot.startedIn,
       endMs,
       unreadMs,
       protocol: 'redis',

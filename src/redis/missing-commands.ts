@@ -5,7 +5,7 @@ const ADVICE: readonly (readonly [names: RegExp, advice: string])[] = [
         'b?[lr]m?(?:push|pop)\\w*|b?lmove|l(?:index|insert|len|pos|range|rem|set|trim)|sort(?:_ro)?',
         's(?:add|card|diff|inter|m?ismember|members|move|pop|randmember|rem|scan|union)(?:store|card)?',
         '(?:b?z|geo|x)\\w+',
-        '[ps]?(?:un)?subscribe|s?publish|pubsub',
+        '[ps]?(?:un)?subscribe',
       ].join('|')})$`,
     ),
     'this server has strings and hashes, but no lists, sets, sorted sets, streams or pub/sub',

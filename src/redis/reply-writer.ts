@@ -41,6 +41,8 @@ export class ReplyWriter {
       this.#list(protocol === 3 ? `%${items.length / 2}` : `*${items.length}`, items, protocol);
     } else if (reply.kind === 'set')
       this.#list(`${protocol === 3 ? '~' : '*'}${reply.items.length}`, reply.items, protocol);
+    else if (reply.kind === 'push')
+      this.#list(`${protocol === 3 ? '>' : '*'}${reply.items.length}`, reply.items, protocol);
     else if (reply.kind === 'boolean')
       this.#line(protocol === 3 ? `#${reply.value ? 't' : 'f'}` : `:${Number(reply.value)}`);
     else if (protocol === 2) this.#bulk('$', utf8Encode(reply.text));

@@ -17,6 +17,8 @@ export type Reply =
   | { readonly kind: 'set'; readonly items: readonly Reply[] }
   | { readonly kind: 'boolean'; readonly value: boolean }
   | { readonly kind: 'double' | 'big-number'; readonly text: string }
+  /** A message of a subscription. RESP2 sends it as an array. */
+  | { readonly kind: 'push'; readonly items: readonly Reply[] }
   | { readonly kind: 'null-array' };
 
 export interface ErrorReply {

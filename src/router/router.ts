@@ -116,6 +116,13 @@ export class Router {
       clock,
       targetMs: () => this.#targetMs,
       pathOf: (key, request) => this.#waits.pathOf(key, request),
+      namespaces: () => this.dispatcher.ring.map?.namespaces,
+      // If no node replies, every namespace counts as dropped.
+      lookUpNamespaces: () =>
+        this.describe((node, ms) => node.describe(ms), LIMITS.requestMs).then(
+          ({ namespaces }) => namespaces,
+          () => [],
+        ),
       changed: (change) => {
         options.shareSlow?.(change);
         if (change.kind === 'request')

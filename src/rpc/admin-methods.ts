@@ -6,7 +6,7 @@ import { LIMITS } from '../core/limits.js';
 import { authorize } from '../core/security/authorize.js';
 import type { AdmittedCaller } from '../core/security/requester.js';
 import { permits } from '../core/security/rights.js';
-import { visibleTo } from '../core/views/slow-views.js';
+import { rolesScopeOf, visibleTo } from '../core/views/slow-views.js';
 import { AdminService } from '../generated/kv/v1/admin.js';
 import { eachStep } from '../stdx/steps.js';
 import { operating, reading, VIEW, type Rule } from './access-rule.js';
@@ -214,8 +214,8 @@ const ROWS: Rows = {
       const { requests, targetMs } = await admin.slow(query, ms);
       const rights = by.caller.rights();
       const shown = requests.map((one) => {
-        const mayRead = permits(rights, 'read', one.namespace);
-        const mayOperate = permits(rights, 'change-cluster', one.namespace);
+        const mayRead = permits(rights, 'read', rolesScopeOf(one));
+        const mayOperate = permits(rights, 'change-cluster', rolesScopeOf(one));
         return visibleTo({ user: by.caller.user, mayRead, mayOperate }, one);
       });
       return { requests: shown, targetMs };

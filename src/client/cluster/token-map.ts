@@ -31,6 +31,7 @@ export interface RoutedNode {
 export class TokenMap {
   readonly epoch: number;
   readonly nodes: readonly RoutedNode[];
+  readonly namespaces: DescribeView['namespaces'];
   /** The ring came through a router, so the client must not dial its nodes. */
   readonly isFromRouter: boolean;
   /** The data centre that all nodes share; undefined if there are several. */
@@ -61,6 +62,7 @@ export class TokenMap {
     this.isFromRouter = view.routerDc !== undefined;
     this.#clusterId = view.clusterId;
     this.#described = view.nodes;
+    this.namespaces = view.namespaces;
     const serial = view.namespaces.filter(({ mode }) => mode === 'serial');
     this.serialHomes = new Map(serial.map(({ name, home }) => [name, home]));
     this.#modes = new Map(view.namespaces.map(({ name, mode = 'lww' }) => [name, mode]));

@@ -42,6 +42,8 @@ export interface Formats {
 /** The namespace details that a routing client needs. */
 interface DescribedNamespace extends ModeView {
   readonly name: string;
+  /** Releases before 0.7.0 omit it. */
+  readonly id?: number | undefined;
   /** Replicas per data centre, capped by its node count. */
   readonly copies: Readonly<Record<string, number>>;
 }

@@ -1,4 +1,5 @@
 import { badUsage, type KvError } from '../errors.js';
+import type { DescribeView } from './describe-views.js';
 
 export const SLOW_LIMITS = {
   /** A server keeps the slowest requests of each period, and fewer once the period is not recent. */
@@ -13,6 +14,11 @@ export const SLOW_LIMITS = {
   defaultRows: 20,
   maxRows: 1_000,
 } as const;
+
+/** The most entries that a record can hold. */
+export const SLOW_ENTRIES_MAX =
+  (SLOW_LIMITS.recentMs / SLOW_LIMITS.periodMs + 2) * SLOW_LIMITS.perRecentPeriod +
+  ((SLOW_LIMITS.keptMs - SLOW_LIMITS.recentMs) / SLOW_LIMITS.periodMs) * SLOW_LIMITS.perOlderPeriod;
 
 /** A profile must end within the longest deadline of a call, even if another node forwards it. */
 export const PROFILE_MS = { min: 100, byDefault: 10_000, max: 45_000 } as const;
@@ -47,6 +53,7 @@ export interface SlowRequest {
   readonly clientName?: string | undefined;
   readonly user?: string | undefined;
   readonly namespace: string;
+  readonly namespaceId?: number | undefined;
   readonly key?: Uint8Array | undefined;
   readonly keyBytes: number;
   readonly sizeBytes: number;
@@ -79,6 +86,25 @@ interface Viewer {
   /** Both rights are those in the request's namespace. */
   readonly mayRead: boolean;
   readonly mayOperate: boolean;
+}
+
+/** The namespaces that exist at one moment. */
+export type NamespaceIds = readonly Pick<DescribeView['namespaces'][number], 'name' | 'id'>[];
+
+/** Returns 0 if no namespace has the name. */
+export function namespaceIdIn(namespaces: NamespaceIds, name: string): number {
+  return namespaces.find((one) => one.name === name)?.id ?? 0;
+}
+
+/** Removes the key of a request whose namespace has been dropped, even if another has its name now. */
+export function withoutDroppedKey(request: SlowRequest, namespaces: NamespaceIds): SlowRequest {
+  const isCurrent = request.namespaceId === namespaceIdIn(namespaces, request.namespace);
+  return isCurrent ? request : { ...request, key: undefined, namespaceId: 0 };
+}
+
+/** The namespace whose roles apply to a request. Without one, only roles in all namespaces do. */
+export function rolesScopeOf({ namespace, namespaceId }: SlowRequest): string | undefined {
+  return namespaceId === 0 ? undefined : namespace;
 }
 
 /** Only readers see a key. A tenant of other namespaces does not see who sent the request either. */

@@ -389,6 +389,7 @@ export class AdminService {
 const describedNamespaces = memoize((metadata: ClusterMetadata) =>
   metadata.namespaces.map((one) => ({
     name: one.name,
+    id: one.id,
     copies: effectiveReplication(metadata, one),
     ...modeView(one),
   })),

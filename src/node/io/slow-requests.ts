@@ -5,6 +5,7 @@ import { routerText, type RouterReport } from '../../core/views/router-views.js'
 import {
   SLOW_LIMITS,
   slowest,
+  withoutDroppedKey,
   type SlowQuery,
   type SlowView,
 } from '../../core/views/slow-views.js';
@@ -32,6 +33,7 @@ export class SlowRequests {
           .map(({ endMs, lengthMs }) => ({ startMs: endMs - lengthMs, endMs }));
         return [...ended, { startMs: checkDueMs, endMs: Infinity }];
       },
+      namespaces: () => metadata()?.namespaces,
       levelOf: (namespace) =>
         metadata()?.namespaces.find(({ name }) => name === namespace)?.defaultLevel,
       pathOf: (key, request) =>
@@ -50,8 +52,8 @@ export class SlowRequests {
 
   view({ sinceMs, limit = SLOW_LIMITS.defaultRows }: SlowQuery): SlowView {
     const entries = [...this.own.since(sinceMs), ...this.#routed.since(sinceMs)];
-    const requests = slowest(entries, Math.min(limit, SLOW_LIMITS.maxRows)).map(
-      (one) => one.request,
+    const requests = slowest(entries, Math.min(limit, SLOW_LIMITS.maxRows)).map((one) =>
+      withoutDroppedKey(one.request, this.own.namespaces),
     );
     return { requests, targetMs: this.own.targetMs };
   }

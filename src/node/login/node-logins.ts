@@ -8,6 +8,7 @@ import { authorize, authorizeNeed, type Need } from '../../core/security/authori
 import type { Caller } from '../../core/security/caller.js';
 import { admittedCaller } from '../../core/security/requester.js';
 import { VersionIssuer } from '../../core/version/version-issuer.js';
+import { namespaceIdIn } from '../../core/views/slow-views.js';
 import type { CallerAccess } from '../../env/caller-access.js';
 import { LocalOperation, retryRead, type LocalContext } from '../../env/local-operation.js';
 import type { Random } from '../../env/random.js';
@@ -142,8 +143,15 @@ class NodeAccess implements CallerAccess {
     return this.#refusalOf(action === 'read' ? 'Get' : 'Put', action, namespace);
   }
 
-  mayRead(namespace: string): boolean {
+  mayRead(namespace: string | undefined): boolean {
     return authorize(this.#caller, 'read', namespace) === undefined;
+  }
+
+  idOf(namespace: string): number {
+    return namespaceIdIn(
+      this.#shared.node.metadata.current()?.metadata.namespaces ?? [],
+      namespace,
+    );
   }
 
   modeOf(namespace: string): NamespaceMode | undefined {

@@ -52,6 +52,8 @@ export function callFromScript(
 /** TIME is the cluster's, so that scripts on all listeners agree on it. */
 function keylessReply(name: string, args: Args, nowMs: number): Reply {
   if (name === 'echo') return args.length === 2 ? args[1]! : WRONG_ARITY;
+  // Lock libraries publish when they release a lock. The message reaches nobody.
+  if (name === 'publish' || name === 'spublish') return args.length === 3 ? 0 : WRONG_ARITY;
   if (name === 'ping')
     return args.length > 2 ? WRONG_ARITY : (args[1] ?? { kind: 'status', text: 'PONG' });
   if (name !== 'time') {

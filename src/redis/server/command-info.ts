@@ -20,6 +20,7 @@ const GROUP_CATEGORIES: Readonly<Record<Command['group'], readonly string[]>> = 
   transactions: ['transaction'],
   scripting: ['scripting'],
   connection: ['connection'],
+  pubsub: ['pubsub'],
   server: [],
   cluster: [],
 };

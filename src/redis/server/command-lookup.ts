@@ -9,6 +9,7 @@ import { commandInfo } from './command-info.js';
 import { CONNECTION_COMMANDS } from './connection-commands.js';
 import { DATABASE_COMMANDS } from './database-commands.js';
 import { shown, SHOWN_BYTES, type Command, type ListenerCommand } from './listener-command.js';
+import { lockSubscription } from './pubsub-commands.js';
 import { SERVER_COMMANDS } from './server-commands.js';
 
 const NAME_BYTES = 32;
@@ -35,7 +36,7 @@ export class CommandLookup {
 
 /** Returns the command or subcommand to run, or the error for a wrong name or arity. */
 export function resolve(named: Command | undefined, args: Args): Command | ErrorReply {
-  if (named === undefined) return unknownCommand(args);
+  if (named === undefined) return lockSubscription(args) ?? unknownCommand(args);
   // The session checks the arity of its commands, because a wrong one can end a transaction.
   if (!('run' in named)) return named;
   let command: Command | undefined = named;

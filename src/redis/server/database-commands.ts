@@ -52,5 +52,8 @@ async function randomKey(call: Call): Promise<Reply> {
 
 async function countKeys(call: Call): Promise<Reply> {
   const pages = await KeyPages.open(call, 'read');
-  return (await call.listener.keyCounts.count(pages.database.namespace, pages.all())).keys;
+  const { keyCounts } = call.listener;
+  const { access, namespace } = pages.database;
+  keyCounts.follow(namespace, access.idOf(namespace));
+  return (await keyCounts.count(namespace, pages.all())).keys;
 }

@@ -18,6 +18,7 @@ export interface KeyCount {
 type Pages = AsyncIterable<Pick<ScanResult, 'entries' | 'progress'>>;
 
 interface Remembered {
+  id?: number;
   count?: KeyCount;
   refresh?: Promise<void>;
   /** Monotonic. */
@@ -37,6 +38,12 @@ export class KeyCounts {
 
   known(namespace: string): KeyCount | undefined {
     return this.#byNamespace.get(namespace)?.count;
+  }
+
+  /** Forgets the count of a dropped namespace that had the same name. */
+  follow(namespace: string, id: number): void {
+    if (this.#entryOf(namespace).id !== id)
+      this.#byNamespace.set(namespace, { id, dueMs: -Infinity });
   }
 
   /** Also discards a count that is under way. */

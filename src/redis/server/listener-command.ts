@@ -17,7 +17,7 @@ export interface Call {
 
 /** A command that names no key: one about the connection, the server or a whole database. */
 export interface ListenerCommand extends Pick<CommandSpec, 'name' | 'arity' | 'flags'> {
-  readonly group: 'connection' | 'server' | 'generic' | 'cluster' | 'scripting';
+  readonly group: 'connection' | 'server' | 'generic' | 'cluster' | 'scripting' | 'pubsub';
   /** It starts after all earlier replies, and ends before any later command starts. */
   readonly isBarrier?: boolean;
   /** What happens inside MULTI. By default, the command is queued. */

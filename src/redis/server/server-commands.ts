@@ -1,3 +1,4 @@
+import { SLOW_ENTRIES_MAX } from '../../core/views/slow-views.js';
 import { within } from '../../env/within.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { wordOf } from '../data/commands/arguments.js';
@@ -7,6 +8,7 @@ import { errorReply, isErrorReply, type Reply } from '../reply.js';
 import { KeyPages, type Page } from './key-pages.js';
 import { container, shown, type Call, type ListenerCommand } from './listener-command.js';
 import { REDIS_VERSION } from './listener.js';
+import { PUBSUB_COMMANDS } from './pubsub-commands.js';
 import { SLOWLOG_COMMAND } from './slowlog-command.js';
 
 const group = 'server';
@@ -29,6 +31,7 @@ export const SERVER_COMMANDS: readonly ListenerCommand[] = [
   { name: 'role', arity: 1, group, flags: ['fast'], run: () => [utf8Encode('master'), 0, []] },
   container({ name: 'config', group }, [{ name: 'get', arity: -3, run: getConfig }]),
   SLOWLOG_COMMAND,
+  ...PUBSUB_COMMANDS,
 ];
 
 function time({ listener }: Call): Reply {
@@ -44,6 +47,7 @@ function getConfig({ args, listener }: Call): Reply {
     .map((pattern) => compileGlob(utf8Encode(shown(pattern).toLowerCase())));
   const slowlog = listener.slow && {
     'slowlog-log-slower-than': String(1000 * listener.slow.targetMs),
+    'slowlog-max-len': String(SLOW_ENTRIES_MAX),
   };
   const items = Object.entries({ ...CONFIG, ...slowlog })
     .map(([name, value]) => [utf8Encode(name), utf8Encode(value)] as const)
@@ -81,6 +85,7 @@ async function keyspaceOf(
   async function* pagesOf(name: string): AsyncGenerator<Page> {
     yield* (await KeyPages.open(reader, 'read', name)).all();
   }
+  for (const name of readable) keyCounts.follow(name, access.idOf(name));
   const counted = Promise.all(readable.map((name) => keyCounts.refresh(name, pagesOf(name))));
   if (waits) await within(clock, settings.timeoutMs, counted);
   const lines: Record<string, string> = {};

@@ -1,4 +1,4 @@
-import { visibleTo, type SlowRequest } from '../../core/views/slow-views.js';
+import { rolesScopeOf, visibleTo, type SlowRequest } from '../../core/views/slow-views.js';
 import { concatBytes, utf8Encode } from '../../stdx/bytes.js';
 import { arityError, type Args } from '../data/command.js';
 import { errorReply, OK, type Reply } from '../reply.js';
@@ -30,21 +30,23 @@ function reset({ listener, client }: Call): Reply {
   return OK;
 }
 
-function getEntries({ args, listener, client }: Call): Reply {
+async function getEntries({ args, listener, client }: Call): Promise<Reply> {
   if (args.length > 3) return arityError('slowlog|get');
   const count = args[2] === undefined ? DEFAULT_COUNT : numberOf(args[2]);
   if (count === undefined || count < -1)
     return errorReply('ERR count should be greater than or equal to -1');
-  const entries = listener.slow?.latest(client.user) ?? [];
+  const { user, access } = client;
+  const entries = (await listener.slow?.shownTo(user)) ?? [];
   return entries.slice(0, count === -1 ? undefined : count).map(({ id, request }) => {
-    const mayRead = client.access.mayRead(request.namespace);
-    const shown = visibleTo({ user: client.user, mayRead, mayOperate: false }, request);
+    const mayRead = access.mayRead(rolesScopeOf(request));
+    const shown = visibleTo({ user, mayRead, mayOperate: false }, request);
     return [
       id,
       Math.floor(request.atMs / 1000),
       Math.round(request.tookMs * 1000),
       wordsOf(shown),
-      utf8Encode(shown.client),
+      // Libraries such as Jedis parse this as HOST:PORT.
+      utf8Encode(/:\d+$/.test(shown.client) ? shown.client : `${shown.client}:0`),
       utf8Encode(shown.clientName ?? ''),
     ];
   });

@@ -80,7 +80,10 @@ export class ClientRights {
   }
 
   observeEpoch(epoch: number): void {
-    if (epoch > this.#cluster.epoch) this.#cluster = { ...this.#cluster, epoch };
+    if (epoch <= this.#cluster.epoch) return;
+    this.#cluster = { ...this.#cluster, epoch };
+    // A login can bring a role in a new namespace before a heartbeat says that the old one is gone.
+    this.#parts.dispatcher.cache.clear();
   }
 
   /** Whether a node has lately confirmed these rights for the newest epoch that the router knows. */
@@ -136,6 +139,7 @@ export class ClientRights {
     const { rights, ...cluster } = end.reply;
     this.#refusal = undefined;
     if (cluster.epoch < this.#cluster.epoch) return false;
+    this.observeEpoch(cluster.epoch);
     this.#cluster = cluster;
     this.#recheckedMs = sentMs;
     for (const [at, one] of outdated.entries()) {

@@ -55,7 +55,7 @@ export class RouterCaller extends Caller {
     return missingRole(this, action, namespace);
   }
 
-  mayRead(namespace: string): boolean {
+  mayRead(namespace: string | undefined): boolean {
     const rights = this.#reported?.rights ?? EVERYTHING;
     return this.rights().refusal === undefined && permits(rights, 'read', namespace);
   }

@@ -4,6 +4,7 @@ import type { LogIn, CallerAccess } from '../../env/caller-access.js';
 import { LocalOperation, retryRead, type LocalContext } from '../../env/local-operation.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { shellQuote } from '../../stdx/shell-words.js';
+import { namespaceIdIn } from '../../core/views/slow-views.js';
 import type { Router } from '../router.js';
 import { routedRequest, RouterCaller } from './router-caller.js';
 import type { RouterSecurity } from './router-security.js';
@@ -38,6 +39,7 @@ function accessOf(security: RouterSecurity, router: Router, caller: RouterCaller
       ),
     refusal: (action, namespace) => caller.refusalOf(action, namespace),
     mayRead: (namespace) => caller.mayRead(namespace),
+    idOf: (namespace) => namespaceIdIn(router.slow.namespaces, namespace),
     modeOf: (namespace) => router.modeOf(namespace),
     openNamespace: (name, { create }) => openNamespace(router, name, create),
     close: security.onReview(() => {

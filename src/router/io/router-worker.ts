@@ -71,7 +71,7 @@ export class RouterWorker {
     const env = { clock: this.#clock, random: new SystemRandom() };
     const base = { ...env, log, metrics };
     const security = new RouterSecurity({ ...base, tlsDir: config.tlsDir });
-    const router = new Router({
+    const router: Router = new Router({
       ...env,
       endpoints: config.join,
       transport: security.transport(env),
@@ -83,7 +83,11 @@ export class RouterWorker {
       shareSlow: context.shareSlow,
       changed: () => this.#review(),
       refusedByNodes: (failure) => security.problem(failure),
-      observeEpoch: (epoch) => security.observeEpoch(epoch),
+      observeEpoch: (epoch) => {
+        security.observeEpoch(epoch);
+        // The record of slow requests needs the ids of new namespaces.
+        if (epoch > (router.dispatcher.ring.map?.epoch ?? epoch)) router.dispatcher.ring.renew();
+      },
     });
     this.#config = config;
     this.#context = context;

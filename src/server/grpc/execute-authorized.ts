@@ -7,6 +7,7 @@ import {
   type ClientResult,
 } from '../../core/operations.js';
 import { authorize } from '../../core/security/authorize.js';
+import type { NamespaceIds } from '../../core/views/slow-views.js';
 import { meterOf } from '../../env/latency-meter.js';
 import type { CallContext } from './data-facade.js';
 import type { DataServiceEnv } from './data-service-env.js';
@@ -27,6 +28,12 @@ export interface Arrival {
   readonly protocol: 'stream' | 'unary';
   /** The longest that it may have waited already: in its stream's queue, or through a pause. */
   readonly unreadMs: number;
+}
+
+interface Ending {
+  readonly startMs: number;
+  readonly startedIn?: NamespaceIds | undefined;
+  readonly result: ClientResult | KvError;
 }
 
 /** Executes an operation if the caller is authorised. An empty namespace means `default`. */
@@ -50,9 +57,10 @@ export function executeAuthorized(
   }
   const isAudited = observer?.watchesData() === true;
   const startMs = clock.monotonicMs();
+  const startedIn = facade.slow?.namespaces;
   facade.execute(request, context, (result) => {
     if (isAudited) observer.operation(caller, request, result);
-    recordIfSlow(env, arrival, { startMs, result });
+    recordIfSlow(env, arrival, { startMs, startedIn, result });
     done(result);
   });
 }
@@ -60,13 +68,14 @@ export function executeAuthorized(
 export function recordIfSlow(
   { facade: { slow }, clock }: DataServiceEnv,
   { request, context, protocol, unreadMs }: Arrival,
-  { startMs, result }: { readonly startMs: number; readonly result: ClientResult | KvError },
+  { startMs, startedIn, result }: Ending,
 ): void {
   const endMs = clock.monotonicMs();
   if (slow?.wants(unreadMs + endMs - startMs, endMs) !== true) return;
   const isError = result instanceof KvError;
   slow.record({
     startMs,
+    startedIn,
     endMs,
     unreadMs,
     protocol,

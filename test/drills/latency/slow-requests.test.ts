@@ -28,6 +28,7 @@ let cluster: RealCluster;
 let router: RealRouter;
 let admin: TlsFiles;
 let operator: TlsFiles;
+let tenant: TlsFiles;
 
 function kv(line: string, user = 'admin'): ReturnType<WarmStage['command']> {
   const env = {
@@ -51,6 +52,7 @@ async function listed(flags = ''): Promise<readonly Listed[]> {
 
 beforeAll(async () => {
   const authority = await testAuthority();
+  tenant = await authority.user('tenant');
   [admin, operator] = [await authority.user('admin'), await authority.user('ops')];
   writeTlsDir(stage.dir, admin, 'admin');
   writeTlsDir(stage.dir, operator, 'ops');
@@ -211,6 +213,23 @@ describe('when requests by every way in meet a frozen node', () => {
     expect(await call('SLOWLOG LEN')).toBeGreaterThan(0);
     expect(await call('SLOWLOG GET -2')).toMatch(/^-ERR count/);
     expect(await call('CONFIG GET slowlog-log*')).toEqual(['slowlog-log-slower-than', '10000']);
+    expect(await call('CONFIG GET slowlog-max-len')).toEqual(['slowlog-max-len', '1630']);
+  });
+
+  it('a reader of a new namespace sees nothing of a dropped one with the same name', async () => {
+    await output('namespace drop redis --confirm redis');
+    await output('namespace create redis --mode serial');
+    await output('user create tenant --role reader --namespace redis --no-password');
+    writeTlsDir(stage.dir, tenant, 'tenant');
+    const stdout = await output('latency --slow --since 1h --limit 500 --json', 'tenant');
+    expect(stdout).toContain('"redis"');
+    expect(stdout).not.toMatch(/secret|admin|shop/);
+    expect((await listed()).map(({ key }) => key)).not.toContain('secret-redis');
+    for (const { ready } of [cluster.node('n1'), router]) {
+      const entries = await (await SocketClient.open(ready.redis, tenant)).call('SLOWLOG GET -1');
+      expect(JSON.stringify(entries)).toContain('["SET","(hidden)"],"(hidden):0",""]');
+      expect(JSON.stringify(entries)).not.toMatch(/secret|shop/);
+    }
   });
 });
 
@@ -223,6 +242,7 @@ it('kv debug profile takes one profile at a time, for an admin, and is audited',
   const { startTime, endTime } = JSON.parse(text) as Record<'startTime' | 'endTime', number>;
   expect(endTime - startTime).toBeGreaterThan(4.9e6);
   expect(text).toContain('servers.cjs');
+  for (const { stderr } of ends) expect(stderr).toMatch(/^warning: n2 will stand still/);
   expect(cluster.node('n2').process.stderr).not.toContain('Debugger');
   expect(await output('events --audit --since 1h')).toContain('node.profile');
   expect((await kv('debug profile n2 refused', 'ops')).code).toBe(77);

@@ -51,6 +51,13 @@ describe('the keyspace of INFO', () => {
     expect(await other.call('INFO keyspace')).toMatch(/^# Keyspace\r\ndb2:/);
   });
 
+  it('does not give a new namespace the count of a dropped one', async () => {
+    const { client, connectWith } = await open('dropped');
+    await client.call('INFO keyspace');
+    await client.call('DEL b');
+    expect(await connectWith({ idOf: () => 999 }).call('INFO keyspace')).toContain('db0:keys=1,');
+  });
+
   it('answers although the count fails', async () => {
     const { connectWith } = await open('failing');
     const scan = () => Promise.reject(new KvError('KV_UNAVAILABLE', 'no quorum'));

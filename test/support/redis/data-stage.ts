@@ -77,6 +77,7 @@ export class DataStage {
           ? new KvError('KV_FORBIDDEN', 'missing role: writer')
           : undefined,
       mayRead: (namespace) => real.mayRead(namespace),
+      idOf: (namespace) => real.idOf(namespace),
       modeOf: (namespace) => real.modeOf(namespace),
       openNamespace: (namespace, how) => real.openNamespace(namespace, how),
       close: () => real.close(),

@@ -86,3 +86,17 @@ it('follows the critical path, and blames no replica for a stall of its own proc
     { kind: 'write', node: 'n3', ms: 20 },
   ]);
 });
+
+it('shows no key of a dropped namespace, even of a request that ends after the drop', async () => {
+  let namespaces = [{ name: 'default', id: 1 }];
+  const { log, end } = open({ namespaces: () => namespaces });
+  const startedIn = log.namespaces;
+  end(20);
+  namespaces = [{ name: 'default', id: 7 }];
+  log.record({ ...FACTS, startMs: 0, endMs: 30, startedIn });
+  end(40);
+  const shown = async () => (await log.shownTo('ann')).map(({ request }) => request.key);
+  expect(await shown()).toEqual([KEY, undefined, undefined]);
+  namespaces = [];
+  expect(await shown()).toEqual([undefined, undefined, undefined]);
+});

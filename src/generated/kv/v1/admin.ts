@@ -162,7 +162,11 @@ export interface DescribedNamespace {
     | string
     | undefined;
   /** Serial mode: the data centre whose majority decides. */
-  readonly home?: string | undefined;
+  readonly home?:
+    | string
+    | undefined;
+  /** A new namespace with the name of a dropped one has another id. Releases before 0.7.0 omit it. */
+  readonly id?: number | undefined;
 }
 
 export interface DescribedNamespace_CopiesEntry {
@@ -2723,7 +2727,7 @@ export const Formats: MessageFns<Formats> = {
 };
 
 function createBaseDescribedNamespace(): DescribedNamespace {
-  return { name: "", copies: {}, mode: undefined, home: undefined };
+  return { name: "", copies: {}, mode: undefined, home: undefined, id: undefined };
 }
 
 export const DescribedNamespace: MessageFns<DescribedNamespace> = {
@@ -2739,6 +2743,9 @@ export const DescribedNamespace: MessageFns<DescribedNamespace> = {
     }
     if (message.home !== undefined) {
       writer.uint32(34).string(message.home);
+    }
+    if (message.id !== undefined) {
+      writer.uint32(40).uint32(message.id);
     }
     return writer;
   },
@@ -2789,6 +2796,14 @@ export const DescribedNamespace: MessageFns<DescribedNamespace> = {
             }
 
             message.home = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.id = reader.uint32();
             continue;
           }
         }

@@ -39,7 +39,10 @@ export interface SlowRequest {
   readonly client: string;
   readonly user?: string | undefined;
   readonly namespace: string;
-  /** The first 128 bytes of its first key. Absent unless the caller may read the namespace. */
+  /**
+   * The first 128 bytes of its first key. Absent unless the caller may read the namespace, and it
+   * has not been dropped since.
+   */
   readonly key?:
     | Uint8Array
     | undefined;
@@ -58,7 +61,11 @@ export interface SlowRequest {
     | string
     | undefined;
   /** The name that a Redis client gave itself. */
-  readonly clientName?: string | undefined;
+  readonly clientName?:
+    | string
+    | undefined;
+  /** The id of the namespace that had the name then, or 0 if none had. Releases before 0.7.0 omit it. */
+  readonly namespaceId?: number | undefined;
 }
 
 export interface RequestWait {
@@ -210,6 +217,7 @@ function createBaseSlowRequest(): SlowRequest {
     waits: [],
     router: undefined,
     clientName: undefined,
+    namespaceId: undefined,
   };
 }
 
@@ -259,6 +267,9 @@ export const SlowRequest: MessageFns<SlowRequest> = {
     }
     if (message.clientName !== undefined) {
       writer.uint32(122).string(message.clientName);
+    }
+    if (message.namespaceId !== undefined) {
+      writer.uint32(128).uint32(message.namespaceId);
     }
     return writer;
   },
@@ -394,6 +405,14 @@ export const SlowRequest: MessageFns<SlowRequest> = {
             }
 
             message.clientName = reader.string();
+            continue;
+          }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.namespaceId = reader.uint32();
             continue;
           }
         }

@@ -38,6 +38,8 @@ describe('a script', () => {
     ],
     ["redis.call('set', 'k', 1/3) return redis.call('get', 'k')", '$18 0.3333333333333333'],
     ["return redis.call('incrby', 'k', 1e15 + 1)", ':1000000000000001'],
+    ["return redis.call('PUBLISH', 'redisson_lock__channel:{a}', 0)", ':0'],
+    ["return redis.call('spublish', 'any', 'message')", ':0'],
     ["return redis.call('time')", '*2 $10 1700000000 $6 123000'],
     [
       "return ('%d|%%|%5d|%012x'):format(1700000000123, -7, 2^40 + 1)",

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { Dispatcher } from '../../../../src/client/operations/dispatcher.js';
 import type { LoginCalls } from '../../../../src/core/security/login-calls.js';
 import { ACTION_BITS, ROUTED_BITS, type Rights } from '../../../../src/core/security/rights.js';
@@ -43,7 +43,7 @@ async function loggedIn() {
   clients.start();
   const logIn = () => clients.check({ address: 'app:1', proof: 'ann', user: '', password: '' }, '');
   await scheduler.advance(1);
-  return { scheduler, node, clients, logIn, login: await logIn() };
+  return { scheduler, node, clients, dispatcher, logIn, login: await logIn() };
 }
 
 describe("the rights of a router's client", () => {
@@ -51,6 +51,16 @@ describe("the rights of a router's client", () => {
     const { node, logIn, login } = await loggedIn();
     Object.assign(node, { epoch: 4, rights: WRITER });
     expect([(await logIn()).rights, login.rights]).toEqual([READER, READER]);
+  });
+
+  it('empty the cache when they are of a new epoch, which may have replaced a namespace', async () => {
+    const { node, dispatcher, logIn } = await loggedIn();
+    const clear = vi.spyOn(dispatcher.cache, 'clear');
+    await logIn();
+    expect(clear).not.toHaveBeenCalled();
+    node.epoch = 6;
+    await logIn();
+    expect(clear).toHaveBeenCalledOnce();
   });
 
   it('are not confirmed by a node that is behind', async () => {
