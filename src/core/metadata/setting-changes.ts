@@ -37,6 +37,9 @@ export function rangeText(row: Setting): string {
   return `${settingText(row, row.min)} to ${settingText(row, row.max)}`;
 }
 
+/** No valid value is longer, and parsing megabytes of digits would hold the event loop. */
+const VALUE_LENGTH_MAX = 256;
+
 /** Parses values as an operator types them. @throws KvError KV_USAGE */
 export function parseEdits(texts: Readonly<Record<string, string>>): SettingEdits {
   return new Map(
@@ -53,7 +56,7 @@ export function parseValue(name: SettingName, text: string): SettingValue | unde
   const row = SETTINGS[name] as Setting;
   if (text === 'default' || text === settingText(row, row.byDefault)) return row.byDefault;
   if (row.kind !== 'choice') {
-    const value = KINDS[row.kind].parse(text) ?? NaN;
+    const value = text.length > VALUE_LENGTH_MAX ? NaN : (KINDS[row.kind].parse(text) ?? NaN);
     if (value >= row.min && value <= row.max) return value;
   } else if (row.choices.includes(text)) return text;
   throw badUsage(
