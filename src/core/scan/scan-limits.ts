@@ -5,6 +5,8 @@ export const SCAN_LIMITS = {
   /** A page ends with the entry that reaches either limit. */
   pageEntries: 1_000,
   pageBytes: 1024 * 1024,
+  /** The time for a page of a call without a deadline. Many streams may resume at once. */
+  pageMs: 10_000,
   /** The fewest live records that a page after the first asks of a replica. */
   minRecords: 64,
   /** Maximum slots and nodes that a page plans for, and separate runs that it asks of one node. */

@@ -94,7 +94,8 @@ async function sendScan(
     }
     const pageSize = Math.min(keysLeft, request.pageSize || SCAN_LIMITS.pageEntries);
     const next = { ...request, namespace, cursor, pageSize, level: canonicalLevel(request.level) };
-    await facade.scan(next, remainingOf(call, clock.wallMs()) * WORK_SHARE, caller).then(deliver);
+    const pageMs = remainingOf(call, clock.wallMs(), SCAN_LIMITS.pageMs);
+    await facade.scan(next, pageMs * WORK_SHARE, caller).then(deliver);
     if (cursor === '' || ended.aborted) return;
   }
 }
