@@ -1,5 +1,6 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
+import { confirmByName } from '../cli/confirm.js';
 import type { ClusterOptions } from '../cli/connect.js';
 import { ProgressLine } from '../cli/data/progress-line.js';
 import { chooseEndpoints } from '../cli/endpoints.js';
@@ -7,9 +8,11 @@ import { EXIT } from '../cli/errors/exit-codes.js';
 import { CursorFile } from '../cli/feed/cursor-file.js';
 import { FEED_FLAGS, feedOptions } from '../cli/feed/feed-flags.js';
 import type { MirrorPair } from '../cli/feed/loop-guard.js';
-import { LOST_SOURCE_ADVICE, MirrorSide } from '../cli/feed/mirror-side.js';
+import { loadCursor } from '../cli/feed/mirror-cursor.js';
+import { MirrorSide, NO_STAMP } from '../cli/feed/mirror-side.js';
 import { mirror } from '../cli/feed/mirror.js';
-import { renderVerify, verifyItem } from '../cli/feed/render-verify.js';
+import { claimTarget, type CursorState } from '../cli/feed/ownership.js';
+import { renderVerify, titleOf, verifyItem } from '../cli/feed/render-verify.js';
 import { verify, wrongKeys, type VerifyReport } from '../cli/feed/verify.js';
 import { LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
 import { LiveText } from '../cli/output/live-text.js';
@@ -17,9 +20,10 @@ import { cleanText } from '../cli/output/show-key.js';
 import { chooseDestination } from '../cli/security/destination.js';
 import type { KvClient } from '../client/client.js';
 import { badUsage } from '../core/errors.js';
-import { decodeFeedCursor, feedIdentity } from '../core/feed/feed-cursor.js';
 import { SystemClock } from '../host/system-clock.js';
+import { formatAddress } from '../stdx/address.js';
 import { formatDuration } from '../stdx/duration.js';
+import { shellQuote } from '../stdx/shell-words.js';
 import { countOf } from '../stdx/wording.js';
 
 type MirrorFlags = Interfaces.InferredFlags<typeof Mirror.flags & typeof Mirror.baseFlags>;
@@ -31,7 +35,7 @@ export default class Mirror extends ClientCommand {
 
 The cursor file is saved only after the target has stored the changes before it. After a crash, run the same command to resume. Without --follow, the command ends once it has copied every write that was acknowledged before it began.
 
---verify compares the keys, values and expiries of both sides, changes nothing, and exits with 5 if they differ. --mend also corrects the target, and deletes its keys that the source lacks. With --cursor-file, it then mirrors from a new cursor: use that after a gap, or to change the number of workers.
+--verify compares the keys, values and expiries of both sides, changes nothing, and exits with 5 if they differ. --mend also corrects the target, and deletes its keys that the source lacks. With --cursor-file, it then mirrors from a new cursor: use that after a gap, or to change the number of workers. If the source did not make the copy, or was restored since, the target may hold the only copy of some keys: the command then asks before it deletes or overwrites them.
 
 --consistency is the level of the writes. The login flags apply to the source. For a target with TLS, save its login with \`kv context add\`, and use --to-context.`;
 
@@ -61,6 +65,18 @@ The cursor file is saved only after the target has stored the changes before it.
     mend: Flags.boolean({
       default: false,
       summary: 'compare, correct the target, and delete its keys that the source lacks',
+    }),
+    confirm: Flags.string({
+      helpValue: 'NAME',
+      summary: "confirm a loss without a prompt by giving the target namespace's name",
+    }),
+    'no-input': Flags.boolean({ summary: 'never prompt' }),
+    'apply-default-ttl': Flags.boolean({
+      summary: "give keys without an expiry the target's default TTL",
+      exclusive: ['no-default-ttl'],
+    }),
+    'no-default-ttl': Flags.boolean({
+      summary: 'keep such keys for ever, as by default, but without a warning',
     }),
   };
 
@@ -93,8 +109,6 @@ The cursor file is saved only after the target has stored the changes before it.
         const pair = await this.#pairOf(flags, { source, target }, signal);
         await (onlyCompares ? this.#compare(flags, pair) : this.#copy(flags, pair));
       });
-    } catch (error) {
-      throw this.#cursorFile.explain(error);
     } finally {
       target.close();
       await this.#cursorFile.save();
@@ -117,9 +131,12 @@ The cursor file is saved only after the target has stored the changes before it.
       client: clients.target,
       namespace: flags['to-namespace'] ?? namespace,
       level: flags.consistency,
+      appliesTtl: flags['apply-default-ttl'],
+      where: whereText(flags.to, flags['to-context']),
       ...common,
     });
-    const source = await MirrorSide.open({ client: clients.source, namespace, ...common });
+    const where = whereText(this.#sourceAddress(), undefined);
+    const source = await MirrorSide.open({ client: clients.source, namespace, where, ...common });
     if (source.id === target.id)
       throw badUsage(
         'the target is the source itself: name another cluster, or add --to-namespace',
@@ -133,17 +150,61 @@ The cursor file is saved only after the target has stored the changes before it.
           `warning: the target runs kv ${release}, where a sibling's expiry drifts and the default TTL applies: for exact expiries, upgrade it`,
         ),
       );
+    const { defaultTtlMs } = target.view;
+    if (defaultTtlMs !== undefined && !flags['apply-default-ttl'] && !flags['no-default-ttl'])
+      this.warnOnce({
+        code: 'KV_TTL_IGNORED',
+        message: `${target.title} has a default TTL of ${formatDuration(defaultTtlMs)}, but a mirror keeps keys without an expiry for ever: choose with --apply-default-ttl or --no-default-ttl`,
+      });
     return { source, target, prefix, worker, warn: (warning) => this.warnOnce(warning) };
   }
 
-  async #compare({ mend, quiet }: MirrorFlags, pair: MirrorPair): Promise<void> {
+  #sourceAddress(): string {
+    return this.endpoints().slice(0, 1).map(formatAddress).join();
+  }
+
+  /** Says that the target may be ahead, with the command that copies it back into the source. */
+  #wayBack(flags: MirrorFlags, { source, target }: MirrorPair): string {
+    const { to, 'to-context': context, prefix, 'key-encoding': encoding } = flags;
+    const given = {
+      '-n': target.view.name,
+      '-e': to,
+      '--context': context,
+      '--to': this.#sourceAddress(),
+      '--to-context': this.contextName,
+      '--to-namespace': source.view.name,
+      '--prefix': prefix,
+      '--key-encoding': encoding === 'utf8' ? undefined : encoding,
+    };
+    const words = Object.entries(given).flatMap(([flag, value]) =>
+      value ? [flag, shellQuote(value)] : [],
+    );
+    return `the copy in ${target.title} may be ahead of it. To bring that data back, check \`kv mirror ${words.join(' ')} --verify\`, and run it again with --mend. Only then repeat this command with --mend`;
+  }
+
+  /** @throws KvError KV_NOT_CONFIRMED */
+  #claim(flags: MirrorFlags, pair: MirrorPair, cursor: CursorState): Promise<void> {
+    const { name } = pair.target.view;
+    const interactive = this.mayPrompt(flags);
+    const confirm = async (what: string): Promise<void> => {
+      // Scripts know this refusal by its exit code.
+      if (cursor === 'stale' && !interactive && flags.confirm === undefined)
+        throw badUsage(`${what} Nothing was done`, { hints: [`--confirm ${name}`] });
+      await confirmByName({ name, what, interactive, given: flags.confirm });
+    };
+    return claimTarget({ mends: flags.mend, cursor, confirm, ...pair });
+  }
+
+  async #compare(flags: MirrorFlags, pair: MirrorPair): Promise<void> {
+    const { mend, quiet } = flags;
     const beganMs = performance.now();
+    if (mend) await this.#claim(flags, pair, 'none');
     const report = await this.#verify(pair, mend);
     const unsure = report.unsettled > 0 ? EXIT.unverified : EXIT.done;
     await this.print({
       result: { ...resultOf(pair, beganMs), ...verifyItem(report, mend) },
       exit: !mend && wrongKeys(report) > 0 ? EXIT.damaged : unsure,
-      text: () => (quiet ? '' : renderVerify(report, titleOf(pair), mend)),
+      text: () => (quiet ? '' : renderVerify(report, pair, mend)),
     });
   }
 
@@ -158,26 +219,37 @@ The cursor file is saved only after the target has stored the changes before it.
   async #copy(flags: MirrorFlags, pair: MirrorPair): Promise<void> {
     const beganMs = performance.now();
     const title = titleOf(pair);
-    const cursorFile = (this.#cursorFile = new CursorFile(flags['cursor-file'], pair.target.id));
-    const feed = { cursor: await loadCursor(cursorFile, pair, flags), ...feedOptions(flags, this) };
+    const path = flags['cursor-file'] ?? '';
+    const cursorFile = (this.#cursorFile = new CursorFile(path, pair.target.id));
+    const options = feedOptions(flags, this);
+    const { client, signal } = pair.source.options;
+    // The new cursor is from before the scans, so the feed has whatever they miss.
+    const fresh = flags.mend ? await client.changes({ signal, ...options }).ready() : undefined;
+    const wayBack = this.#wayBack(flags, pair);
+    const { cursor, state } = await loadCursor(cursorFile, pair, { path, fresh, wayBack });
+    await this.#claim(flags, pair, state);
+    const feed = { cursor: fresh ?? cursor, ...options };
     let report: VerifyReport | undefined;
-    if (flags.mend) {
-      // The new cursor is from before the scans, so the feed has whatever they miss.
-      const { client, signal } = pair.source.options;
-      feed.cursor = await client.changes({ ...feed, signal, cursor: undefined }).ready();
+    if (fresh !== undefined) {
       report = await this.#verify(pair, true);
       cursorFile.isUnverified = report.unsettled > 0;
-      await cursorFile.advance(feed.cursor);
-      await this.note(renderVerify(report, title, true).trimEnd());
+      cursorFile.receipt = NO_STAMP;
+      await cursorFile.advance(fresh);
+      await this.note(renderVerify(report, pair, true).trimEnd());
     }
     const onCaughtUp = async (count: number): Promise<void> => {
       if (flags.follow)
         await this.note(`${title} has caught up after ${countOf(count, 'change')}; following`);
     };
-    const changes = await mirror({ feed, cursorFile, onCaughtUp, ...pair });
+    const changes = await mirror({ feed, cursorFile, onCaughtUp, ...pair }).catch(
+      (error: unknown) => {
+        const advice = `if the source has lost data, ${wayBack}. If it has not, add --mend at once, which also deletes the keys that the source lacks`;
+        throw cursorFile.explain(error, advice);
+      },
+    );
     await cursorFile.save();
     const result = { ...resultOf(pair, beganMs), changes, ...(report && verifyItem(report, true)) };
-    const text = `copied ${countOf(changes, 'change')} to ${title} in ${formatDuration(result.tookMs)}\n`;
+    const text = `copied ${countOf(changes, 'change')} to ${title} from ${pair.source.title} in ${formatDuration(result.tookMs)}\n`;
     await this.print({ result, text: () => (flags.quiet ? '' : text) });
   }
 
@@ -210,53 +282,15 @@ The cursor file is saved only after the target has stored the changes before it.
 const WITHOUT_SIBLING_EXPIRY = /^0\.[2-5]\./;
 const SOURCE_VARIABLES = /^KV_(?:ENDPOINTS|CONTEXT|CA|CERT|CERT_KEY|USER|PASSWORD|PASSWORD_FILE)$/;
 
-function titleOf({ target, worker }: MirrorPair): string {
-  return worker ? `share ${worker.index}/${worker.count} of ${target.title}` : target.title;
+function whereText(endpoints: string | undefined, context: string | undefined): string {
+  return endpoints === undefined ? `in context ${context}` : `at ${endpoints.split(',')[0]}`;
 }
 
 function resultOf({ source, target }: MirrorPair, beganMs: number) {
   return {
     namespace: source.view.name,
+    source: { cluster: source.cluster.cluster, namespace: source.view.name },
     target: { cluster: target.cluster.cluster, namespace: target.view.name },
     tookMs: Math.round(performance.now() - beganMs),
   };
-}
-
-/** Even a mend refuses the file of other namespaces, which suggests a mistyped name. @throws KvError */
-async function loadCursor(
-  file: CursorFile,
-  { source, target, prefix = new Uint8Array(0), worker }: MirrorPair,
-  { mend, 'cursor-file': path = '' }: MirrorFlags,
-): Promise<string | undefined> {
-  const needsMend = (why: string): void => {
-    if (!mend) throw badUsage(`${path} belongs to ${why}, repeat the command with --mend`);
-  };
-  const cursor = await file.load(async (other) => {
-    const [clusterId, id] = other.split(' ');
-    if (clusterId !== target.cluster.clusterId) return false;
-    const { namespaces } = await target.options.client.namespaces();
-    if (namespaces.some((one) => one.id === Number(id))) return false;
-    needsMend('a mirror whose target was dropped: to copy everything again');
-    return true;
-  });
-  if (cursor === undefined) return undefined;
-  const { scope, filter, feed } = decodeFeedCursor(cursor);
-  const share = { worker: worker?.index ?? 1, workers: worker?.count ?? 1 };
-  const own = feedIdentity(source.cluster.clusterId, {
-    namespace: source.view.name,
-    prefix,
-    ...share,
-  });
-  if (scope !== own.scope)
-    throw badUsage(
-      `${path} belongs to a mirror from another namespace or cluster: name another file`,
-    );
-  // Both are epochs, so the cursor is older than the namespace.
-  if (mend && feed < source.view.id)
-    throw badUsage(
-      `${source.title} was dropped and created again, so ${LOST_SOURCE_ADVICE}; to overwrite the target instead, delete ${path}`,
-    );
-  if (filter !== own.filter)
-    needsMend('a mirror with another --prefix or --worker: to change them');
-  return cursor;
 }

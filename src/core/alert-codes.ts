@@ -209,7 +209,11 @@ export const ALERTS = {
   },
   KV_COPY_DIFFERS: {
     means: 'A mirror has applied all changes, but its target differs from its source.',
-    next: 'Repeat the command with --mend, unless the target is meant to hold other keys too.',
+    next: 'Look at the keys with --verify. If the source is right, and the target should hold no other keys, repeat the command with --mend.',
+  },
+  KV_TTL_IGNORED: {
+    means: "A mirror keeps keys without an expiry for ever, despite its target's default TTL.",
+    next: 'Add --apply-default-ttl to let them expire, or --no-default-ttl to keep them without this warning.',
   },
   KV_MIRROR_LOOP: {
     means: 'Another mirror has copied the target of this one into its source.',

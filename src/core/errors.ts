@@ -93,7 +93,7 @@ export const ERRORS = {
   KV_CHANGES_GAP: row(
     [65, 'DATA_LOSS', false],
     'The change feed cannot continue from the cursor: it is too old, or its history is lost.',
-    'Repeat a mirror with --mend. Other consumers discard the cursor and the copy, and take a new snapshot.',
+    'If the cluster has lost data, first bring it back from the copy. Then repeat a mirror with --mend; other consumers fill a new copy from a snapshot.',
   ),
   KV_WRONG_MODE: row(
     [2, 'FAILED_PRECONDITION', false],

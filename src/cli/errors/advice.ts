@@ -58,6 +58,7 @@ const HARMFUL_FLAGS = [
   '--force',
   '--forget',
   '--fresh',
+  '--mend',
   '--yes',
 ];
 

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { badUsage, KvError } from '../../core/errors.js';
 import { decodeFeedCursor } from '../../core/feed/feed-cursor.js';
+import type { Stamp } from '../../core/version/version.js';
 import { unlessMissing } from '../../host/file-errors.js';
 import { writeAtomically } from '../data/atomic-file.js';
 import { fileError } from '../data/file-errors.js';
@@ -13,6 +14,8 @@ const UNVERIFIED = 'unverified';
 export class CursorFile {
   /** The target had keys before the first copy, and has not compared equal since. A third line says so. */
   isUnverified = false;
+  /** The version of the target's mark for this cursor, in a fourth line. */
+  receipt: Stamp | undefined;
   readonly #path: string | undefined;
   readonly #target: string;
   #unsaved: string | undefined;
@@ -35,7 +38,7 @@ export class CursorFile {
     const text = await unlessMissing(readFile(path, 'utf8')).catch((cause: unknown) => {
       throw fileError(`read ${path}`, cause);
     });
-    const [cursor = '', target = '', state] = (text ?? '').trim().split(/\r?\n/);
+    const [cursor = '', target = '', state, receipt = ''] = (text ?? '').trim().split(/\r?\n/);
     if (cursor === '') return undefined;
     try {
       decodeFeedCursor(cursor);
@@ -45,10 +48,13 @@ export class CursorFile {
       });
     }
     this.isUnverified = state === UNVERIFIED;
+    const [, ms, logical] = /^(\d+)\.(\d+)$/.exec(receipt) ?? [];
+    if (ms !== undefined) this.receipt = { ms: Number(ms), logical: Number(logical) };
     if (target === this.#target || (await accepts?.(target)) === true) return cursor;
     const mirror = this.#target === '' ? 'a mirror' : 'a mirror into another namespace or cluster';
     const owner = target === '' ? 'a feed that was only printed' : mirror;
-    throw badUsage(`${path} belongs to ${owner}: name another file`);
+    const check = target === '' || this.#target === '' ? '' : 'check --to and --to-namespace, or ';
+    throw badUsage(`${path} belongs to ${owner}: ${check}name another file`);
   }
 
   /** Call it once all changes before the cursor are handled. @throws KvError */
@@ -63,19 +69,19 @@ export class CursorFile {
     if (path === undefined || cursor === undefined) return this.#saving;
     this.#unsaved = undefined;
     this.#savedMs = performance.now();
-    const text = `${[cursor, this.#target, this.isUnverified ? UNVERIFIED : ''].join('\n').trim()}\n`;
+    const receipt = this.receipt && `${this.receipt.ms}.${this.receipt.logical}`;
+    const text = `${[cursor, this.#target, this.isUnverified ? UNVERIFIED : '', receipt].join('\n').trim()}\n`;
     return (this.#saving = this.#saving.then(() => writeAtomically(path, (write) => write(text))));
   }
 
-  /** Adds the way out of a gap to its error. */
-  explain(error: unknown): unknown {
+  /** Adds the way out of a gap to its error. A mirror replaces the advice for other consumers. */
+  explain(error: unknown, advice?: string): unknown {
     if (!(error instanceof KvError) || error.code !== 'KV_CHANGES_GAP' || this.#path === undefined)
       return error;
-    // The node's last clause is advice for a consumer without a target.
     const message =
-      this.#target === ''
-        ? `${error.message}, but first empty the copy and delete ${this.#path}`
-        : `${error.message.replace(/; [^;]*$/, '')}; unless the source has lost data, repeat the command with --mend, which also deletes the keys that the source lacks`;
+      advice === undefined
+        ? `${error.message}: move ${this.#path} aside, and fill a new copy, because the old one may hold data that the cluster has lost`
+        : `${error.message.replace(/; [^;]*$/, '')}; ${advice}`;
     return new KvError(error.code, message, { cause: error });
   }
 }

@@ -4,10 +4,11 @@ import { quoteBytes } from '../../core/quote-bytes.js';
 import { compareStamps, type Stamp } from '../../core/version/version.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
-import { toHex, utf8Encode } from '../../stdx/bytes.js';
+import { toHex } from '../../stdx/bytes.js';
 import type { KeyRecord } from '../data/records.js';
 import type { Warning } from '../output/envelope.js';
 import {
+  COVERS_MS,
   hasSameValues,
   NO_STAMP,
   READS_AT_ONCE,
@@ -15,15 +16,13 @@ import {
   type MirrorSide,
 } from './mirror-side.js';
 
-const BEGUN = utf8Encode(`${MARK_PREFIX}begun`);
-const DONE = utf8Encode(`${MARK_PREFIX}done`);
+export const BEGUN = `${MARK_PREFIX}begun`;
+const DONE = `${MARK_PREFIX}done`;
 /** The id of a namespace follows, then a colon, and the start of the mirror's prefix in hex. */
 const ORIGIN = `${MARK_PREFIX}from `;
 const PREFIX_BYTES_MAX = 256;
 /** How often a mirror renews its marks: while it writes to a target with a feed, and otherwise. */
 const RENEW_MS = { busy: 1_000, idle: 60_000 };
-/** A mirror's write has a version at most this long after its last mark. */
-const COVERS_MS = 10_000;
 /** The time for a running mirror to finish a page, or to begin one for a new change. */
 const SETTLE_MS = 2_000;
 
@@ -34,6 +33,16 @@ export interface MirrorPair {
   readonly prefix?: Uint8Array | undefined;
   readonly worker?: { readonly index: number; readonly count: number } | undefined;
   readonly warn: (warning: Warning) => void;
+}
+
+/** Returns a mirror's prefix as its marks spell it. */
+export function prefixText({ prefix }: MirrorPair): string {
+  return toHex(prefix?.subarray(0, PREFIX_BYTES_MAX) ?? new Uint8Array(0));
+}
+
+/** Names the mark which says that keys with this prefix came from `side`. */
+export function originMark(side: MirrorSide, prefix: string): string {
+  return `${ORIGIN}${side.id}:${prefix}`;
 }
 
 type Versioned = Pick<KeyCopy, 'key' | 'version'>;
@@ -68,7 +77,7 @@ export class LoopGuard {
   constructor(pair: MirrorPair, mayOverwrite: boolean) {
     this.#pair = pair;
     this.#mayOverwrite = mayOverwrite;
-    this.#prefix = toHex(pair.prefix?.subarray(0, PREFIX_BYTES_MAX) ?? new Uint8Array(0));
+    this.#prefix = prefixText(pair);
   }
 
   /**
@@ -117,7 +126,7 @@ export class LoopGuard {
     const ageMs = this.#mayOverwrite && !this.#hasWaited ? 0 : source.nowMs() - newestMs;
     await source.pause(SETTLE_MS - Math.max(0, ageMs));
     this.#hasWaited = true;
-    const done = (await source.read(DONE)).version;
+    const done = await source.markOf(DONE);
     await this.#readMarks();
     const overwrites = this.#mayOverwrite && this.#loopMs === this.#firstLoopMs;
     const isOpen = compareStamps(this.#begun, done) > 0;
@@ -141,7 +150,7 @@ export class LoopGuard {
   async finish(): Promise<void> {
     // Tombstones are purged. But in a loop, an idle mirror's marks would stop the one that works.
     if (this.#loopMs === 0) await this.#begin(RENEW_MS.idle);
-    if (this.#isWriting) await this.#markInOrder(DONE);
+    if (this.#isWriting) await this.#pair.target.markInOrder(DONE);
     this.#isWriting = false;
   }
 
@@ -150,31 +159,21 @@ export class LoopGuard {
     const nowMs = target.options.clock.monotonicMs();
     if (nowMs - this.#markedMs < maxAgeMs) return this.#marking;
     [this.#markedMs, this.#isWriting] = [nowMs, true];
-    const origins = new Set([`${ORIGIN}${source.id}:${this.#prefix}`, ...this.#passed]);
-    const marks = [...origins].map((one) => target.store({ key: utf8Encode(one), values: [] }));
-    return (this.#marking = Promise.all(marks).then(() => this.#markInOrder(BEGUN)));
-  }
-
-  /** Outside lww mode the nodes assign versions, and the clock of a mark's node may be behind. */
-  async #markInOrder(key: Uint8Array): Promise<void> {
-    const { target } = this.#pair;
-    const { written } = target;
-    const version = await target.store({ key, values: [] });
-    if (compareStamps(version, written) > 0) return;
-    await target.pause(Math.min(written.ms - version.ms + 1, COVERS_MS));
-    await target.store({ key, values: [] });
+    const origins = new Set([originMark(source, this.#prefix), ...this.#passed]);
+    const marks = [...origins].map((one) => target.mark(one));
+    return (this.#marking = Promise.all(marks).then(() => target.markInOrder(BEGUN)));
   }
 
   async #readMarks(): Promise<void> {
     const { source, target, warn } = this.#pair;
-    const begun = (await source.read(BEGUN)).version;
+    const begun = await source.markOf(BEGUN);
     if (compareStamps(begun, this.#begun) === 0) return;
     this.#begun = begun;
     if (source.view.changesMs !== undefined) await source.ask(() => this.#listOrigins());
     // The feed lacks the marks from before it was turned on.
     for (const prefix of new Set(['', this.#prefix])) {
-      const origin = `${ORIGIN}${target.id}:${prefix}`;
-      const { version } = await source.read(utf8Encode(origin));
+      const origin = originMark(target, prefix);
+      const version = await source.markOf(origin);
       if (version !== NO_STAMP) this.#origins.set(origin, version);
     }
     for (const [origin, { ms }] of this.#origins)
@@ -203,7 +202,7 @@ export class LoopGuard {
   }
 
   #isLoop(origin: string): boolean {
-    const own = `${ORIGIN}${this.#pair.target.id}:${this.#prefix}`;
+    const own = originMark(this.#pair.target, this.#prefix);
     return own.startsWith(origin) || origin.startsWith(own);
   }
 

@@ -8,7 +8,7 @@ import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
-import { compareBytes } from '../../stdx/bytes.js';
+import { compareBytes, utf8Encode } from '../../stdx/bytes.js';
 import { clusterClock } from '../data/cluster-clock.js';
 import type { KeyRecord, RecordValue } from '../data/records.js';
 import { retryWhileLimited } from '../data/retry-while-limited.js';
@@ -19,8 +19,8 @@ import { cleanText } from '../output/show-key.js';
 export const READS_AT_ONCE = 64;
 /** The version of a key without a record. */
 export const NO_STAMP: Stamp = { ms: 0, logical: 0 };
-export const LOST_SOURCE_ADVICE =
-  'the target may hold the only copy; to get the data back, mirror in the other direction';
+/** A mirror's write has a version at most this long after its last mark. */
+export const COVERS_MS = 10_000;
 const RETRY_MS = 500;
 
 /** A key's values, with the version of its last write or deletion. */
@@ -31,6 +31,10 @@ export interface KeyCopy extends KeyRecord {
 interface SideOptions {
   readonly client: KvClient;
   readonly namespace: string;
+  /** Where the cluster is, such as `at 10.0.0.1:7400`. Clusters often have the same name. */
+  readonly where?: string | undefined;
+  /** Values without an expiry get the namespace's default TTL. */
+  readonly appliesTtl?: boolean | undefined;
   /** The level of the writes. */
   readonly level?: string | undefined;
   readonly clock: Clock;
@@ -62,7 +66,8 @@ export class MirrorSide {
     this.options = options;
     this.cluster = described;
     this.id = `${described.clusterId} ${view.id}`;
-    this.title = cleanText(`namespace ${view.name} of cluster ${described.cluster}`);
+    const title = `namespace ${view.name} of cluster ${described.cluster} ${options.where ?? ''}`;
+    this.title = cleanText(title.trimEnd());
     this.#view = view;
     this.#nowMs = clusterClock(described, () => options.clock.wallMs());
     this.#describedMs = options.clock.monotonicMs();
@@ -73,9 +78,15 @@ export class MirrorSide {
     return this.#view;
   }
 
-  /** The highest version that `store` has written. */
-  get written(): Stamp {
-    return this.#written;
+  /** A level for reads that needs no more replicas than the writes do. */
+  get ownLevel(): string {
+    const { level = this.#view.defaultLevel } = this.options;
+    return level === 'any' ? 'one' : level;
+  }
+
+  /** The lifetime that `store` gives to a value without an expiry. */
+  get appliedTtlMs(): number | undefined {
+    return this.options.appliesTtl === true ? this.#view.defaultTtlMs : undefined;
   }
 
   /** The cluster's time. */
@@ -97,7 +108,7 @@ export class MirrorSide {
     if (!isSame || clock.monotonicMs() - this.#describedMs >= maxAgeMs) {
       const described = await this.ask(() => client.describe());
       if (described.clusterId !== this.cluster.clusterId) {
-        const message = `another cluster has replaced the one with ${this.title}: check the addresses, and start again with a new cursor file`;
+        const message = `another cluster has replaced the one with ${this.title}: check the addresses, and repeat the command to learn how to continue`;
         throw new KvError('KV_CLUSTER_MISMATCH', message, { hints });
       }
       this.#nowMs = clusterClock(described, () => clock.wallMs());
@@ -109,7 +120,7 @@ export class MirrorSide {
     const [again, create] = view ? [' and created again', ''] : ['', 'create it, and '];
     const advice =
       role === 'source'
-        ? LOST_SOURCE_ADVICE
+        ? 'the target may hold the only copy; to get the data back, mirror in the other direction'
         : `to make the target equal to the source, ${create}repeat the command with --mend`;
     const message = `${this.title} was dropped${again}: ${advice}`;
     throw new KvError('KV_NAMESPACE_UNKNOWN', message, { hints });
@@ -151,7 +162,7 @@ export class MirrorSide {
     const { mode, defaultTtlMs } = this.#view;
     const target = {
       hasSiblings: mode === 'siblings',
-      ttlMs: defaultTtlMs === undefined ? undefined : ('never' as const),
+      ttlMs: defaultTtlMs === this.appliedTtlMs ? undefined : ('never' as const),
       nowMs: this.#nowMs,
       beforeWrite,
       halted: this.options.signal,
@@ -163,6 +174,37 @@ export class MirrorSide {
     );
     if (compareStamps(version, this.#written) > 0) this.#written = version;
     return version;
+  }
+
+  /** Leaves a mark, which is the deletion of a reserved key. @throws KvError */
+  mark(name: string, beforeWrite?: () => Promise<void>): Promise<Stamp> {
+    return this.store({ key: utf8Encode(name), values: [] }, beforeWrite);
+  }
+
+  /** Outside lww mode the nodes assign versions, and the clock of a mark's node may be behind. */
+  async markInOrder(name: string): Promise<void> {
+    const written = this.#written;
+    const version = await this.mark(name);
+    if (compareStamps(version, written) > 0) return;
+    await this.pause(Math.min(written.ms - version.ms + 1, COVERS_MS));
+    await this.mark(name);
+  }
+
+  /** Returns the version of a mark. @throws KvError */
+  async markOf(name: string, level?: string): Promise<Stamp> {
+    return (await this.read(utf8Encode(name), level)).version;
+  }
+
+  /** Whether `held` is what storing `wanted` here leaves, apart from values that are over at `atMs`. */
+  holds(wanted: KeyRecord, held: KeyRecord, atMs: number): boolean {
+    if (this.appliedTtlMs === undefined) return hasSameValues(wanted, held, atMs);
+    const expiryOf = ({ value }: RecordValue): number =>
+      held.values.find((one) => compareBytes(one.value, value) === 0)?.expiresAtMs ?? Infinity;
+    const values = wanted.values.map((one) => ({
+      value: one.value,
+      expiresAtMs: one.expiresAtMs ?? Math.min(expiryOf(one), Number.MAX_SAFE_INTEGER),
+    }));
+    return hasSameValues({ key: wanted.key, values }, held, atMs);
   }
 }
 

@@ -1,21 +1,22 @@
 import { isOutage, type ChangesOptions, type ChangesPage } from '../../client/feed.js';
-import { expected } from '../../core/errors.js';
+import { badUsage, expected } from '../../core/errors.js';
 import { withoutMarks } from '../../core/feed/mirror-marks.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { CursorFile } from './cursor-file.js';
 import { LoopGuard, type MirrorPair } from './loop-guard.js';
 import { MirrorSide, NO_STAMP } from './mirror-side.js';
+import { Receipt } from './receipt.js';
 import { recordOf } from './render-changes.js';
 import { differencesText } from './render-verify.js';
-import { scanShare, verify, wrongKeys } from './verify.js';
+import { isEmpty, verify, wrongKeys, type Difference } from './verify.js';
 
 const WRITES_AT_ONCE = 512;
 const DESCRIBE_EVERY_MS = 4_000;
 
 export interface MirrorTask extends MirrorPair {
   readonly feed: Pick<ChangesOptions, 'cursor' | 'follow' | 'timeoutMs' | 'onRetry'>;
-  readonly cursorFile: Pick<CursorFile, 'advance' | 'isUnverified'>;
+  readonly cursorFile: Pick<CursorFile, 'advance' | 'isUnverified' | 'receipt'>;
   /** Called once, unless the copy is known to be wrong. */
   readonly onCaughtUp: (changes: number) => Promise<void>;
 }
@@ -31,10 +32,11 @@ export async function mirror(task: MirrorTask): Promise<number> {
   const isNew = feed.cursor === undefined;
   // A single copy in the other direction is how a user gets lost data back.
   const guard = new LoopGuard(task, isNew && feed.follow === false);
-  if (isNew && (await scanShare(target, task).next()).done !== true) {
+  const receipt = new Receipt(task, cursorFile);
+  if (!isNew) await receipt.resume();
+  else if (!(await isEmpty(task))) {
     cursorFile.isUnverified = true;
-    const message =
-      'the target already has keys, and keeps those that the source lacks; --mend deletes them';
+    const message = `${target.title} already has keys: those of ${source.title} replace them, and the others stay`;
     task.warn({ code: 'KV_INPUT_AMBIGUOUS', message });
   }
   const beganMs = source.nowMs();
@@ -46,13 +48,17 @@ export async function mirror(task: MirrorTask): Promise<number> {
     // The next page travels while this one is written.
     const fetching = pages.next().catch((error: unknown) => ({ error }));
     const { cursor, isCaughtUp } = next.value;
+    const before = changes;
     if (isCaughtUp || next.value.changes.length > 0) {
       await target.check('target', DESCRIBE_EVERY_MS);
       changes += await storePage(next.value, guard);
     }
     if (isCaughtUp) await guard.finish();
+    const isKept = await receipt.keep(changes > before);
     await cursorFile.advance(cursor);
-    if (isCaughtUp && !hasCaughtUp && (await isRight(task, beganMs))) {
+    // The comparison needs a time up to which the feed has caught up, which only a new start gives.
+    if (!isKept) return changes + (await mirror({ ...task, feed: { ...feed, cursor } }));
+    if (isCaughtUp && !hasCaughtUp && (await isRight(task, receipt, beganMs))) {
       cursorFile.isUnverified = false;
       await cursorFile.advance(cursor);
       await task.onCaughtUp(changes);
@@ -79,10 +85,18 @@ async function storePage(page: ChangesPage, guard: LoopGuard): Promise<number> {
   return changes.length - (latest.size - records.length);
 }
 
-/** A snapshot has no deletions, so only a comparison shows whether it has corrected an older copy. */
-async function isRight(task: MirrorTask, beganMs: number): Promise<boolean> {
+/** Whether the target lacks a write or a deletion of the source. Its own keys are no such sign. */
+function isLost({ kind, version }: Difference): boolean {
+  return kind !== 'extra' || version !== NO_STAMP;
+}
+
+/**
+ * A snapshot has no deletions, so only a comparison shows whether it has corrected an older copy.
+ * @throws KvError KV_USAGE if the target has lost what the cursor says it has
+ */
+async function isRight(task: MirrorTask, receipt: Receipt, beganMs: number): Promise<boolean> {
   await task.target.check('target');
-  if (!task.cursorFile.isUnverified) return true;
+  if (!task.cursorFile.isUnverified && !receipt.isInDoubt) return true;
   // A comparison needs more replicas than the mirror's writes may, so it must not wait for them.
   const withoutRetries = ({ options }: MirrorSide): Promise<MirrorSide> =>
     MirrorSide.open({ ...options, onRetry: undefined });
@@ -92,9 +106,15 @@ async function isRight(task: MirrorTask, beganMs: number): Promise<boolean> {
       withoutRetries(task.source),
       withoutRetries(task.target),
     ]);
-    const report = await verify({ ...task, source, target, untilMs: beganMs });
+    const stopsAt = receipt.isInDoubt ? isLost : undefined;
+    const report = await verify({ ...task, source, target, stopsAt, untilMs: beganMs });
+    if (report.stopped !== undefined)
+      throw badUsage(
+        `${target.title} lacks changes that were copied to it, as after a restore or a rollback (${report.stopped === 'early' ? 'at least ' : ''}${differencesText(report)}): to copy them again from ${source.title}, repeat the command with --mend`,
+      );
+    await receipt.settle();
     if (wrongKeys(report) === 0) return true;
-    finding = `differs from its source (${differencesText(report)}): repeat the command with --mend`;
+    finding = `differs from ${source.title} (${differencesText(report)}): look at the keys with --verify, and if the source is right, repeat the command with --mend`;
   } catch (error) {
     const failure = expected(error);
     if (!isOutage(failure)) throw error;

@@ -7,13 +7,7 @@ import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import type { KeyRecord } from '../data/records.js';
 import { LoopGuard, type MirrorPair } from './loop-guard.js';
-import {
-  hasSameValues,
-  NO_STAMP,
-  READS_AT_ONCE,
-  type KeyCopy,
-  type MirrorSide,
-} from './mirror-side.js';
+import { NO_STAMP, READS_AT_ONCE, type KeyCopy, type MirrorSide } from './mirror-side.js';
 
 const BATCH_KEYS = 4_096;
 const EXAMPLES = 10;
@@ -25,11 +19,13 @@ const MEND_WRITES = 5;
 /** `extra` keys are only in the target. `unsettled` ones kept changing, so there is no verdict. */
 export const DIFFERENCES = ['missing', 'different', 'extra', 'unsettled'] as const;
 
-interface Difference {
+export interface Difference {
   readonly kind: (typeof DIFFERENCES)[number];
   readonly key: Uint8Array;
   /** The key's version in the source. */
   readonly version: Stamp;
+  /** Its version in the target. */
+  readonly held: Stamp;
 }
 
 /** What a comparison found. A mend has corrected all but the unsettled keys. */
@@ -37,12 +33,16 @@ export interface VerifyReport extends Record<Difference['kind'], number> {
   /** The keys of the source. */
   keys: number;
   readonly examples: Difference[];
+  /** Set if `stopsAt` applied. After an `early` stop, some keys were not compared. */
+  stopped?: 'early' | 'last';
 }
 
 interface VerifyTask extends MirrorPair {
   readonly mends?: boolean;
   /** Leaves out what the source has changed from this time on, because a feed will deliver it. */
   readonly untilMs?: number | undefined;
+  /** Ends the comparison after the first batch that has such a difference. */
+  readonly stopsAt?: ((difference: Difference) => boolean) | undefined;
   readonly progress?: (keys: number, share: number) => Promise<void>;
 }
 
@@ -66,7 +66,10 @@ export async function verify(task: VerifyTask): Promise<VerifyReport> {
     for (const one of await (guard ? mend(task, guard, found) : confirm(task, found))) {
       report[one.kind] += 1;
       if (report.examples.length < EXAMPLES) report.examples.push(one);
+      if (task.stopsAt?.(one) === true)
+        report.stopped = keys.length < BATCH_KEYS ? 'last' : 'early';
     }
+    if (report.stopped !== undefined) break;
   }
   await task.target.check('target');
   return report;
@@ -102,6 +105,11 @@ export async function* scanShare(
   }
 }
 
+/** Whether the target has none of the keys that the mirror covers. @throws KvError */
+export async function isEmpty(pair: MirrorPair): Promise<boolean> {
+  return (await scanShare(pair.target, pair, pair.target.ownLevel).next()).done === true;
+}
+
 /** The level that sees every write which the feed promises, whatever the namespace's default. */
 function levelOf({ view }: MirrorSide): string | undefined {
   if (view.mode === 'serial') return undefined;
@@ -119,7 +127,7 @@ async function* candidates(task: VerifyTask, report: VerifyReport): AsyncGenerat
     const first = order > 0 ? b : a;
     if (first === undefined) break;
     const { key, token } = first;
-    const isEqual = order === 0 && b !== undefined && hasSameValues(first, b, 0);
+    const isEqual = order === 0 && b !== undefined && task.target.holds(first, b, 0);
     // A view of the key could keep its whole page in memory.
     if (!isEqual) batch.push(Uint8Array.from(key));
     if (batch.length === BATCH_KEYS) yield batch.splice(0);
@@ -136,23 +144,29 @@ async function* candidates(task: VerifyTask, report: VerifyReport): AsyncGenerat
 
 /** Reads a key on both sides. Returns the source's state if the target's differs. */
 async function compare(
-  { source, target }: MirrorPair,
+  { source, target, mends }: VerifyTask,
   key: Uint8Array,
 ): Promise<(KeyCopy & Difference) | undefined> {
   const [a, b] = await Promise.all([
     source.read(key, levelOf(source)),
     target.read(key, levelOf(target)),
   ]);
-  if (hasSameValues(a, b, Math.max(source.nowMs(), target.nowMs()))) return undefined;
+  const nowMs = Math.max(source.nowMs(), target.nowMs());
+  if (target.holds(a, b, nowMs)) return undefined;
+  // The default TTL may have removed the copy of an old value. Only a mend copies it again.
+  const isOld = mends !== true && a.version.ms + (target.appliedTtlMs ?? Infinity) <= nowMs;
+  const timed = a.values.filter(({ expiresAtMs }) => expiresAtMs !== undefined);
+  if (isOld && target.holds({ key, values: timed }, b, nowMs)) return undefined;
   const kind = a.values.length === 0 ? 'extra' : b.values.length === 0 ? 'missing' : 'different';
-  return { kind, ...a };
+  return { kind, held: b.version, ...a };
 }
 
-async function differences(pair: MirrorPair, keys: readonly Uint8Array[]): Promise<Difference[]> {
+async function differences(pair: VerifyTask, keys: readonly Uint8Array[]): Promise<Difference[]> {
   const found: Difference[] = [];
   await eachAtOnce(keys, READS_AT_ONCE, async (key) => {
     const one = await compare(pair, key);
-    if (one !== undefined) found.push({ key, kind: one.kind, version: one.version });
+    if (one !== undefined)
+      found.push({ key, kind: one.kind, version: one.version, held: one.held });
   });
   return found;
 }
@@ -174,7 +188,7 @@ async function confirm(task: VerifyTask, found: readonly Difference[]): Promise<
 
 /** Compares again after each write, because it may have replaced a running mirror's newer one. */
 async function mend(
-  pair: MirrorPair,
+  pair: VerifyTask,
   guard: LoopGuard,
   found: Difference[],
 ): Promise<Difference[]> {

@@ -2,12 +2,14 @@ import { describe, expect, it } from 'vitest';
 import { LoopGuard, type MirrorPair } from '../../../src/cli/feed/loop-guard.js';
 import { MirrorSide } from '../../../src/cli/feed/mirror-side.js';
 import { mirror } from '../../../src/cli/feed/mirror.js';
+import { claimTarget, type CursorState } from '../../../src/cli/feed/ownership.js';
 import { verify, type VerifyReport } from '../../../src/cli/feed/verify.js';
 import type { KvClient } from '../../../src/client/client.js';
 import {
   NAMESPACE_MODES,
   type NamespaceMode,
 } from '../../../src/core/metadata/cluster-metadata.js';
+import type { Stamp } from '../../../src/core/version/version.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
@@ -16,6 +18,7 @@ import { collect } from '../../support/scan/scan-cluster.js';
 const COPY = { namespace: 'copy' } as const;
 const KEYS = Array.from({ length: 20 }, (_, i) => `k${i}`);
 const EQUAL = { missing: 0, different: 0, extra: 0, unsettled: 0 };
+const DECLINED = new Error('the user declined');
 let cluster: FeedCluster;
 let kv: KvClient;
 let clients = 0;
@@ -29,6 +32,8 @@ async function boot(mode: NamespaceMode = 'lww', size = 1): Promise<void> {
 /** One mirror with its cursor file. It reads through the last node, and writes through n1. */
 class Mirror {
   isUnverified = false;
+  receipt: Stamp | undefined;
+  appliesTtl = false;
   hasCaughtUp = false;
   readonly warnings = new Set<string>();
   error: unknown;
@@ -59,10 +64,33 @@ class Mirror {
     return cluster.run(this.pair(false).then((pair) => verify({ mends, ...pair })));
   }
 
+  /** Mends as the command does. Returns the question that the user was asked, and accepts it or not. */
+  async mend(accepts = false): Promise<string | undefined> {
+    let question: string | undefined;
+    const confirm = async (what: string): Promise<void> => {
+      question = what;
+      if (!accepts) throw DECLINED;
+    };
+    const run = async (pair: MirrorPair): Promise<void> => {
+      await claimTarget({ mends: true, cursor: 'none', confirm, ...pair });
+      await verify({ mends: true, ...pair });
+    };
+    await cluster.run(
+      this.pair(false)
+        .then(run)
+        .catch((error: unknown) => expect(error).toBe(DECLINED)),
+    );
+    return question;
+  }
+
   async #run(follow: boolean): Promise<number> {
     const onCaughtUp = async (): Promise<void> => void (this.hasCaughtUp = true);
     const feed = { follow, cursor: this.#cursor };
-    return await mirror({ feed, cursorFile: this, onCaughtUp, ...(await this.pair(follow)) });
+    const pair = await this.pair(follow);
+    const state: CursorState = this.isUnverified ? 'unverified' : 'verified';
+    const cursor = this.#cursor === undefined ? 'none' : state;
+    await claimTarget({ mends: false, cursor, confirm: () => Promise.reject(DECLINED), ...pair });
+    return await mirror({ feed, cursorFile: this, onCaughtUp, ...pair });
   }
 
   async pair(follows: boolean): Promise<MirrorPair> {
@@ -72,7 +100,8 @@ class Mirror {
       const { client, process } = cluster.client(`m${clients++}`, { endpoints, routing: 'any' });
       const { signal } = new AbortController();
       const onRetry = follows ? warn : undefined;
-      return MirrorSide.open({ client, namespace, clock: process, signal, onRetry });
+      const { appliesTtl } = this;
+      return MirrorSide.open({ client, namespace, clock: process, signal, onRetry, appliesTtl });
     };
     const source = await side(this.#names[0], `n${cluster.running().length}`);
     return { source, target: await side(this.#names[1], 'n1'), warn, ...this.#share };
@@ -157,6 +186,149 @@ describe.each(NAMESPACE_MODES)('in %s mode,', (mode) => {
     expect(await valuesOf('copy')).toEqual(await valuesOf('shop'));
     expect(await entriesOf('shop')).toEqual(source);
   });
+});
+
+describe('a mend', () => {
+  const some = (prefix: string): string[] => KEYS.map((key) => `${prefix}${key}`);
+  const only = (prefix: string): Partial<MirrorPair> => ({ prefix: utf8Encode(prefix) });
+
+  it.each(NAMESPACE_MODES)('asks if its source did not make the copy, in %s mode', async (mode) => {
+    await boot(mode);
+    await set('shop', 'v');
+    await new Mirror().once();
+    await set('third', 'v', KEYS.slice(1));
+    await set('third', 'w', ['k1']);
+    const other = new Mirror('third');
+    expect(await other.mend()).toMatch(
+      /third.*deletes 1 key and overwrites 1 key in namespace copy/,
+    );
+    expect(await valuesOf('copy')).toEqual(all('v'));
+    // A run without --mend does not make it the copy's source.
+    await other.once();
+    await other.once();
+    expect(await other.mend(true)).toContain('deletes 1 key');
+    await set('copy', 'stray', ['x']);
+    expect(await other.mend()).toBeUndefined();
+    expect(await new Mirror().mend()).toContain('overwrites 1 key');
+  });
+
+  it('asks after its source was dropped and created again, in each share', async () => {
+    await boot();
+    await set('shop', 'v');
+    await new Mirror().once();
+    await cluster.order({ action: 'drop', name: 'shop' });
+    await cluster.create({});
+    for (const index of [1, 2])
+      expect(
+        await new Mirror('shop', 'copy', { worker: { index, count: 2 } }).mend(),
+      ).toBeDefined();
+    expect(await new Mirror().mend()).toContain('deletes 20 keys');
+    expect(await new Mirror('copy', 'shop').mend()).toBeUndefined();
+    expect(await new Mirror().mend()).toBeUndefined();
+    expect([await valuesOf('shop'), await valuesOf('copy')]).toEqual([all('v'), all('v')]);
+  });
+
+  it('judges a target without marks by its keys', async () => {
+    await boot();
+    await set('copy', 'v');
+    expect(await new Mirror().mend()).toContain('deletes 20 keys');
+    await set('shop', 'w');
+    expect(await new Mirror().mend()).toContain('overwrites 20 keys');
+    await new Mirror('third').once();
+    expect(await new Mirror('third').mend()).toContain('deletes 20 keys');
+    await set('third', 'w', ['x', ...KEYS.slice(5)]);
+    expect(await new Mirror('shop', 'third').mend()).toBeUndefined();
+    expect(await valuesOf('third')).toEqual(all('w'));
+  });
+
+  it('asks if --prefix is missing, and not if the prefix only grows', async () => {
+    await boot();
+    await set('shop', 'v', [...some('a'), 'c']);
+    await set('third', 'v', ['b']);
+    await new Mirror('shop', 'copy', only('a')).once();
+    await new Mirror('third', 'copy', only('b')).once();
+    expect(await new Mirror().mend()).toContain('--prefix');
+    await set('copy', 'stray', ['ax']);
+    expect(await new Mirror('shop', 'copy', only('a')).mend()).toBeUndefined();
+    await set('copy', undefined, ['b']);
+    await set('shop', undefined, ['ak1']);
+    expect(await new Mirror().mend()).toBeUndefined();
+    expect(await valuesOf('copy')).toHaveLength(20);
+  });
+
+  it('asks nothing of the source that made the copy, whatever it deletes', async () => {
+    await boot();
+    await set('shop', 'v');
+    await new Mirror().once();
+    await set('shop', undefined);
+    await set('copy', 'stray', [...some('x'), ...some('y')]);
+    expect([await new Mirror().mend(), await valuesOf('copy')]).toEqual([undefined, []]);
+  });
+
+  it('in the wrong direction asks before it deletes what the copy never got', async () => {
+    await boot();
+    await set('shop', 'v');
+    await new Mirror().once();
+    await set('shop', 'v', ['new']);
+    expect(await new Mirror('copy', 'shop').mend()).toContain('deletes 1 key');
+  });
+});
+
+describe.each(NAMESPACE_MODES)('with a receipt that a target in %s mode lacks,', (mode) => {
+  /** The target of a rollback has an older mark than the cursor file. */
+  const runAhead = (one: Mirror): void => {
+    one.receipt = { ms: (one.receipt?.ms ?? 0) + 1, logical: 0 };
+  };
+
+  it('a mirror fails until the copy is mended, but goes on if nothing is lost', async () => {
+    await boot(mode);
+    await set('shop', 'v');
+    const one = new Mirror();
+    await one.once();
+    runAhead(one);
+    expect(await one.once()).toBe(0);
+    await set('copy', undefined, ['k1']);
+    expect(await one.once()).toBe(0);
+    runAhead(one);
+    for (let run = 0; run < 2; run++)
+      await expect(one.once()).rejects.toMatchObject({ code: 'KV_USAGE' });
+    await one.mend();
+    expect(await one.once()).toBe(0);
+  });
+
+  it('a mirror that follows stops', async () => {
+    await boot(mode);
+    const one = await new Mirror().follow();
+    await set('shop', 'v');
+    await cluster.scheduler.advance(1_000);
+    await set('copy', undefined, ['k1']);
+    runAhead(one);
+    await cluster.scheduler.advance(15_000);
+    expect(one.error).toMatchObject({ code: 'KV_USAGE' });
+  });
+});
+
+it('a cursor file of release 0.6.0 does not vouch for an empty target', async () => {
+  await boot();
+  await set('shop', 'v');
+  const one = new Mirror();
+  await one.advance(await cluster.mark());
+  await expect(one.once()).rejects.toMatchObject({ code: 'KV_USAGE' });
+});
+
+it.each(NAMESPACE_MODES)("a mirror can apply the target's default TTL in %s mode", async (mode) => {
+  await boot(mode);
+  await cluster.create({ name: 'cache', mode, defaultTtlMs: 20_000 });
+  await set('shop', 'v');
+  await cluster.run(kv.put('timed', 'timed', { ttlMs: 3_600_000, ...SHOP }));
+  const one = new Mirror('shop', 'cache');
+  await one.once();
+  one.appliesTtl = true;
+  expect(await one.verify(true)).toMatchObject({ different: 20 });
+  expect(await one.verify()).toMatchObject(EQUAL);
+  await cluster.scheduler.advance(30_000);
+  expect(await valuesOf('cache')).toEqual(['timed']);
+  expect(await one.verify()).toMatchObject(EQUAL);
 });
 
 it('a single copy back restores lost keys, with a warning', async () => {

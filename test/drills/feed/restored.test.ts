@@ -1,0 +1,85 @@
+import { cpSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { RealCluster } from '../../support/processes/real-cluster.js';
+import type { RealNode } from '../../support/processes/real-node.js';
+import { Stage, type CommandEnd } from '../../support/processes/stage.js';
+
+const stages: Stage[] = [];
+afterAll(() => Promise.all(stages.map((one) => one.clear())));
+
+/** A cluster of one node, with a directory of its own. */
+class Site {
+  readonly stage = new Stage();
+  readonly #cluster = new RealCluster(this.stage);
+  address = '';
+
+  async start(...flags: string[]): Promise<this> {
+    if (this.address === '') stages.push(this.stage);
+    this.address = (await this.#cluster.startNode('n1', flags)).ready.listen;
+    await this.must('status --until healthy --interval 200ms');
+    return this;
+  }
+
+  get node(): RealNode {
+    return this.#cluster.node('n1');
+  }
+
+  kv(line: string): Promise<CommandEnd> {
+    return this.stage.command(`${line} -e ${this.address}`.split(' '));
+  }
+
+  async must(line: string): Promise<string> {
+    const end = await this.kv(line);
+    expect(end, line).toMatchObject({ code: 0 });
+    return end.stdout.trim();
+  }
+}
+
+const says = (text: string): object => ({ stderr: expect.stringContaining(text) as string });
+
+it('a mirror loses nothing when either side goes back in time', { timeout: 240_000 }, async () => {
+  const [first, copy] = await Promise.all([new Site().start('--init'), new Site().start('--init')]);
+  const [backups, file] = [join(first.stage.dir, 'backups'), join(first.stage.dir, 'cursor')];
+  let source = first;
+  const mirror = (flags = '-q', path = file): Promise<CommandEnd> =>
+    source.kv(`mirror -n shop --to ${copy.address} --cursor-file ${path} ${flags}`);
+  await first.must('namespace create shop --changes 1h');
+  await copy.must('namespace create shop --default-ttl 1d');
+  await first.must('put -n shop k old');
+  expect(await mirror('--json')).toMatchObject({
+    stdout: expect.stringContaining('KV_TTL_IGNORED') as string,
+  });
+  await first.must(`backup create ${backups}`);
+
+  // The target returns to an image from before the last write.
+  const [data, image] = [join(copy.stage.dir, 'n1'), join(copy.stage.dir, 'image')];
+  await copy.node.process.stop('SIGTERM');
+  cpSync(data, image, { recursive: true });
+  await copy.start();
+  await first.must('put -n shop k new');
+  expect(await mirror()).toMatchObject({ code: 0 });
+  await copy.node.process.stop('SIGTERM');
+  rmSync(data, { recursive: true });
+  cpSync(image, data, { recursive: true });
+  await copy.start('--accept-rollback', '--confirm', 'n1');
+  expect(await mirror()).toMatchObject({ code: 2, ...says('--mend') });
+  expect(await mirror('--mend')).toMatchObject({ code: 0 });
+
+  const forgetful = await first.kv(`mirror --to ${copy.address} --to-namespace shop --mend`);
+  expect(forgetful).toMatchObject({ code: 7, ...says('namespace default') });
+
+  await first.node.process.kill();
+  source = await new Site().start('--restore', backups);
+  const gap = await mirror();
+  expect(gap).toMatchObject({ code: 65, ...says('ahead') });
+  expect(await mirror('--mend')).toMatchObject({ code: 2, ...says('--confirm shop') });
+  expect(await mirror('-q', `${file}2`)).toMatchObject({ code: 7 });
+  const back = /`kv ([^`]*)--verify`/.exec(gap.stderr.replaceAll(/\s+/g, ' '))?.[1];
+  expect(await source.stage.command(`${back}--mend`.split(' '))).toMatchObject({ code: 0 });
+  expect(await source.must('get -n shop k')).toBe('new');
+  expect(await mirror('--mend')).toMatchObject({ code: 0 });
+  await source.must('put -n shop k newest');
+  expect(await mirror()).toMatchObject({ code: 0 });
+  expect(await copy.must('get -n shop k')).toBe('newest');
+});
