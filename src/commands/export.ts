@@ -1,7 +1,9 @@
+import { copyFile, link, realpath, rm, stat } from 'node:fs/promises';
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
 import { writeAtomically } from '../cli/data/atomic-file.js';
 import { exportPages, exportWriter, formatOfName, type ExportSize } from '../cli/data/export.js';
+import { fileError } from '../cli/data/file-errors.js';
 import { ProgressLine } from '../cli/data/progress-line.js';
 import { FILE_FORMATS } from '../cli/data/table.js';
 import { Interrupted } from '../cli/errors/exit-codes.js';
@@ -22,7 +24,7 @@ export default class Export extends ClientCommand {
 
   static override readonly description = `\`kv import\` reads the result back byte for byte, with expiry times and siblings. Binary data is written as base64. In CSV and TSV, text that a spreadsheet would run as a formula gets a leading apostrophe, which the import removes.
 
-The file appears only when it is complete. An export is not a snapshot: it may or may not include writes made while it runs.`;
+The file appears only when it is complete. If it replaces a file ten times its size, or has no keys, the old file stays as FILE.replaced. An export is not a snapshot: it may or may not include writes made while it runs.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> -n shop -o shop.jsonl',
@@ -77,7 +79,9 @@ The file appears only when it is complete. An export is not a snapshot: it may o
         return exportPages(pages, writer, { write, progress });
       });
     const running =
-      file === undefined ? fill((text) => this.output.data(text)) : writeAtomically(file, fill);
+      file === undefined
+        ? fill((text) => this.output.data(text))
+        : writeAtomically(file, async (write) => this.#spare(file, await fill(write)));
     const { keys, bytes } = await running
       .catch((error: unknown) => {
         throw unfinished(error, file, keysDone);
@@ -92,6 +96,22 @@ The file appears only when it is complete. An export is not a snapshot: it may o
         result: { file, format, namespace, keys, bytes, tookMs },
         text: () => (flags.quiet ? '' : cleanText(`${what} to ${file} ${cost}\n`)),
       });
+  }
+
+  /** An export of the wrong namespace, or of one that has lost its keys, must not destroy the last one. */
+  async #spare(file: string, size: ExportSize): Promise<ExportSize> {
+    const old = await stat(file).catch(() => undefined);
+    if (old?.isFile() !== true || old.size <= size.bytes * (size.keys === 0 ? 1 : 10)) return size;
+    const kept = `${file}.replaced`;
+    try {
+      await rm(kept, { force: true });
+      await link(await realpath(file), kept).catch(() => copyFile(file, kept));
+    } catch (cause) {
+      throw fileError(`write ${kept}`, cause);
+    }
+    const message = `the export has only ${countOf(size.keys, 'key')}, so the old file (${formatSize(old.size)}) stays as ${kept}: check -n and --prefix`;
+    this.warnOnce({ code: 'KV_EXPORT_SHRANK', message });
+    return size;
   }
 }
 

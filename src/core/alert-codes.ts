@@ -207,6 +207,10 @@ export const ALERTS = {
       'An imported file, or a key that looks like hex, can be read in two ways and the command chose one, or a part of it is ignored.',
     next: 'Check the result, and pass the flag that the message names.',
   },
+  KV_EXPORT_SHRANK: {
+    means: 'An export replaced a much larger file, which stays as FILE.replaced.',
+    next: 'Check the namespace and the prefix, and delete the old file if they are right.',
+  },
   KV_COPY_DIFFERS: {
     means: 'A mirror has applied all changes, but its target differs from its source.',
     next: 'Look at the keys with --verify. If the source is right, and the target should hold no other keys, repeat the command with --mend.',

@@ -173,7 +173,7 @@ export const ERRORS = {
   KV_BACKUP_HELD: row(
     [6, 'FAILED_PRECONDITION', false],
     'An unfinished restore needs the backup.',
-    'Finish that restore first. If the backup is gone, drop the restored namespaces and use another backup.',
+    'Finish that restore first. If the backup is gone, restore another one under new names, and only then drop the unfinished namespaces.',
   ),
   KV_NOT_CONFIRMED: row(
     [7, 'FAILED_PRECONDITION', false],
@@ -328,7 +328,7 @@ export const ERRORS = {
   KV_IDENTITY_REMOVED: row(
     [78, 'FAILED_PRECONDITION', false],
     'This node was removed from the cluster; its identity cannot be reused.',
-    'Start a new node with an empty directory and --join.',
+    'Start a new node with a new directory and --join. If this one was removed while down, keep its directory: it may hold the only copy of a write.',
   ),
   KV_ROLLED_BACK: row(
     [78, 'FAILED_PRECONDITION', false],

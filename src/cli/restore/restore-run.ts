@@ -99,7 +99,7 @@ type WrittenCounts = Pick<RestoreReport, 'written' | 'missing'> & {
 };
 
 export const START_AFRESH =
-  'to start afresh, drop its namespaces first, or choose a new name with -n NAME --as NEW';
+  'to start afresh, choose a new name with -n NAME --as NEW, or drop its namespaces, which loses all writes since the backup';
 
 /** The tolerated difference between the clocks of this machine, the cluster and the backup. */
 const CLOCK_SLACK_MS = 60_000;

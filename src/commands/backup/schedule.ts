@@ -18,7 +18,7 @@ const FLAGS = {
   }),
   keep: Flags.integer({
     helpValue: 'COUNT',
-    summary: `scheduled backups to keep [default: ${BACKUP_LIMITS.keep.default}]`,
+    summary: `scheduled backups to keep [default: ${BACKUP_LIMITS.keep.default}, or the current number if higher]`,
   }),
   ...SPEC_FLAGS,
   off: Flags.boolean({ summary: 'stop scheduled backups, and keep the existing ones' }),
@@ -46,10 +46,18 @@ Without arguments, prints the schedule.`;
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(BackupSchedule);
-    const call = callOf(args.dir, flags);
+    let call = callOf(args.dir, flags);
     const { cluster, viewedFrom, scheduled } = await this.withClient(flags, async (client) => {
       const status = await client.status();
       const send = await viewerBackupCaller(client, status);
+      if (call.action === 'schedule' && flags.keep === undefined) {
+        // A forgotten --keep must not delete backups.
+        const keep = (await send({ action: 'status' })).scheduled?.schedule.keep ?? 0;
+        if (keep > call.schedule.keep) {
+          call = { action: 'schedule', schedule: { ...call.schedule, keep } };
+          await this.note(`still keeping ${keep} backups; to delete older ones, lower --keep`);
+        }
+      }
       return { ...status, ...(await send(call)) };
     });
     const advice = call.action === 'schedule' ? ['kv backup status'] : [];

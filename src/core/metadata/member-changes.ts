@@ -66,7 +66,7 @@ export function refuseRetired(
     return member?.state === 'removed' ? removedIdentity(state, member) : undefined;
   return new KvError(
     'KV_IDENTITY_REMOVED',
-    `${member.name} (${member.nodeId}) was forgotten by cluster ${state.clusterName}, which has continued without its data: to use the machine again, join with an empty directory`,
+    `${member.name} (${member.nodeId}) was forgotten by cluster ${state.clusterName}, which has continued without its data: keep this directory, which may hold the only copy of some keys, and join with an empty one`,
   );
 }
 
@@ -77,7 +77,7 @@ function removedIdentity(
 ): KvError {
   const rest =
     node.isHealed === true
-      ? ' by healing, because it was down for too long: to use the machine again, join with an empty directory'
+      ? ' by healing, because it was down for too long: to use the machine again, move this directory aside, and join with an empty one'
       : ', and its identity cannot be reused';
   return new KvError(
     'KV_IDENTITY_REMOVED',

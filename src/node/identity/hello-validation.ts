@@ -62,7 +62,7 @@ export function refuseHistory(
   return new KvError(
     'KV_CLUSTER_MISMATCH',
     `${name} and this node have different histories of ${metadata.clusterName}: one side was restored from snapshots, or recovered with new voters, without the other; ` +
-      'keep one side, and start the other nodes with empty data directories',
+      'keep one side, export what only the other has, and then start its nodes with new data directories',
     { reason: 'other-history' },
   );
 }

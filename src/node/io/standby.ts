@@ -74,11 +74,13 @@ export async function standBy(config: NodeConfig, log: Logger, oldId?: string): 
 async function moveAside(dataDir: string, nodeId: string, log: Logger): Promise<void> {
   const aside = `${dataDir}.removed-${nodeId}`;
   await rename(dataDir, aside).catch((cause: unknown) => {
-    const message = `--rejoin cannot move the old data aside (${errorMessage(cause)}): empty ${dataDir} and start again`;
+    const message = `--rejoin cannot move the old data aside (${errorMessage(cause)}): move the contents of ${dataDir} elsewhere, and start again`;
     throw new KvError('KV_DATA_DIR_UNUSABLE', message, { cause });
   });
   await syncDirectory(dirname(dataDir));
-  log.warn(`joining as a new node: the old data is now in ${aside}; delete it to free its space`);
+  log.warn(
+    `joining as a new node: the old data is now in ${aside}; it may hold the only copy of a write, so check your data before you delete it`,
+  );
 }
 
 /** Passes each connection to the first target that accepts it. Returns a function that stops this. */
