@@ -249,7 +249,8 @@ The cursor file is saved only after the target has stored the changes before it.
     );
     await cursorFile.save();
     const result = { ...resultOf(pair, beganMs), changes, ...(report && verifyItem(report, true)) };
-    const text = `copied ${countOf(changes, 'change')} to ${title} from ${pair.source.title} in ${formatDuration(result.tookMs)}\n`;
+    const mended = report ? `mended ${countOf(wrongKeys(report), 'key')} and ` : '';
+    const text = `${mended}copied ${countOf(changes, 'change')} to ${title} from ${pair.source.title} in ${formatDuration(result.tookMs)}\n`;
     await this.print({ result, text: () => (flags.quiet ? '' : text) });
   }
 

@@ -38,9 +38,13 @@ export async function loadCursor(
   if (saved.scope !== own.scope) {
     const { namespaces } = await source.options.client.namespaces();
     const meant = namespaces.find((one) => identityOf(one.name).scope === saved.scope);
-    if (meant !== undefined || restore === undefined)
-      throw badUsage(
-        `${path} belongs to a mirror from ${meant ? `namespace ${meant.name}` : 'another namespace or cluster'}, not from ${source.title}: check -n and the endpoints. If that source is lost, ${wayBack}`,
+    const notOwn = (other: string, advice: string): KvError =>
+      badUsage(`${path} belongs to a mirror from ${other}, not from ${source.title}: ${advice}`);
+    if (meant !== undefined) throw notOwn(`namespace ${meant.name}`, `add -n ${meant.name}`);
+    if (restore === undefined)
+      throw notOwn(
+        'another namespace or cluster',
+        `check -n and the endpoints. If this namespace replaces a lost one, ${wayBack}`,
       );
   }
   // Both are epochs, so the cursor is older than the namespace.

@@ -1,4 +1,3 @@
-import { backupTimeMs } from '../../core/backup/manifest.js';
 import { versionOfRestore } from '../../core/backup/restore-state.js';
 import { MARK_PREFIX } from '../../core/feed/mirror-marks.js';
 import { compareStamps, type Stamp } from '../../core/version/version.js';
@@ -146,6 +145,11 @@ async function reversalDoubt(pair: MirrorPair): Promise<Doubt | undefined> {
 function overwriteDoubt({ view: { restore } }: MirrorSide, { begun }: Standing): Doubt | undefined {
   if (restore === undefined || begun.ms < backupTimeMs(restore.backup)) return undefined;
   return { why: restoredText(restore), endangers: ({ kind }) => kind === 'different' };
+}
+
+/** Returns the second in which a backup began, which its id spells in UTC. */
+function backupTimeMs(id: string): number {
+  return Date.parse(id.replace(/^(....)(..)(..)-(..)(..)(..).*/, '$1-$2-$3T$4:$5:$6Z'));
 }
 
 function restoredText({ backup }: { readonly backup: string }): string {

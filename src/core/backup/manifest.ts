@@ -80,11 +80,6 @@ export function isBackupId(id: string): boolean {
   return BACKUP_ID.test(id);
 }
 
-/** Returns the second in which a backup began, which its id spells in UTC. */
-export function backupTimeMs(id: string): number {
-  return Date.parse(id.replace(/^(....)(..)(..)-(..)(..)(..).*/, '$1-$2-$3T$4:$5:$6Z'));
-}
-
 /** Returns the summary of a backup that has gone on without these nodes. */
 export function withoutNodes(summary: BackupSummary, absent: readonly AbsentNode[]): BackupSummary {
   const owners = new Set(summary.parts.map(({ nodeId }) => nodeId));

@@ -25,6 +25,19 @@ class Site {
     return this.#cluster.node('n1');
   }
 
+  /** Takes an image of the stopped node, runs `work`, and returns to the image. */
+  async rollBackAfter(work: () => Promise<void>): Promise<void> {
+    const [data, image] = [join(this.stage.dir, 'n1'), join(this.stage.dir, 'image')];
+    await this.node.process.stop('SIGTERM');
+    cpSync(data, image, { recursive: true });
+    await this.start();
+    await work();
+    await this.node.process.stop('SIGTERM');
+    rmSync(data, { recursive: true });
+    cpSync(image, data, { recursive: true });
+    await this.start('--accept-rollback', '--confirm', 'n1');
+  }
+
   kv(line: string): Promise<CommandEnd> {
     return this.stage.command(`${line} -e ${this.address}`.split(' '));
   }
@@ -38,7 +51,7 @@ class Site {
 
 const says = (text: string): object => ({ stderr: expect.stringContaining(text) as string });
 
-it('a mirror loses nothing when either side goes back in time', { timeout: 240_000 }, async () => {
+it('a mirror loses nothing when either side goes back in time', { timeout: 360_000 }, async () => {
   const [first, copy] = await Promise.all([new Site().start('--init'), new Site().start('--init')]);
   const [backups, file] = [join(first.stage.dir, 'backups'), join(first.stage.dir, 'cursor')];
   let source = first;
@@ -52,19 +65,17 @@ it('a mirror loses nothing when either side goes back in time', { timeout: 240_0
   });
   await first.must(`backup create ${backups}`);
 
-  // The target returns to an image from before the last write.
-  const [data, image] = [join(copy.stage.dir, 'n1'), join(copy.stage.dir, 'image')];
-  await copy.node.process.stop('SIGTERM');
-  cpSync(data, image, { recursive: true });
-  await copy.start();
-  await first.must('put -n shop k new');
-  expect(await mirror()).toMatchObject({ code: 0 });
-  await copy.node.process.stop('SIGTERM');
-  rmSync(data, { recursive: true });
-  cpSync(image, data, { recursive: true });
-  await copy.start('--accept-rollback', '--confirm', 'n1');
+  const write = (value: string) => async (): Promise<void> => {
+    await first.must(`put -n shop k ${value}`);
+    expect(await mirror()).toMatchObject({ code: 0 });
+  };
+  await copy.rollBackAfter(write('lost'));
   expect(await mirror()).toMatchObject({ code: 2, ...says('--mend') });
   expect(await mirror('--mend')).toMatchObject({ code: 0 });
+
+  await first.rollBackAfter(write('new'));
+  expect(await mirror()).toMatchObject({ code: 65, ...says('ahead') });
+  expect(await mirror('--mend')).toMatchObject({ code: 2, ...says('--confirm shop') });
 
   const forgetful = await first.kv(`mirror --to ${copy.address} --to-namespace shop --mend`);
   expect(forgetful).toMatchObject({ code: 7, ...says('namespace default') });
