@@ -1495,6 +1495,20 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
         {
+          name: "Throttling",
+          field: [
+            {"name":"rows","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.ThrottledWork","jsonName":"rows"},
+          ],
+        },
+        {
+          name: "ThrottledWork",
+          field: [
+            {"name":"work","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"work"},
+            {"name":"share","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"share"},
+            {"name":"clients","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"clients"},
+          ],
+        },
+        {
           name: "ClientLimitReport",
           field: [
             {"name":"sessions","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"sessions"},
@@ -1905,11 +1919,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"pinned","number":46,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PinnedSpace","jsonName":"pinned"},
             {"name":"scrub_age_ms","number":60,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":24,"jsonName":"scrubAgeMs","proto3Optional":true},
             {"name":"scrub_overdue_ms","number":61,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":25,"jsonName":"scrubOverdueMs","proto3Optional":true},
-            {"name":"redis","number":71,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RedisReport","oneofIndex":26,"jsonName":"redis","proto3Optional":true},
-            {"name":"hot_key","number":72,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.HotKeyReport","oneofIndex":27,"jsonName":"hotKey","proto3Optional":true},
-            {"name":"slowness","number":140,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SlownessReport","oneofIndex":28,"jsonName":"slowness","proto3Optional":true},
-            {"name":"errors","number":141,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ErrorCounts","oneofIndex":29,"jsonName":"errors","proto3Optional":true},
-            {"name":"client_limit","number":77,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ClientLimitReport","oneofIndex":30,"jsonName":"clientLimit","proto3Optional":true},
+            {"name":"throttling","number":160,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Throttling","oneofIndex":26,"jsonName":"throttling","proto3Optional":true},
+            {"name":"redis","number":71,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RedisReport","oneofIndex":27,"jsonName":"redis","proto3Optional":true},
+            {"name":"hot_key","number":72,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.HotKeyReport","oneofIndex":28,"jsonName":"hotKey","proto3Optional":true},
+            {"name":"slowness","number":140,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SlownessReport","oneofIndex":29,"jsonName":"slowness","proto3Optional":true},
+            {"name":"errors","number":141,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ErrorCounts","oneofIndex":30,"jsonName":"errors","proto3Optional":true},
+            {"name":"client_limit","number":77,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ClientLimitReport","oneofIndex":31,"jsonName":"clientLimit","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_clock_offset_ms"},
@@ -1938,6 +1953,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_disk_reserve_bytes"},
             {"name":"_scrub_age_ms"},
             {"name":"_scrub_overdue_ms"},
+            {"name":"_throttling"},
             {"name":"_redis"},
             {"name":"_hot_key"},
             {"name":"_slowness"},

@@ -28,7 +28,9 @@ export async function throttleOf(
   const status = await client.status().catch(expected);
   const isLocal = job.kind === 'compact' || job.kind === 'verify';
   return (status instanceof KvError ? [] : status.nodes)
-    .flatMap(({ name, report }) => (report?.throttled ?? []).map((one) => ({ node: name, ...one })))
+    .flatMap(({ name, report }) =>
+      (report?.throttling?.rows ?? []).map((one) => ({ node: name, ...one })),
+    )
     .filter((one) => one.work === work && (!isLocal || one.node === job.node))
     .sort((a, b) => a.share - b.share)[0];
 }

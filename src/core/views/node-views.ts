@@ -159,6 +159,9 @@ export interface NodeReport extends RepairReport {
   readonly scrubAgeMs?: number | undefined;
   /** How long ago the current scrub should have ended. Undefined unless it is late. */
   readonly scrubOverdueMs?: number | undefined;
+  /** Present while background work yields to the node's clients. Absent before 0.7.0. */
+  readonly throttling?: { readonly rows: readonly ThrottledWork[] } | undefined;
+  /** Always absent; use `throttling`. It stays because 0.6.0 declared it. */
   readonly throttled?: readonly ThrottledWork[] | undefined;
   /** Damage found in the node's store. */
   readonly damage: DamageReport;

@@ -3,7 +3,12 @@ import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { DamageReport } from '../../core/views/damage-views.js';
 import type { HintReport } from '../../core/views/hint-views.js';
-import type { ClientReport, NodeReport, OperationView } from '../../core/views/node-views.js';
+import type {
+  ClientReport,
+  NodeReport,
+  OperationView,
+  ThrottledWork,
+} from '../../core/views/node-views.js';
 import { meterOf } from '../../env/latency-meter.js';
 import type { AuditSink } from '../../env/audit.js';
 import type { NoteLog, Store, StoreEngine } from '../../store/api/access.js';
@@ -109,7 +114,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       repairMarkedSlots: parts.hints.marks.count,
       damage: parts.damage(),
       ...parts.scrub(),
-      throttled: parts.background?.report(),
+      throttling: throttlingOf(parts.background?.report()),
       log: store.engine.logFigures(),
       security: parts.securityReport(),
       auditProblem: parts.audit?.problem(),
@@ -128,4 +133,8 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       ...(hasSiblings ? { keysWithSiblings: store.keysWithSiblings() } : {}),
     };
   };
+}
+
+function throttlingOf(rows: readonly ThrottledWork[] | undefined): NodeReport['throttling'] {
+  return rows && { rows };
 }

@@ -52,6 +52,12 @@ export function reportFromMessage(message: ReportMessage): NodeReport {
       nodes: message.claims.nodes.map((one) => ({ ...one, addresses: required(one.addresses) })),
     },
     jobs: message.jobs && { ...message.jobs, rows: message.jobs.rows.flatMap(jobFromMessage) },
+    throttling: message.throttling && {
+      rows: message.throttling.rows.map((row) => ({
+        ...row,
+        clients: row.clients === 'late' ? 'late' : 'served',
+      })),
+    },
     damage: message.damage ?? NO_DAMAGE,
     sightings: message.sightings.map(peerLivenessFromMessage),
     hints: message.hints.map((one) => ({ ...one, state: hintStateOf(one.state) })),

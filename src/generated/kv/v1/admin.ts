@@ -137,6 +137,19 @@ export interface DescribedParts {
   readonly liveness: Uint8Array;
 }
 
+export interface Throttling {
+  readonly rows: readonly ThrottledWork[];
+}
+
+/** A class of background work that yields to a node's clients. */
+export interface ThrottledWork {
+  readonly work: string;
+  /** Its share of the node's time, from 0 to 1. */
+  readonly share: number;
+  /** "served", or "late" if the clients miss the latency target. */
+  readonly clients: string;
+}
+
 export interface ClientLimitReport {
   readonly sessions: number;
   readonly limit: number;
@@ -640,6 +653,10 @@ export interface NodeReport {
   /** How long ago the current scrub should have ended. Absent unless it is late. */
   readonly scrubOverdueMs?:
     | number
+    | undefined;
+  /** Present while background work yields to the node's clients. Absent before 0.7.0. */
+  readonly throttling?:
+    | Throttling
     | undefined;
   /** Absent unless the node listens for Redis clients. */
   readonly redis?:
@@ -2575,6 +2592,120 @@ export const DescribedParts: MessageFns<DescribedParts> = {
             }
 
             message.liveness = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseThrottling(): Throttling {
+  return { rows: [] };
+}
+
+export const Throttling: MessageFns<Throttling> = {
+  encode(message: Throttling, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.rows) {
+      ThrottledWork.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Throttling {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseThrottling() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.rows.push(ThrottledWork.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseThrottledWork(): ThrottledWork {
+  return { work: "", share: 0, clients: "" };
+}
+
+export const ThrottledWork: MessageFns<ThrottledWork> = {
+  encode(message: ThrottledWork, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.work !== "") {
+      writer.uint32(10).string(message.work);
+    }
+    if (message.share !== 0) {
+      writer.uint32(17).double(message.share);
+    }
+    if (message.clients !== "") {
+      writer.uint32(26).string(message.clients);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ThrottledWork {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseThrottledWork() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.work = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.share = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.clients = reader.string();
             continue;
           }
         }
@@ -5556,6 +5687,7 @@ function createBaseNodeReport(): NodeReport {
     pinned: [],
     scrubAgeMs: undefined,
     scrubOverdueMs: undefined,
+    throttling: undefined,
     redis: undefined,
     hotKey: undefined,
     slowness: undefined,
@@ -5727,6 +5859,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.scrubOverdueMs !== undefined) {
       writer.uint32(489).double(message.scrubOverdueMs);
+    }
+    if (message.throttling !== undefined) {
+      Throttling.encode(message.throttling, writer.uint32(1282).fork()).join();
     }
     if (message.redis !== undefined) {
       RedisReport.encode(message.redis, writer.uint32(570).fork()).join();
@@ -6189,6 +6324,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.scrubOverdueMs = reader.double();
+            continue;
+          }
+          case 160: {
+            if (tag !== 1282) {
+              break;
+            }
+
+            message.throttling = Throttling.decode(reader, reader.uint32());
             continue;
           }
           case 71: {
