@@ -24,7 +24,7 @@ const TELLING_KEYS = 16;
  */
 export type CursorState = 'none' | 'unverified' | 'verified' | 'stale';
 
-export interface Claim extends MirrorPair {
+interface Claim extends MirrorPair {
   readonly mends: boolean;
   readonly cursor: CursorState;
   /** Resolves once the user accepts the loss that the text describes. */

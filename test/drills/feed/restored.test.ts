@@ -73,6 +73,15 @@ it('a mirror loses nothing when either side goes back in time', { timeout: 360_0
   expect(await mirror()).toMatchObject({ code: 2, ...says('--mend') });
   expect(await mirror('--mend')).toMatchObject({ code: 0 });
 
+  // A restored target has other ids than the cursor file.
+  const restored = await new Site().start('--restore', backups);
+  cpSync(file, `${file}3`);
+  const into = `mirror -n shop --to ${restored.address} --cursor-file ${file}3`;
+  expect(await first.kv(into)).toMatchObject({ code: 2, ...says('--mend') });
+  await first.must(`${into} --mend`);
+  expect(await restored.must('get -n shop k')).toBe('lost');
+  await restored.node.process.kill();
+
   await first.rollBackAfter(write('new'));
   expect(await mirror()).toMatchObject({ code: 65, ...says('ahead') });
   expect(await mirror('--mend')).toMatchObject({ code: 2, ...says('--confirm shop') });
