@@ -28,7 +28,12 @@ export interface SeedRange {
 }
 
 const SEED_MAX = 0xffff_ffff;
-const INTENSITIES: readonly string[] = ['none', 'light', 'heavy'] satisfies readonly Intensity[];
+const INTENSITIES: readonly string[] = [
+  'none',
+  'light',
+  'heavy',
+  'aftermath',
+] satisfies readonly Intensity[];
 /** Three replicas need three nodes. */
 const NODES_MIN = 3;
 
@@ -83,7 +88,7 @@ async function textOf(word: string): Promise<string> {
     return decodeText(await readFile(path)).text;
   } catch (cause) {
     throw badUsage(
-      `--faults takes none, light, heavy, or a scenario file; ${whyNot(word, cause)}`,
+      `--faults takes none, light, heavy, aftermath, or a scenario file; ${whyNot(word, cause)}`,
       { cause },
     );
   }

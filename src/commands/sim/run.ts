@@ -74,8 +74,8 @@ for the rules and the scenario file syntax.`);
     }),
     ...SIM_SIZE_FLAGS,
     faults: Flags.string({
-      summary: 'none, light, heavy, or a scenario file',
-      helpValue: 'none|light|heavy|FILE',
+      summary: 'none, light, heavy, aftermath, or a scenario file',
+      helpValue: 'KIND|FILE',
       default: 'heavy',
     }),
     mode: Flags.option({
@@ -224,7 +224,7 @@ function extrasOf(options: CampaignPlan['options']): readonly string[] {
 /** Whether faults or a scenario were requested but no fault can occur. */
 function isFaultFree(faults: Intensity | readonly ScheduledFault[], minutes: number): boolean {
   if (typeof faults !== 'string') return faults.length === 0;
-  return faults !== 'none' && faultsEndMs(minutes * 60_000) <= FAULT_FREE_START_MS;
+  return faults !== 'none' && faultsEndMs(minutes * 60_000, faults) <= FAULT_FREE_START_MS;
 }
 
 /** The nodes and data centres of a campaign. There is no number of nodes if the seeds differ. */

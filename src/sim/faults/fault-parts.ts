@@ -59,6 +59,7 @@ export function machinesOf(fault: Fault): readonly string[] {
       return [fault.from, fault.to];
     case 'network':
     case 'join':
+    case 'calls':
     case 'status':
       return [];
     default:

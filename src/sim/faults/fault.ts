@@ -93,6 +93,8 @@ export type Fault =
   | { readonly kind: 'clone'; readonly node: string; readonly forMs: number }
   /** Starts a new node and commits its join, even while other nodes are down. */
   | { readonly kind: 'join' }
+  /** For a few seconds, each `lww` client starts calls without waiting for earlier ones. */
+  | { readonly kind: 'calls' }
   /** Reads the data of `kv status` and the dashboard from a random node. */
   | { readonly kind: 'status' };
 

@@ -57,6 +57,7 @@ export function formatFault(fault: Fault): string {
     case 'copy':
       return `${fault.kind} ${fault.node} by ${exact(fault.ageMs)}`;
     case 'join':
+    case 'calls':
     case 'status':
       return fault.kind;
     default:

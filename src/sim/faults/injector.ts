@@ -17,6 +17,8 @@ export interface InjectorParts {
   /** What the operator does on schedule. Each returns whether a node was running. */
   readonly join: () => boolean;
   readonly status: () => boolean;
+  /** Returns whether the workload has such clients. */
+  readonly calls: () => boolean;
   /** Called when a fault has taken effect. */
   readonly onInjected: (fault: Fault) => void;
 }
@@ -147,6 +149,7 @@ export class FaultInjector {
       case 'clone':
         return this.#disks.clone(scheduled, fault);
       case 'join':
+      case 'calls':
       case 'status':
         return this.#parts[fault.kind]();
     }

@@ -1,4 +1,5 @@
 import type { Random } from '../../env/random.js';
+import { addLongOutage, aimCalls, BRIEF_MS, cutClients } from './aftermath.js';
 import { clusterClocksOff } from './clock-mixes.js';
 import { MIXES } from './fault-mixes.js';
 import type { ScheduledFault } from './fault.js';
@@ -6,8 +7,8 @@ import { addForgettingFault } from './forgetting-mixes.js';
 import { addLinkFault } from './link-mixes.js';
 import { SchedulePlan } from './schedule-plan.js';
 
-/** The fault intensity of a random schedule. */
-export type Intensity = 'none' | 'light' | 'heavy';
+/** The kind of a random schedule. `aftermath` aims at the seconds around the end of a fault. */
+export type Intensity = 'none' | 'light' | 'heavy' | 'aftermath';
 
 export interface RandomScheduleOptions {
   /** Every schedule draws exactly one number from it. */
@@ -26,6 +27,9 @@ export const FAULT_FREE_START_MS = 10_000;
 /** Fault-free period at the end of a long run. */
 const FAULT_FREE_END_MS = 60_000;
 
+/** In an `aftermath` run it only lets the last calls end. */
+const AFTERMATH_END_MS = 8_000;
+
 const LONG_RUN_MS = 180_000;
 /** With a longer grace period, runs are too short to purge tombstones. */
 const SHORT_GRACE_MS = 60_000;
@@ -38,7 +42,8 @@ const WRONG_TIME_RUNS = 6;
  * checkable.
  *
  * - The first 10 s are fault-free. Faults end 60 s before the end of a run of three minutes or
- *   more, and after 60 % of a shorter run. The cluster needs time to recover before it is checked.
+ *   more, and after 60 % of a shorter run, except in `aftermath`. The cluster needs time to
+ *   recover before it is checked.
  * - Every clock step and drift is reverted, so the end is free of clock faults too.
  * - At most one node at a time has a data fault: a failing or full disk, a stale image, a clone or
  *   a corrupt record. The next one waits 20 s, or 60 s after corruption, so two of three replicas
@@ -66,7 +71,7 @@ export function randomSchedule(options: RandomScheduleOptions): readonly Schedul
   const seed = random.nextU32();
   if (intensity === 'none' || nodes === 0) return [];
   const forgets = graceMs !== undefined && graceMs <= SHORT_GRACE_MS;
-  const endMs = faultsEndMs(durationMs);
+  const endMs = faultsEndMs(durationMs, intensity);
   const plan = new SchedulePlan({
     seed,
     nodes,
@@ -74,7 +79,9 @@ export function randomSchedule(options: RandomScheduleOptions): readonly Schedul
     dcs,
     graceMs: forgets ? graceMs : Infinity,
     endMs,
+    spanMaxMs: intensity === 'aftermath' ? BRIEF_MS : undefined,
   });
+  if (intensity === 'aftermath') return aftermathSchedule(plan);
   let atMs = FAULT_FREE_START_MS + plan.between(0, 5_000);
   while (atMs < plan.endMs) {
     addMix(plan, intensity, atMs);
@@ -88,8 +95,26 @@ export function randomSchedule(options: RandomScheduleOptions): readonly Schedul
   return plan.schedule();
 }
 
+/** Overlaps one long outage after another with brief faults, and aims calls at all their ends. */
+function aftermathSchedule(plan: SchedulePlan): readonly ScheduledFault[] {
+  let longUntilMs = 0;
+  let atMs = FAULT_FREE_START_MS;
+  while (atMs < plan.endMs) {
+    if (atMs > longUntilMs) longUntilMs = addLongOutage(plan, atMs);
+    else if (plan.oneIn(5)) cutClients(plan, atMs);
+    else addMix(plan, 'heavy', atMs);
+    // Most brief faults come late in the outage, when it counts as long.
+    const isEarly = longUntilMs - atMs > 3 * BRIEF_MS;
+    const gapMs = isEarly ? plan.between(10_000, 25_000) : plan.between(2_000, 6_000);
+    atMs = Math.max(atMs + gapMs, plan.quietUntilMs());
+  }
+  aimCalls(plan);
+  return plan.schedule();
+}
+
 /** The time by which all faults of a random schedule have ended. */
-export function faultsEndMs(durationMs: number): number {
+export function faultsEndMs(durationMs: number, intensity?: Intensity): number {
+  if (intensity === 'aftermath') return durationMs - AFTERMATH_END_MS;
   return durationMs >= LONG_RUN_MS ? durationMs - FAULT_FREE_END_MS : Math.floor(durationMs * 0.6);
 }
 

@@ -45,6 +45,7 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['copy', (line, counts) => readRestore(line, counts).map((one) => ({ ...one, kind: 'copy' }))],
   ['clone', timedOnNodes('clone')],
   ['join', () => [{ kind: 'join' }]],
+  ['calls', () => [{ kind: 'calls' }]],
   ['status', () => [{ kind: 'status' }]],
 ]);
 

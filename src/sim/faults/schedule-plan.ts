@@ -13,6 +13,8 @@ export interface SchedulePlanOptions {
   readonly endMs: number;
   /** Tombstone grace period, or Infinity if runs are too short to purge any. */
   readonly graceMs: number;
+  /** Caps the durations that `span` draws. */
+  readonly spanMaxMs?: number | undefined;
 }
 
 /** A per-machine or cluster-wide resource that only one fault can hold at a time. */
@@ -47,17 +49,19 @@ export class SchedulePlan {
   readonly corruptedNode: string;
   readonly #faults: ScheduledFault[] = [];
   readonly #heldUntil = new Map<Hold, number>();
+  readonly #spanMaxMs: number;
   #lastEndMs = 0;
   #disturbedUntilMs = 0;
   #quietUntilMs = 0;
 
-  constructor({ seed, nodes, clients, dcs, endMs, graceMs }: SchedulePlanOptions) {
+  constructor({ seed, nodes, clients, dcs, endMs, graceMs, spanMaxMs }: SchedulePlanOptions) {
     this.chance = new Prng(seed);
     this.nodes = namesOf('n', nodes);
     this.clients = namesOf('c', clients);
     this.dcs = namesOf('dc', dcs);
     this.endMs = endMs;
     this.graceMs = graceMs;
+    this.#spanMaxMs = spanMaxMs ?? Infinity;
     this.corruptedNode = this.pick(this.nodes);
   }
 
@@ -79,7 +83,7 @@ export class SchedulePlan {
 
   /** A random duration in the range, capped so that a fault starting at `atMs` ends by `endMs`. */
   span(atMs: number, [minMs, maxMs]: readonly [min: number, max: number]): number {
-    return Math.min(this.between(minMs, maxMs), this.endMs - atMs);
+    return Math.min(this.between(minMs, maxMs), this.#spanMaxMs, this.endMs - atMs);
   }
 
   /** A random time up to `withinMs` after `atMs`, and before `endMs`. */

@@ -3,6 +3,7 @@ import type { Random } from '../../env/random.js';
 import { checkHistory } from '../check/check-history.js';
 import { replicationOf, withLinks } from '../data-centres/layout.js';
 import { LevelWatch } from '../data-centres/level-watch.js';
+import { CALLS_MS } from '../faults/aftermath.js';
 import { destroysRecords } from '../faults/fault-parts.js';
 import type { ScheduledFault } from '../faults/fault.js';
 import { FaultInjector } from '../faults/injector.js';
@@ -23,7 +24,7 @@ import { trafficCounts } from '../traffic/traffic-counts.js';
 import { unaryCaller } from '../traffic/unary-caller.js';
 import { watchClocks } from '../workload/clock-watch.js';
 import type { HistoryOperation } from '../workload/history.js';
-import { KeySpace } from '../workload/key-space.js';
+import { KeySpace, pick } from '../workload/key-space.js';
 import { HistoryRecorder } from '../workload/recorder.js';
 import { SimClient } from '../workload/sim-client.js';
 import { Buggifier } from './buggifier.js';
@@ -61,6 +62,8 @@ const WORKLOADS = { serial: SerialWorkload, siblings: SiblingsWorkload, redis: R
 const MINUTE_MS = 60_000;
 /** Mean time between a client's operations, per data centre: each adds as much work again. */
 const THINK_MS = 500;
+/** The calls that each client starts for a `calls` entry of the schedule. */
+const CALLS_EACH = 10;
 /** Time allowed for pending operations to finish after the workload stops. */
 const LAST_RESPONSE_MS = 15_000;
 /** With routers, every fourth client makes unary calls. */
@@ -297,13 +300,24 @@ class Simulation {
 
   #newInjector(): FaultInjector {
     const { seed } = this.#options;
-    const disk = chanceOf(seed, 'disk');
+    const [disk, calls] = [chanceOf(seed, 'disk'), chanceOf(seed, 'calls')];
     return new FaultInjector(this.#world, chanceOf(seed, 'faults'), {
       diskMs: (step) => diskMs(disk, step),
       join: () => this.#ring.joinNow(),
       status: () => this.#views.read(),
+      calls: () => this.#mode === undefined && this.#startCalls(calls),
       onInjected: (fault) => this.#feed?.causes.add(fault),
     });
+  }
+
+  #startCalls(random: Random): boolean {
+    const keys = this.#keys.all().filter((key) => key.class === 'mixed');
+    for (const client of this.#clients)
+      for (let i = 0; i < CALLS_EACH; i++)
+        this.#scheduler.after(random.nextFloat() * CALLS_MS, () =>
+          client.startOn(pick(keys, random), { mayWrite: true }),
+        );
+    return true;
   }
 
   #newLevelWatch(): LevelWatch {

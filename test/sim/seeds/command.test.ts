@@ -128,7 +128,7 @@ describe('kv sim run', () => {
     [['--nodes', '3.5'], /--nodes takes a whole number, not 3\.5/],
     [
       ['--faults', 'nowhere.txt'],
-      /--faults takes none, light, heavy, or a scenario file; file "nowhere\.txt" not found/,
+      /--faults takes none, light, heavy, aftermath, or a scenario file; file "nowhere\.txt" not found/,
     ],
   ])('refuses %j in one line', async (args, message) => {
     const run = await kv(['sim', 'run', ...args]);
