@@ -8,6 +8,7 @@ import {
   type ClientResult,
 } from '../../core/operations.js';
 import type { RetryBudget } from '../../core/retry/retry-budget.js';
+import { LONG_DOWN_MS } from '../../core/retry/retry-schedule.js';
 import { RetryState, type RestampRules, type RetryStep } from '../../core/retry/retry-state.js';
 import { HandshakeError } from '../../core/security/handshake-error.js';
 import { formatVersion, type Stamp, type Version } from '../../core/version/version.js';
@@ -340,7 +341,8 @@ class Operation implements Sendable, AttemptOwner {
     this.#end(withSteps(isOwnId ? withoutOwnRepeat(result) : result, this.#steps));
   }
 
-  #onError(attempt: Attempt, error: KvError): void {
+  #onError(attempt: Attempt, reported: KvError): void {
+    const error = this.#state.crossCheck(reported, (node) => this.#hasReplied(node));
     this.#record(attempt, error);
     if (this.#state.isFinal(attempt.request, error)) {
       this.#end(error);
@@ -366,6 +368,17 @@ class Operation implements Sendable, AttemptOwner {
     this.#hedge = this.#hedgeError = undefined;
     if (hedge === undefined || hedgeError === undefined) this.#continueAfter(attempt, error);
     else this.#continueAfter(hedge, hedgeError);
+  }
+
+  /** Whether a replica has replied to this client too recently to be long down. */
+  #hasReplied(name: string): boolean {
+    const { clock, isClosed, sources } = this.#context;
+    if (isClosed() || sources.routers !== undefined) return false;
+    const { key, namespace } = this.#call.request;
+    const node = sources.map?.replicasOf(key, namespace).find((one) => one.name === name);
+    if (node === undefined) return false;
+    const { lastReplyMs } = sources.connections.healthOf(sources.connections.to(node.endpoint));
+    return clock.monotonicMs() - lastReplyMs < LONG_DOWN_MS;
   }
 
   /** A router waits for a stalled attempt, but leaves its caller half of the time for a restamp. */

@@ -77,10 +77,10 @@ const TIMEOUTS_MAX = 16;
 /** The most attempts of a router's call that may cost a node work, including a hedge. */
 const RELAYED_MAX = 2;
 /** A replica that has been down this long is unlikely to return within a call. */
-const LONG_DOWN_MS = 30_000;
+export const LONG_DOWN_MS = 30_000;
 /**
  * A patient call gives up after this many attempts in a row report a long outage. One is not
- * enough, because that coordinator may itself be cut off.
+ * enough, because that coordinator may itself be cut off. See also `RetryState.crossCheck`.
  */
 const LONG_DOWN_ATTEMPTS = 5;
 /**
@@ -104,7 +104,7 @@ export class RetrySchedule {
 
   /** Counts a failed attempt. */
   record(error: KvError): void {
-    const cause = causeOf(error);
+    const cause = causeOf(error, this.#rules.patience);
     this.#failures.set(cause, (this.#failures.get(cause) ?? 0) + 1);
     if (cause !== 'not started' && cause !== 'overload') this.#costly += 1;
     // This coordinator failed for another reason, so it does not confirm an earlier one's refusal.
@@ -125,7 +125,7 @@ export class RetrySchedule {
   delayAfter(error: KvError, nowMs: number, spacingMs = 0): RetryDelay | undefined {
     const { budget, patience, random } = this.#rules;
     const { deadlineMs, timeoutMs } = this.#time;
-    const cause = causeOf(error);
+    const cause = causeOf(error, patience);
     const failures = this.#failures.get(cause) ?? 0;
     if (cause === undefined || nowMs >= deadlineMs || !this.#mayRetry(cause, failures))
       return undefined;
@@ -170,10 +170,12 @@ export class RetrySchedule {
   }
 }
 
-function causeOf({ code, replicas }: KvError): Cause | undefined {
+function causeOf({ code, replicas }: KvError, patience: Patience): Cause | undefined {
   const cause = CAUSES[code];
+  // The quorum may have been lost only a moment ago, however long one replica has been down.
   const mayReturn = (one: ReplicaReport): boolean =>
-    one.state === 'unreachable' || (one.state === 'down' && !isLongDown(one));
+    one.state === 'unreachable' ||
+    (one.state === 'down' && (patience === 'patient' || !isLongDown(one)));
   // A replica that returns can stand in for a full or corrupt one.
   return cause === 'one node' && replicas.some(mayReturn) ? 'timeout' : cause;
 }
@@ -184,6 +186,7 @@ export function isLongOutage({ replicas }: KvError): boolean {
   return missing.length > 0 && missing.every(isLongDown);
 }
 
-function isLongDown({ state, downMs, detail }: ReplicaReport): boolean {
+/** Whether a coordinator has long counted this replica as down. */
+export function isLongDown({ state, downMs, detail }: ReplicaReport): boolean {
   return state === 'down' && (downMs ?? olderDownMs(detail)) >= LONG_DOWN_MS;
 }

@@ -1,9 +1,10 @@
+import { namesText } from '../../stdx/wording.js';
 import { withClause, KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import { isWrite, type ClientRequest } from '../operations.js';
 import type { Stamp, Version } from '../version/version.js';
 import { isStoredRefusal, withVersion } from './retried-write.js';
-import { RetrySchedule, type RetryDelay, type RetryRules } from './retry-schedule.js';
+import { isLongDown, RetrySchedule, type RetryDelay, type RetryRules } from './retry-schedule.js';
 
 export interface RestampRules extends RetryRules {
   /** Returns undefined if the namespace's mode is not known. */
@@ -34,6 +35,15 @@ export type RetryStep =
 const PLAIN_RESTAMPS = 2;
 /** A head start never takes a version further ahead than a clock may be without a warning. */
 const HEAD_START_MAX_MS = 500;
+/** The states in which a report shows no sign of a replica's life. */
+const SILENT: ReadonlySet<string> = new Set([
+  'down',
+  'unreachable',
+  'suspect',
+  'no answer',
+  'pending',
+  'not asked',
+]);
 
 /**
  * The rules for retrying and restamping one operation, for the library, routers and Redis listeners.
@@ -64,6 +74,8 @@ export class RetryState {
   #lacksReplicas = false;
   /** The latest error that says what was wrong with the replicas. */
   #explanation: KvError | undefined;
+  /** The replicas that some coordinator of this operation has reached. */
+  #reached: Set<string> | undefined;
 
   constructor(rules: RestampRules, request: ClientRequest, timeoutMs: number) {
     this.#rules = rules;
@@ -103,6 +115,29 @@ export class RetryState {
   /** Makes nodes store even a refusal, so that no other attempt can apply after it. */
   markAsRetry(): void {
     if (this.#request.kind === 'transact') this.#request = { ...this.#request, isRetry: true };
+  }
+
+  /**
+   * Corrects an error that calls a running replica long down. Its coordinator is cut off, so it
+   * cannot tell how long the other nodes have lacked replicas, and the call must keep trying.
+   * A router passes the corrected error on. `hasReplied` says whether a node has lately replied.
+   */
+  crossCheck(error: KvError, hasReplied: (node: string) => boolean): KvError {
+    for (const { node, state } of error.replicas)
+      if (!SILENT.has(state)) (this.#reached ??= new Set()).add(node);
+    const running = error.replicas.filter(
+      (one) => isLongDown(one) && (this.#reached?.has(one.node) === true || hasReplied(one.node)),
+    );
+    if (running.length === 0 || error.supersededBy !== undefined) return error;
+    const names = namesText(running.map(({ node }) => node).sort());
+    return withClause(error, `others have lately reached ${names}, so the network may be split`, {
+      outcome: error.outcome,
+      unsafeRetry: error.unsafeRetry,
+      replicas: error.replicas.map((one) =>
+        running.includes(one) ? { node: one.node, state: 'unreachable', detail: one.detail } : one,
+      ),
+      cause: error,
+    });
   }
 
   /** Records a failed attempt. */

@@ -51,6 +51,24 @@ describe.each(['nodes', 'a router'] as const)('a call through %s', (path) => {
     expect(long.tookMs).toBeLessThan(500);
   });
 
+  it('waits although the only node that it reaches has long been cut off', async () => {
+    const { cluster, client, timed } = await setUp(path);
+    for (const other of ['n1', 'n2']) {
+      cluster.network.cut('n3', other);
+      cluster.network.cut(other, 'n3');
+    }
+    for (let i = 0; i < 10; i++) {
+      await cluster.scheduler.advance(4_000);
+      await cluster.run(client.get('k'));
+    }
+    cluster.kill('n1');
+    cluster.kill('n2');
+    cluster.scheduler.after(1_000, () => ['n1', 'n2'].map((name) => cluster.launch(name)));
+    // Their start takes 3 s, because they wait for n3.
+    const { result } = await timed(client.get('k', { timeoutMs: 8_000 }));
+    expect(result).toMatchObject({ found: true });
+  });
+
   it('is restamped after an attempt without a reply, which stays harmless', async () => {
     const { cluster, client, timed } = await setUp(path);
     const rival = cluster.client('rival');

@@ -4,6 +4,13 @@ import { describeSeeds } from './seeds.js';
 
 describeSeeds('lww');
 
+// A client that takes a recent loss of the quorum for a long outage fails these seeds.
+it.each([14, 21, 58])('calls succeed just after a fault ends (seed %i)', async (seed) => {
+  const report = await runSeed(seed, { nodes: 4, clients: 3, minutes: 1.2, faults: 'aftermath' });
+  expect(brokenRules(report)).toEqual([]);
+  expect(report.faults.calls).toBeGreaterThan(0);
+});
+
 // The seed is fixed, because other faults may keep every range from being repaired in time.
 it.each([
   { graceMs: 20_000, minutes: 2 },

@@ -103,16 +103,21 @@ it('a rate limit is tested again long before the named time', () => {
 });
 
 it.each([
-  ['2.0s', 'retry'],
-  ['3m12s', 'give-up'],
-])('a full disk beside a replica that is down for %s leads to %s', (detail, kind) => {
-  const fail = failing();
-  const full = new KvError('KV_DISK_FULL', '', {
-    replicas: [{ node: 'n2', state: 'down', detail }],
-  });
-  fail(full);
-  expect(fail(full).kind).toBe(kind);
-});
+  ['patient', '5s', 'retry'],
+  ['patient', '2m', 'retry'],
+  ['quick', '5s', 'retry'],
+  ['quick', '2m', 'give-up'],
+] as const)(
+  'a %s call that finds a full disk and a replica down for %s leads to %s',
+  (patience, detail, kind) => {
+    const fail = failing({ patience });
+    const full = new KvError('KV_DISK_FULL', '', {
+      replicas: [{ node: 'n2', state: 'down', detail }],
+    });
+    fail(full);
+    expect(fail(full).kind).toBe(kind);
+  },
+);
 
 it('a listener does not ask its own node twice about a full disk', () => {
   expect(failing({ hasOneRoute: true })(new KvError('KV_DISK_FULL', '')).kind).toBe('give-up');
