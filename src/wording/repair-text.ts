@@ -26,6 +26,7 @@ export function repairStep({ step, at }: Pick<RepairJobView, 'step' | 'at'>): st
 
 const STEPS: Readonly<Record<string, string>> = {
   members: 'waiting for other nodes after a restart',
+  grace: 'waiting up to a minute for the shorter tombstone grace to apply',
   begin: 'contacting owners',
   settle: 'purging tombstones',
   hash: 'comparing hashes',

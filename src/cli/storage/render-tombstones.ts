@@ -97,12 +97,12 @@ function heldBack({ ranges, graceMs, atMs }: Row): string {
   return first === undefined ? UNKNOWN : reasonOf({ ...first, graceMs, atMs });
 }
 
-function reasonOf({ heldBy, away, graceMs }: RangeRow): string {
+function reasonOf({ heldBy, away, graceMs, floorMs }: RangeRow): string {
   switch (heldBy) {
     case 'owner-away':
       return `${away.join(' ')} not up`;
     case 'not-repaired':
-      return 'not repaired yet';
+      return floorMs === 0 ? 'not repaired yet' : 'waits for the next repair';
     case 'grace':
       return `grace period ${formatDuration(graceMs)}`;
   }

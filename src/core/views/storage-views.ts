@@ -163,7 +163,7 @@ export interface HeldRange {
    * Why the watermark cannot advance.
    *
    * - `owner-away`: an owner is not responding, and advancing needs all owners.
-   * - `not-repaired`: the owners have not been synchronised yet.
+   * - `not-repaired`: the owners have not been synchronised yet, or not since a grace period passed.
    * - `grace`: the owners are in sync, but newer tombstones are within the grace period.
    */
   readonly heldBy: 'owner-away' | 'not-repaired' | 'grace';

@@ -42,6 +42,8 @@ export interface GroupRepairOptions {
   readonly signal: AbortSignal;
   /** The maximum rate. A plan's transfers share the stream limit instead. */
   readonly bytesPerSecond: number;
+  /** An operator expects the repair to purge all that it may, however little. */
+  readonly isRequested?: boolean | undefined;
   /** Owners that are left out, as if they were down. */
   readonly without?: readonly NodeId[] | undefined;
   /** Called at the start of each step. */
@@ -170,7 +172,8 @@ export class GroupRepairs {
     const gainers = queried.flatMap((id, partnerIndex) =>
       group.gainers?.includes(id) ? [partnerIndex] : [],
     );
-    const watermarkMs = isWhole && !isMoving ? this.#nextWatermarkMs(group, view.metadata) : 0;
+    const watermarkMs =
+      isWhole && !isMoving ? this.#nextWatermarkMs(group, view.metadata, options) : 0;
     const bulkRate = (): number => (isMoving ? rate : this.#refillRate(group.owners));
     const isFar = partners.some(({ scans }) => scans === 'far');
     const tryIndex = tries.done.push(NOTHING_DONE) - 1;
@@ -343,6 +346,7 @@ export class GroupRepairs {
   #nextWatermarkMs(
     { namespace, runs }: RepairGroup,
     { settings, namespaces }: ClusterMetadata,
+    { isRequested = false }: GroupRepairOptions,
   ): number {
     const { hlc, watermarks } = this.#parts;
     // The gainers of an interrupted plan keep their records but miss deletes, like a down owner.
@@ -350,9 +354,7 @@ export class GroupRepairs {
     // Watermarks are durable and reject older writes, so a clock that is days ahead would block
     // writes for days.
     if (!hlc.isCompared()) return 0;
-    // A write that a longer grace period admitted may still be on its way to the disk.
-    if (settings.graceChange && hlc.versionMs() < settings.graceChange.atMs + GRACE_CHANGE_MS)
-      return 0;
+    if (this.#isGraceNew(settings)) return 0;
     // Subtract the skew limit, so that even an owner with a slow clock has rejected writes this old
     // since the repair started.
     const watermarkMs = Math.min(
@@ -363,9 +365,23 @@ export class GroupRepairs {
     const lowest = held.reduce((min, { value }) => Math.min(min, value), Infinity);
     // Raise in steps, because each costs a synced write on every owner. A short grace period needs
     // smaller steps.
-    return watermarkMs - lowest >= Math.min(REPAIR_LIMITS.watermarkStepMs, settings.graceMs / 2)
-      ? watermarkMs
-      : 0;
+    const stepMs = isRequested ? 1 : Math.min(REPAIR_LIMITS.watermarkStepMs, settings.graceMs / 2);
+    return watermarkMs - lowest >= stepMs ? watermarkMs : 0;
+  }
+
+  /** A write that a longer grace period admitted may still be on its way to the disk. */
+  #isGraceNew({ graceChange }: ClusterMetadata['settings']): boolean {
+    if (graceChange === undefined) return false;
+    return this.#parts.hlc.versionMs() < graceChange.atMs + GRACE_CHANGE_MS;
+  }
+
+  /** Whether the grace period has been shortened so recently that no repair purges by it yet. */
+  awaitsShorterGrace(): boolean {
+    const settings = this.#parts.metadata.current()?.metadata.settings;
+    if (settings?.graceChange === undefined || !this.#parts.hlc.isCompared()) return false;
+    return (
+      forgottenAgeMs(settings) < settings.graceChange.formerAgeMs && this.#isGraceNew(settings)
+    );
   }
 
   /** Returns a repair partner for a node, or undefined if it is unreachable. */

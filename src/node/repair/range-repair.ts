@@ -109,7 +109,8 @@ export interface RangeRepairParts {
  * - Narrow the remaining differences to parts of small slots, and to spans of large ones.
  * - List the heads of the records there.
  * - Transfer only the newer records, in both directions.
- * - If all owners took part, notify them that their data is complete up to the new purge watermark.
+ * - If all owners took part, notify them that their data is complete up to the new purge watermark,
+ *   and purge up to it.
  */
 export class RangeRepair {
   readonly #plan: RangeRepairPlan;
@@ -191,6 +192,8 @@ export class RangeRepair {
     if (isWhole && this.#unreadable.count() === 0) {
       this.#step('complete');
       await complete(partnerIndexes, watermarkMs);
+      if (watermarkMs > 0)
+        await this.#settle(runs.map(({ from, to }) => ({ from, to, value: watermarkMs })));
     }
     return this.#tally;
   }
@@ -226,6 +229,7 @@ export class RangeRepair {
         const { dropped, until } = settled;
         if (until !== undefined && dropped === 0 && after !== undefined && equalBytes(until, after))
           throw new KvError('KV_OVERLOADED', `${partner.name} is too busy to purge tombstones`);
+        if (dropped > 0) this.#add({ dropped });
         after = until;
       } while (after !== undefined);
     });

@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { PACE } from '../../core/pace-limits.js';
+import { GRACE_CHANGE_MS } from '../../core/repair/forgotten-age.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
@@ -192,6 +193,16 @@ export class RepairJob {
       await pause(clock, REPAIR_LIMITS.pollMs, this.#abort.signal);
   }
 
+  /** An operator who shortens the grace period and then repairs wants the tombstones purged. */
+  async #awaitShorterGrace(): Promise<void> {
+    const { clock, repairs } = this.#parts;
+    const untilMs = clock.monotonicMs() + GRACE_CHANGE_MS + REPAIR_LIMITS.requestMs;
+    while (!this.#isStopped() && repairs.awaitsShorterGrace() && clock.monotonicMs() < untilMs) {
+      this.#progress.stepTo('grace');
+      await pause(clock, REPAIR_LIMITS.pollMs, this.#abort.signal);
+    }
+  }
+
   async #repairAllGroups(): Promise<void> {
     const { metadata, ownId, store } = this.#parts;
     const left = groupsLeft(this.#progress.record().cursor, this.#groups);
@@ -200,6 +211,7 @@ export class RepairJob {
       left,
       groupWeights(joinedView(metadata), ownId, store.counts),
     );
+    if (this.#parts.repairs.awaitsShorterGrace()) await this.#awaitShorterGrace();
     for (const index of left) {
       // Yield now and then: groups without live owners fail without any I/O, and would block the
       // event loop.
@@ -261,6 +273,7 @@ export class RepairJob {
       return await this.#parts.repairs.run(group, {
         signal: this.#abort.signal,
         bytesPerSecond: PACE.repair.max,
+        isRequested: true,
         onStep: (step) => {
           this.#progress.stepTo(step);
         },

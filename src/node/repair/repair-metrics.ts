@@ -76,7 +76,7 @@ export function repairMetrics(metrics: Metrics, gauges: RepairGauges): RepairMet
     sentBytes: counter('kv_node_repair_sent_bytes_total', 'Bytes of records sent by repair.'),
     dropped: counter(
       'kv_node_repair_dropped_records_total',
-      'Records that repair removed because their keys had been deleted.',
+      'Tombstones that repair purged, and records that it removed because their keys had been deleted.',
     ),
   };
 }

@@ -3,6 +3,7 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { PACE } from '../../core/pace-limits.js';
+import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type {
@@ -61,14 +62,19 @@ async function ofNamespace(
   namespace: Namespace,
 ): Promise<NamespaceTombstones> {
   const groups = repairGroups(view, namespace, { owner: parts.ownId });
-  const ranges = groups.map((group) => heldRange(parts, group));
+  const counted = await count(parts, namespace.id);
+  const { settings } = view.metadata;
+  const { oldestMs = Infinity } = counted;
+  const isDue =
+    parts.clock.wallMs() - oldestMs > forgottenAgeMs(settings) + settings.clockSkewMaxMs;
+  const ranges = groups.map((group) => heldRange(parts, group, isDue));
   ranges.sort((a, b) => a.floorMs - b.floorMs);
   const runs = groups.flatMap((group) => group.runs);
   const held = runs.flatMap((run) => parts.store.watermarks.within(namespace.id, run));
   const atZero = held.filter(({ value }) => value === 0);
   return {
     namespace: namespace.name,
-    ...(await count(parts, namespace.id)),
+    ...counted,
     slots: leavesIn(runs),
     slotsAtZero: leavesIn(atZero),
     floorMs: ranges[0]?.floorMs ?? 0,
@@ -98,7 +104,8 @@ async function count(
   };
 }
 
-function heldRange(parts: TombstonesViewParts, group: RepairGroup): HeldRange {
+/** @param isDue whether the grace period of some tombstone has passed, so that only a repair is missing */
+function heldRange(parts: TombstonesViewParts, group: RepairGroup, isDue: boolean): HeldRange {
   const { store, ownId, liveness, nameOf } = parts;
   const { namespace, owners, runs } = group;
   const [first, last] = [runs[0], runs.at(-1)];
@@ -112,7 +119,7 @@ function heldRange(parts: TombstonesViewParts, group: RepairGroup): HeldRange {
     ranges: group.ranges,
     owners: owners.map(nameOf).sort(),
     floorMs: watermarkMs,
-    heldBy: away.length > 0 ? 'owner-away' : watermarkMs === 0 ? 'not-repaired' : 'grace',
+    heldBy: away.length > 0 ? 'owner-away' : watermarkMs === 0 || isDue ? 'not-repaired' : 'grace',
     away: away.map(nameOf).sort(),
     repairedAtMs: repairedAtMs === 0 ? undefined : repairedAtMs,
   };

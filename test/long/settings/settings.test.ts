@@ -182,6 +182,34 @@ describe('the tombstone grace', () => {
     ]);
   });
 
+  it.each([0, 70_000])('purges in the first repair %i ms after it is shortened', async (waitMs) => {
+    await boot(3);
+    const { admin } = cluster.at('n1').node;
+    const repair = async () => {
+      const [begun] = (await cluster.run(admin.repair({ action: 'start', scope: {} }))).jobs;
+      for (;;) {
+        await cluster.scheduler.advance(1_000);
+        const { jobs } = await cluster.run(admin.repair({ action: 'jobs', job: begun?.id }));
+        if (jobs.every(({ state }) => state === 'done')) return jobs[0]?.dropped;
+      }
+    };
+    const heldBy = async () =>
+      (await cluster.run(admin.upkeep.tombstones())).namespaces[0]?.ranges[0]?.heldBy;
+    for (const key of ['a', 'b'])
+      await cluster.execute('n1', { kind: 'delete', key, level: 'all' });
+    await cluster.scheduler.advance(80_000);
+    expect(await repair()).toBe(0);
+    expect(await heldBy()).toBe('grace');
+    await set(SHORT);
+    await cluster.scheduler.advance(waitMs);
+    expect(await heldBy()).toBe('not-repaired');
+    await cluster.execute('n1', { kind: 'delete', key: 'young', level: 'all' });
+    expect(await repair()).toBe(6);
+    expect([...holders('a'), ...holders('b')]).toEqual([]);
+    expect(holders('young')).toHaveLength(3);
+    expect(await heldBy()).toBe('grace');
+  });
+
   it('is not raised while all owners of a range may be purging out of reach', async () => {
     await boot(3);
     const namespace = { ...DEFAULT_NAMESPACE, name: 'single', replication: { dc1: 1 } };
