@@ -53,7 +53,7 @@ A large cluster is summarised by rack, with the nodes that need attention. --hos
 
 Exit code 0 means that the status was retrieved, not that the cluster is healthy. Use --fail-on to exit with 5 if it is unhealthy.
 
---until judges only the nodes that have joined so far. Add --nodes to wait until that many are up and own data.
+--until also waits while the voters change. It judges only the nodes that have joined so far. Add --nodes to wait until that many are up and own data.
 
 With --until, --timeout sets how long to wait (default: 10m). The command exits with 124 if that time expires.`;
 

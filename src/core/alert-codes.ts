@@ -66,6 +66,11 @@ export const ALERTS = {
     means: 'A new cluster refuses writes until the number of nodes in --initial-nodes has joined.',
     next: 'Start the other nodes, or restart any node with the right --initial-nodes.',
   },
+  KV_VOTERS_CHANGING: {
+    means:
+      'The members have changed and the voters have not followed yet, so one failure could cost their majority.',
+    next: 'Wait a few seconds before you stop a node; if the alert persists, check the logs of the voters.',
+  },
   KV_FEWER_COPIES: {
     means: 'A data centre has fewer nodes than its replication factor.',
     next: 'Add nodes with --join; until then every node in that data centre stores every key.',

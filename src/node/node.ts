@@ -7,6 +7,7 @@ import type { ClusterMetadata, NodeDescriptor } from '../core/metadata/cluster-m
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { ClusterSettings } from '../core/settings.js';
+import { CHOOSING_VOTERS } from '../core/views/voter-state.js';
 import { pause } from '../env/pause.js';
 import type { TaskGroup } from '../env/task-group.js';
 import type { WaitLog } from '../env/wait-log.js';
@@ -45,6 +46,8 @@ const IDLE_REFRESH_MS = 60_000;
 const ANNOUNCE_MS = 1_000;
 /** Time for the ballot that confirms the metadata of restored nodes. */
 const CONFIRM_MS = 3_000;
+/** How long a starting node waits for a change of the voters. */
+const VOTERS_MS = 3_000;
 const DRAIN_STEP_MS = 10;
 
 /**
@@ -176,6 +179,18 @@ export class KvNode {
     const view = metadata.current();
     const { recovery } = this.#services.repair.cycle.report();
     return view && awaitedData(view.metadata, { name: this.name, recovery }, membership);
+  }
+
+  /**
+   * Waits, for a bounded time, until the voters have followed the members. The operator may stop
+   * another node as soon as this one is ready, and half-chosen voters might not survive that.
+   */
+  async awaitVoters(): Promise<void> {
+    this.readiness.setAnnouncing(true);
+    const isSettled = await this.#cluster.metadata.settleVoters(VOTERS_MS);
+    this.readiness.setAnnouncing(false);
+    if (isSettled) return;
+    this.#context.log.warn(`${CHOOSING_VOTERS}: check the status before you stop another node`);
   }
 
   /**

@@ -5,6 +5,7 @@ import { isRefusal } from '../core/views/link-failures.js';
 import { centresOf } from '../core/views/locations.js';
 import { shownWord, type NodeView } from '../core/views/node-views.js';
 import type { StatusView } from '../core/views/status-views.js';
+import { lacksFirstVote } from '../core/views/voter-state.js';
 
 /** What operations through the viewed node do. */
 export interface Verdict {
@@ -12,10 +13,12 @@ export interface Verdict {
   readonly role: 'ok' | 'warn' | 'bad';
 }
 
-/** Describes whether missing initial nodes or full disks block writes. Empty if they do not. */
-export function refusedWritesText({ ranges, initialNodes }: StatusView): string {
+/** Describes whether missing nodes, missing voters or full disks block writes. Empty if not. */
+export function refusedWritesText(view: StatusView): string {
+  const { ranges, initialNodes } = view;
   const { readOnly, total } = ranges;
   if (initialNodes !== undefined) return `waiting for ${initialNodes} nodes`;
+  if (lacksFirstVote(view)) return 'writes refused';
   if (readOnly === 0) return '';
   return readOnly === total ? 'writes refused' : 'some writes refused';
 }
@@ -29,6 +32,7 @@ export function operationsVerdict(view: StatusView): Verdict {
   const { noQuorum, noQuorumIn, total, readOnly } = view.ranges;
   const defaults = readOnly === 0 ? failingDefaults(view) : '';
   if (noQuorum === 0 && defaults === '') {
+    if (lacksFirstVote(view)) return { text: 'reads OK, writes wait for the voters', role: 'bad' };
     const text = refusedWritesText(view) === '' ? 'reads OK writes OK' : 'reads OK';
     return { text, role: 'ok' };
   }

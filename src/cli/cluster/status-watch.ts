@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
-import { voterCountFor } from '../../core/metadata/voters.js';
 import type { Health, StatusView } from '../../core/views/status-views.js';
+import { CHOOSING_VOTERS, isChoosingVoters } from '../../core/views/voter-state.js';
 import { pollOnce, waitFor } from '../poll.js';
 
 const RANK: Readonly<Record<Health, number>> = { UNKNOWN: 0, CRITICAL: 1, DEGRADED: 2, HEALTHY: 3 };
@@ -22,18 +22,14 @@ function rankOf(name: HealthName): number {
 }
 
 /**
- * Returns what the cluster lacks to have `wanted` nodes, or undefined if nothing. A node that is
- * still joining does not count, because it owns no data.
+ * Returns what the cluster lacks to have `wanted` nodes and their voters, or undefined if nothing.
+ * A node that is still joining does not count, because it owns no data.
  */
-export function lackOfNodes(view: StatusView, wanted: number | undefined): string | undefined {
-  if (wanted === undefined) return undefined;
+export function lackOfNodes(view: StatusView, wanted = 0): string | undefined {
   const owners = view.nodes.filter(({ membership }) => membership === 'normal');
   const serving = owners.filter(({ report }) => report?.ready === true).length;
   if (serving < wanted) return `${serving} of ${wanted} nodes are up and have joined`;
-  // The first write needs the voters, so it would fail if the only one stopped now.
-  const voters = voterCountFor(wanted);
-  if (view.voters.total < voters) return `${view.voters.total} of ${voters} voters are chosen`;
-  return undefined;
+  return isChoosingVoters(view) ? CHOOSING_VOTERS : undefined;
 }
 
 export interface StatusWatch {

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expected, KvError } from '../../core/errors.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { CHOOSING_VOTERS, isChoosingVoters } from '../../core/views/voter-state.js';
 import { parseAddress } from '../../host/host-port.js';
 import { connect } from '../connect.js';
 import { loadTls } from '../security/load-login.js';
@@ -63,6 +64,8 @@ function notAgreed(
   { timeoutMs, hints }: { readonly timeoutMs: number; readonly hints: readonly string[] },
 ): KvError {
   const { agreed = 0, asked = 0 } = last?.ring ?? {};
+  if (last !== undefined && agreed === asked && isChoosingVoters(last))
+    return new KvError('KV_NOT_READY', `${CHOOSING_VOTERS} after ${timeoutMs / 1000} s`, { hints });
   return new KvError(
     'KV_NOT_READY',
     `the nodes did not agree on the ring within ${timeoutMs / 1000} s: ${agreed} of ${asked} agree`,

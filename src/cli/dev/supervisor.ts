@@ -1,6 +1,7 @@
 import { badUsage, KvError } from '../../core/errors.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { isChoosingVoters } from '../../core/views/voter-state.js';
 import { replaceJsonNow } from '../../host/draft-file.js';
 import { machineMemoryBytes } from '../../host/machine-limits.js';
 import { sharedMemoryBytes } from '../../node/io/config/node-sizes.js';
@@ -335,7 +336,7 @@ export class Supervisor {
     await node.start([...extra, '--memory', memory, ...tlsFlags(this.#options.dir, node.name)]);
   }
 
-  /** Waits until all running nodes are serving. Other members may be down. */
+  /** Waits until all running nodes are serving and the voters are chosen. Others may be down. */
   async #agreed(): Promise<void> {
     const names = this.#nodes.filter((node) => node.running()).map(({ name }) => name);
     const serves = ({ nodes }: StatusView, name: string): boolean =>
@@ -350,7 +351,10 @@ export class Supervisor {
     const hints = [`tail ${shellQuote(this.#options.dir)}/*/node.log`];
     await this.#options.probe.until(
       this.endpoints(),
-      (status) => status.ring.agreed >= names.length && names.every((name) => serves(status, name)),
+      (status) =>
+        status.ring.agreed >= names.length &&
+        names.every((name) => serves(status, name)) &&
+        !isChoosingVoters(status),
       { timeoutMs: AGREE_MS, movingMs: MOVING_MS, signal: this.#abort.signal, hints },
     );
   }

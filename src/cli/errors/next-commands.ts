@@ -26,6 +26,7 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_NO_WAY_BACK: ['kv cluster upgrade'],
   KV_ONE_DATA_CENTRE: ['kv help dc add'],
   KV_AWAITING_NODES: ['kv status --until healthy', 'kv help node start'],
+  KV_VOTERS_CHANGING: ['kv status --until healthy'],
   KV_FEWER_COPIES: ['kv help node start'],
   KV_RECOVERING: ['kv status --until healthy'],
   KV_HOT_KEY: ['kv hot'],

@@ -30,6 +30,7 @@ import { describedEndpoint } from '../member-caller.js';
 import { adviceLines, document } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
+import { awaitVoters } from './await-voters.js';
 import { followPlan, type EndedPlan } from './plan-follower.js';
 import { changesText, waitingText } from './plan-text.js';
 import { renderPlan } from './render-plan.js';
@@ -180,7 +181,9 @@ export async function carryOut(session: PlanSession, request: PlanRequest): Prom
  * @throws KvError, Interrupted
  */
 export async function watchPlan(session: PlanSession, plan: PlanSummary): Promise<void> {
-  await printEnd(session.printer, await followPlan(session, plan));
+  const end = await followPlan(session, plan);
+  await awaitVoters(session);
+  await printEnd(session.printer, end);
 }
 
 /** Prints a plan's outcome. A cancelled plan exits with 1 unless this command cancelled it. */

@@ -3,11 +3,12 @@ import { expected, KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import { isLockName } from '../../core/metadata/restart-lease.js';
-import { majority, voterCountFor } from '../../core/metadata/voters.js';
+import { majority } from '../../core/metadata/voters.js';
 import { byCentre } from '../../core/rebalance/fencing.js';
 import { Placement } from '../../core/ring/placement.js';
 import { ringOf } from '../../core/ring/ring-layout.js';
 import type { NodeView } from '../../core/views/node-views.js';
+import { CHOOSING_VOTERS, isChoosingVoters } from '../../core/views/voter-state.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import type { Warning } from '../output/envelope.js';
 import { ringSnapshot } from '../ring/ring-snapshot.js';
@@ -58,22 +59,24 @@ export function stopCheck(survey: Survey, ownLock?: string): StopCheck {
     if (reason !== undefined) out.set(node.nodeId, { node: node.name, reason });
   }
   const voters = nodes.filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
-  // Voters are added one at a time, so they lag behind a cluster that has just grown.
-  const live = nodes.filter((node) => node.membership === 'normal' && !down.has(node.nodeId));
-  const awaitsVoters = voters.length < voterCountFor(live.length);
+  const isChoosing = isChoosingVoters(survey.status);
   return (selected) => {
     // Stopping a node that is down takes nothing away.
     const stopping = new Set(selected.map(({ nodeId }) => nodeId).filter((id) => !down.has(id)));
     const problems = quorums.flatMap((one) => rangeProblems(one, { stopping, out }));
     const lost =
       voters.length === 1 ? 'the only voter would stop' : 'the voters would have no majority';
-    for (const lacking of lackingIn(voters, { stopping, out })) {
-      const problem = { kind: 'voters', ...explain(lost, lacking, out) } as const;
-      const message = `${lost}, because the cluster is still choosing its voters`;
-      problems.push(
-        problem.permanent && awaitsVoters ? { ...problem, permanent: false, message } : problem,
-      );
-    }
+    // Any node may be a voter by the time it stops.
+    if (isChoosing && stopping.size > 0)
+      problems.push({
+        kind: 'voters',
+        permanent: false,
+        unavailable: [],
+        message: CHOOSING_VOTERS,
+      });
+    else
+      for (const lacking of lackingIn(voters, { stopping, out }))
+        problems.push({ kind: 'voters', ...explain(lost, lacking, out) });
     if (survey.isConfirmed) return problems;
     const unsure = `${survey.status.viewedFrom} cannot reach a majority of the voters`;
     return [...problems, { kind: 'voters', ...explain(unsure, voters, out) }];

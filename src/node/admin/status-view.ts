@@ -8,6 +8,7 @@ import { SECURITY_ALERTS } from '../../core/security/security-summary.js';
 import type { NodeReport, NodeView, OperationView } from '../../core/views/node-views.js';
 import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import { lacksFirstVote } from '../../core/views/voter-state.js';
 import { mapped } from '../../env/incremental.js';
 import { formatAddress } from '../../stdx/address.js';
 import { safeSum } from '../../stdx/size.js';
@@ -95,7 +96,10 @@ export function* healthView(
   const alerts = yield* alertsOf(context, nodes, levels);
   const total = metadata.voters.length;
   const voters = { total, alive: total - lostVoters(context, nodes).length };
-  const isWaiting = missingNodes(metadata) > 0 || unfinishedByNode(metadata) !== undefined;
+  const isWaiting =
+    missingNodes(metadata) > 0 ||
+    unfinishedByNode(metadata) !== undefined ||
+    lacksFirstVote({ opened: metadata.opened, alerts });
   const health = isWaiting ? 'CRITICAL' : healthOf(ranges, !alerts.every(isInformational));
   return { health, ranges, voters, nodes, alerts };
 }

@@ -39,7 +39,8 @@ import { invalidCertificateAlerts, securityAlerts } from '../security/security-a
 import { diskAlerts } from './disk-alerts.js';
 import { healingAlerts } from './healing-status.js';
 import { hintAlerts } from './hint-alerts.js';
-import { reachAlerts, voterAlerts } from './reach-alerts.js';
+import { reachAlerts } from './reach-alerts.js';
+import { voterAlerts } from './voter-alerts.js';
 
 /** Returns the active alerts, most severe first. */
 export function* alertsOf(

@@ -5,7 +5,6 @@ import type {
   NodeDescriptor,
 } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import { majority } from '../../core/metadata/voters.js';
 import { inPlaceStep } from '../../core/rebalance/in-place.js';
 import { levelsText, type LevelsView } from '../../core/views/level-views.js';
 import {
@@ -121,38 +120,6 @@ function refusingNodes(nodes: readonly NodeView[]): ReadonlySet<NodeId> {
     return fault === undefined ? isShutOut : fault === 'own' || fault === 'either';
   });
   return new Set(refusing.map(({ nodeId }) => nodeId));
-}
-
-/** Alerts if the metadata cannot change. */
-export function voterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertView[] {
-  const { voters } = context.view.metadata;
-  const lost = lostVoters(context, nodes);
-  const alive = voters.length - lost.length;
-  if (alive >= majority(voters.length)) return abstentionAlerts(context, nodes);
-  const names = lost.map((id) => nameOf(context, id)).join(', ');
-  const message = `${alive} of ${voters.length} voters alive (${names} down): metadata cannot change, and no node can join, until a majority is up; reads and writes need no voters`;
-  // Voters that respond, or that are behind a cut link, may still decide without this node.
-  const reached = new Set(nodes.filter(({ liveness }) => liveness === 'up').map(({ dc }) => dc));
-  const mayRun = nodes.some(
-    ({ nodeId, link, dc }) => lost.includes(nodeId) && (isRefusal(link) || !reached.has(dc)),
-  );
-  const hints = mayRun ? [] : ['kv cluster recover --dry-run'];
-  return [{ severity: 'bad', code: 'KV_NO_VOTER_MAJORITY', node: undefined, message, hints }];
-}
-
-/** Voters that were rolled back need a majority of the others, or else every member. */
-function abstentionAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertView[] {
-  const { voters } = context.view.metadata;
-  const lost = lostVoters(context, nodes);
-  const voting = voters.filter((id) => !lost.includes(id) && context.abstains?.(id) !== true);
-  if (voting.length >= majority(voters.length)) return [];
-  const down = nodes.filter(
-    ({ liveness, membership }) => liveness === 'down' && membership !== 'removed',
-  );
-  const awaited = namesText(down.map(({ name }) => name)) || 'all members';
-  const message = `${voting.length} of ${voters.length} voters can vote after a rollback or a copy: metadata cannot change, and those nodes count towards no quorum, until it has been compared with ${awaited}`;
-  const hints = down.length === 0 ? [] : ['kv cluster recover --dry-run'];
-  return [{ severity: 'bad', code: 'KV_NO_VOTER_MAJORITY', node: undefined, message, hints }];
 }
 
 /** Returns the voters that are down. */

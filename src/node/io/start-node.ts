@@ -112,7 +112,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       fatal: (error) => fatal.resolve(asKvError(error)),
     };
     const known = await restoredIdentity(config, { env, tls: listeners.tls, setStartingError });
-    node = await KvNode.start({
+    const started = await KvNode.start({
       env,
       ...configuredOptions(config, known),
       addresses: listeners.addresses,
@@ -130,6 +130,8 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       backupFiles: new DiskBackupFiles({ ...config, clock: env.clock, random: env.random }),
       handleAdmin: listeners.client.handleAdmin,
     });
+    await started.awaitVoters();
+    node = started;
   } catch (error) {
     await closeListeners(listeners);
     facts.close();

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type {
@@ -15,7 +15,7 @@ import { majority, nextVoters } from '../../core/metadata/voters.js';
 import type { Timer } from '../../env/clock.js';
 import { TaskGroup } from '../../env/task-group.js';
 import type { ContextParts, Readiness } from '../services.js';
-import type { ChangeDriver } from './change-driver.js';
+import type { ChangeDriver, Decide } from './change-driver.js';
 import type { LogReplica } from './log-replica.js';
 
 export interface LogUpkeepOptions extends ContextParts<
@@ -36,6 +36,7 @@ export interface LogUpkeepOptions extends ContextParts<
  */
 const AFTER_FAILURE_MS = 5_000;
 const UNTIL_UP_MS = 1_000;
+const SETTLE_POLL_MS = 20;
 
 /**
  * Keeps the voter set in line with the membership, and the log in line with this node's settings.
@@ -80,6 +81,34 @@ export class LogUpkeep {
   /** Schedules the work that was deferred until this node could vote. */
   resume(): void {
     this.#scheduleChange();
+  }
+
+  /**
+   * Changes the voters now, without waiting for this node's turn, until they need no further change.
+   * Returns false if they still do after `maxMs`.
+   */
+  async settleVoters(maxMs: number): Promise<boolean> {
+    const { clock, driver, liveness, logReplica } = this.#options;
+    const untilMs = clock.monotonicMs() + maxMs;
+    // A member that has just joined is not up yet, but will be in a moment.
+    const mayVote = (id: NodeId): boolean =>
+      this.#canVote(id) || liveness.stateOf(id) === 'suspect';
+    const decide: Decide = ({ metadata }) => {
+      const voters = this.#nextLiveVoters(metadata);
+      return voters && { kind: 'voters', voters };
+    };
+    for (;;) {
+      const state = logReplica.state();
+      if (state === undefined || nextVoters(state, mayVote) === undefined) return true;
+      const leftMs = untilMs - clock.monotonicMs();
+      const hasMajority = state.voters.filter(mayVote).length >= majority(state.voters.length);
+      if (leftMs <= 0 || !hasMajority || this.#tasks.isStopping()) return false;
+      // A node that has just started may not have seen every voter yet, so it drops none.
+      const wouldShrink = (this.#nextLiveVoters(state)?.length ?? 0) < state.voters.length;
+      if (!wouldShrink && this.#canVote(this.#options.self))
+        await driver.change(decide, leftMs).catch(expected);
+      if (logReplica.state() === state) await this.#tasks.pause(SETTLE_POLL_MS);
+    }
   }
 
   #scheduleChange(): void {

@@ -114,6 +114,11 @@ export class LogService implements MetadataService {
     this.#upkeep.resume();
   }
 
+  /** See `LogUpkeep.settleVoters`. */
+  settleVoters(maxMs: number): Promise<boolean> {
+    return this.#upkeep.settleVoters(maxMs);
+  }
+
   /** Resolves when this node votes again after a rollback, or when the signal aborts. */
   async regainVote(signal: AbortSignal): Promise<void> {
     await awaitNewEpoch({ ...this.#recovery, ...this.#options, driver: this.#driver }, signal);

@@ -1,6 +1,8 @@
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { targetVoters } from '../../core/metadata/voters.js';
 import type { RecoveryReport } from '../../core/repair/repair-views.js';
 import { hostsOf, sharesHosts } from '../../core/views/locations.js';
+import { CHOOSING_VOTERS } from '../../core/views/voter-state.js';
 import type { LivenessService } from '../services.js';
 
 /**
@@ -9,7 +11,7 @@ import type { LivenessService } from '../services.js';
  * undefined: the nodes that are left must stay in their load balancer.
  */
 export function awaitedData(
-  { members }: ClusterMetadata,
+  { members, voters }: ClusterMetadata,
   own: { readonly name: string; readonly recovery: RecoveryReport | undefined },
   liveness: Pick<LivenessService, 'stateOf'>,
 ): string | undefined {
@@ -19,6 +21,10 @@ export function awaitedData(
   if (present.some((one) => one.formerName === undefined && isDown(one.nodeId))) return undefined;
   if (present.some(({ formerName }) => formerName === name))
     return 'the node is being replaced in place and does not have its data yet';
+  // Only the new voter fails the check, or all nodes would leave their load balancer at once.
+  const ownId = present.find((one) => one.name === name)?.nodeId ?? '';
+  if (!voters.includes(ownId) && targetVoters(members).includes(ownId))
+    return `${CHOOSING_VOTERS}, and the node is to become one`;
   // A power cut can make every node drop a frame, which affects only a few keys.
   if (recovery === undefined || recovery.droppedFrame === true) return undefined;
   return `the node is recovering lost data: ${recovery.back} of ${recovery.ranges} ranges are back`;

@@ -216,11 +216,14 @@ describe('the check before a stop', () => {
     const operator = await Operator.of(3);
     const early = ({ nodes }: Survey['status']) => ({
       nodes: nodes.map((node, at) => ({ ...node, voter: at < count })),
+      voters: { total: count, alive: count },
     });
     const survey = await operator.cluster.run(takeSurvey(operator.seeing(early)));
-    expect(stopCheck(survey)(survey.status.nodes.slice(0, 1))).toMatchObject([
-      { permanent: false, message: expect.stringContaining('still choosing') as unknown },
-    ]);
+    // The last node is no voter yet, but may become one before it stops.
+    for (const node of survey.status.nodes)
+      expect(stopCheck(survey)([node])).toMatchObject([
+        { permanent: false, message: expect.stringContaining('still choosing') as unknown },
+      ]);
     let surveys = 0;
     await operator.roll({ cluster: operator.seeing((one) => (surveys++ < 3 ? early(one) : {})) });
     expect(operator.stopped.toSorted()).toEqual(ALL);

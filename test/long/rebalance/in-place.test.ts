@@ -64,6 +64,7 @@ describe('a node that lost its volume and keeps its name', () => {
     await cluster.scheduler.advance(25_000);
     await cluster.change('n3', inPlace('n2'), { commit: true });
     await cluster.planEnds();
+    await cluster.untilVotersChosen();
     expect(awaited('n2')).toBeUndefined();
   });
 

@@ -6,6 +6,7 @@ import { routerReport } from '../../support/views/traffic-views.js';
 describe("routers' reports", () => {
   it('follow routers that move, drain, die and restart, and never change the health', async () => {
     const cluster = await BootedCluster.of(3);
+    await cluster.untilVotersChosen();
     const report = (node: string, one: RouterReport) =>
       cluster.at(node).node.admin.reportRouter(one);
     const after = async (ms: number): Promise<string[] | undefined> => {

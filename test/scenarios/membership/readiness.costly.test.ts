@@ -69,6 +69,7 @@ it('the cluster is not healthy while a peer counts a node as down', async () => 
       },
     })),
   );
+  await cluster.untilVotersChosen();
   expect(await cluster.run(cluster.at('n1').node.admin.status())).toMatchObject({
     health: 'DEGRADED',
     alerts: [{ code: 'KV_NODE_SUSPECT', node: 'n1' }],
@@ -89,6 +90,7 @@ it('a node that recovers lost data holds the disruption budget until it is done'
 
 it('a node that warms up serves clients, but holds the disruption budget', async () => {
   const cluster = await BootedCluster.of(3);
+  await cluster.untilVotersChosen();
   const { signal } = new AbortController();
   cluster.kill('n2');
   const { node } = await cluster.start('n2');

@@ -1,6 +1,7 @@
 import { KvError } from '../../../src/core/errors.js';
 import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../../src/core/metadata/cluster-view.js';
+import { nextVoters } from '../../../src/core/metadata/voters.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import type { Version } from '../../../src/core/version/version.js';
@@ -66,6 +67,13 @@ export class BootedCluster extends SimCluster {
 
   async until(condition: () => boolean, limitMs = LIMIT_MS): Promise<void> {
     await this.scheduler.until(condition, limitMs);
+  }
+
+  /** Waits until the voters have followed the members. Until then the cluster is not healthy. */
+  async untilVotersChosen(): Promise<void> {
+    const isChosen = ({ machine }: NodeRun): boolean =>
+      nextVoters(this.view(machine.name).metadata) === undefined;
+    await this.until(() => this.running().every(isChosen));
   }
 
   /** Runs one operation directly on the named coordinator, without a client. */
