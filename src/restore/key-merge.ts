@@ -57,7 +57,8 @@ export class KeyMerge {
       if (applies === true) this.#pending = newerOf(this.#pending, { event, head });
       return;
     }
-    if (event.kind === 'stored' && cut?.excludes(headOfEvent(event).version) === true) return;
+    if (event.kind === 'stored' && cut?.excludes(headOfEvent(event).version, event.source) === true)
+      return;
     const owner = owners.findIndex(({ source }) => source === event.source);
     if (owner >= 0) this.#held[owner] = event.kind === 'removed' ? undefined : event;
   }

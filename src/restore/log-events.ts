@@ -12,7 +12,6 @@ import type { SegmentName } from './backup-log.js';
 const KINDS = ['removed', 'stored', 'corrupt', 'hinted', 'proposed'] as const;
 /** Flags the kind of an event that has `savedBytes`. */
 const COMPRESSED = 0x80;
-const BALLOT_BYTES = 16;
 
 /** What one node's log says about one key. Encoded events sort by node, then in log order. */
 export interface KeyEvent {
@@ -33,9 +32,11 @@ export interface KeyEvent {
   readonly file?: Omit<SegmentName, 'number'> | undefined;
 }
 
-/** A node's vote in a serial partition. Encoded votes sort by ballot, highest first. */
-export interface VoteEvent extends Vote {
-  readonly source: number;
+/** A change of a node's head or open proposal in a serial partition. It sorts like a `KeyEvent`. */
+export interface VoteEvent extends Pick<KeyEvent, 'source' | 'segment' | 'position'> {
+  readonly kind: 'head' | 'open';
+  /** Undefined for a removal. */
+  readonly vote: Vote | undefined;
 }
 
 /** A key, or a partition if `isVote`. A token's partitions sort before its keys. */
@@ -110,15 +111,20 @@ export function headOfEvent({ bytes, length }: KeyEvent): RecordHead {
   return head;
 }
 
-export function encodeVote({ ballot, version, source }: VoteEvent): Uint8Array {
-  return withInvertedBallot(new FieldWriter().version(ballot).version(version).u16(source).view());
+export function encodeVoteEvent({ source, segment, position, kind, vote }: VoteEvent): Uint8Array {
+  const fields = new FieldWriter().u16(source).u32(segment).u32(position);
+  // As in `KINDS`, a removal sorts first.
+  fields.optional(vote, ({ ballot, version }) => fields.version(ballot).version(version));
+  return fields.u8(Number(kind === 'open')).view();
 }
 
-export function decodeVote(bytes: Uint8Array): VoteEvent {
-  const fields = new FieldReader(withInvertedBallot(bytes));
-  return { ballot: fields.version(), version: fields.version(), source: fields.u16() };
-}
-
-function withInvertedBallot(bytes: Uint8Array): Uint8Array {
-  return bytes.map((byte, at) => (at < BALLOT_BYTES ? ~byte : byte));
+export function decodeVoteEvent(bytes: Uint8Array): VoteEvent {
+  const fields = new FieldReader(bytes);
+  return {
+    source: fields.u16(),
+    segment: fields.u32(),
+    position: fields.u32(),
+    vote: fields.optional(() => ({ ballot: fields.version(), version: fields.version() })),
+    kind: fields.u8() === 0 ? 'head' : 'open',
+  };
 }

@@ -1,20 +1,15 @@
 import { KvError } from '../core/errors.js';
 import { decodeHint, decodeHintKey } from '../core/hints/hint.js';
 import type { ValuedRun } from '../core/repair/slot-map.js';
-import type { Vote } from '../core/serial/serial-messages.js';
 import {
   decodeHead,
   decodeOpen,
   decodeStateKey,
   STATE_KIND,
   STATE_PREFIX,
+  type StateKey,
 } from '../core/serial/state-format.js';
-import {
-  decodeDataKey,
-  encodeDataKey,
-  namespaceOfData,
-  type DataKey,
-} from '../core/version/data-key.js';
+import { decodeDataKey, encodeDataKey, namespaceOfData } from '../core/version/data-key.js';
 import { decodeRecord, RECORD_OVERHEAD, versionOfRecord } from '../core/version/record-codec.js';
 import { equalBytes } from '../stdx/bytes.js';
 import {
@@ -36,7 +31,13 @@ import {
 } from '../store/api/format.js';
 import type { SegmentName } from './backup-log.js';
 import type { ExternalSort } from './external-sort.js';
-import { encodeKeyEvent, encodeSubject, encodeVote, type KeyEvent } from './log-events.js';
+import {
+  encodeKeyEvent,
+  encodeSubject,
+  encodeVoteEvent,
+  type KeyEvent,
+  type VoteEvent,
+} from './log-events.js';
 
 /** Larger records are not sorted. They are read from the backup again if they win. */
 const INLINE_BYTES = 512;
@@ -148,6 +149,8 @@ export class LogReader {
 
   #remove(key: Uint8Array, { segment, position }: Origin): void {
     const { source, namespaces } = this.#parts;
+    const address = key[0] === STATE_PREFIX ? this.#voteKey(key) : undefined;
+    if (address !== undefined) this.#emitVote(address, { segment, position, vote: undefined });
     if (!isDataKey(key) || !namespaces.has(namespaceOfData(key))) return;
     this.#emit(key, { source, segment, position, kind: 'removed', length: 0, bytes: NO_BYTES });
   }
@@ -192,28 +195,39 @@ export class LogReader {
   }
 
   #putState(logged: Logged): void {
-    const address = decodeStateKey(logged.key);
-    if (address === undefined || !this.#parts.namespaces.has(address.namespace)) return;
+    const address = this.#voteKey(logged.key);
+    if (address === undefined) return;
     const { kind, namespace, token } = address;
-    const partition = { namespace, token, key: address.partition };
-    if (kind === STATE_KIND.head) this.#vote(partition, decodeHead(logged.key, logged.value));
-    if (kind !== STATE_KIND.open) return;
-    const open = decodeOpen(logged.key, logged.value);
-    this.#vote(partition, open && { ballot: open.ballot, version: open.proposal.version });
+    const open = kind === STATE_KIND.open ? decodeOpen(logged.key, logged.value) : undefined;
+    const vote =
+      kind === STATE_KIND.head
+        ? decodeHead(logged.key, logged.value)
+        : open && { ballot: open.ballot, version: open.proposal.version };
+    const { segment, position } = logged.place;
+    if (vote === undefined) this.#corruptValues += 1;
+    else if (vote.version.ms <= this.#parts.atMs)
+      this.#emitVote(address, { segment, position, vote });
     for (const { key, value } of open?.proposal.records ?? []) {
       const record = { key: encodeDataKey({ namespace, token, key }), value };
       this.#copy(logged, record, { kind: 'proposed', version: open?.proposal.version });
     }
   }
 
-  #vote(partition: DataKey, vote: Vote | undefined): void {
-    const { sort, source, atMs, pieces } = this.#parts;
-    if (vote === undefined) this.#corruptValues += 1;
-    else if (vote.version.ms <= atMs)
-      sort.add({
-        key: encodeSubject(partition, true, pieces),
-        value: encodeVote({ source, ...vote }),
-      });
+  /** Decodes the key of a head or an open proposal in a chosen namespace. */
+  #voteKey(key: Uint8Array): StateKey | undefined {
+    const address = decodeStateKey(key);
+    const isVote = address?.kind === STATE_KIND.head || address?.kind === STATE_KIND.open;
+    return isVote && this.#parts.namespaces.has(address.namespace) ? address : undefined;
+  }
+
+  #emitVote(address: StateKey, event: Omit<VoteEvent, 'source' | 'kind'>): void {
+    const { sort, source, pieces } = this.#parts;
+    const { namespace, token, partition } = address;
+    const kind = address.kind === STATE_KIND.head ? 'head' : 'open';
+    sort.add({
+      key: encodeSubject({ namespace, token, key: partition }, true, pieces),
+      value: encodeVoteEvent({ source, kind, ...event }),
+    });
   }
 
   /** Emits a record, which is a view of `within` if it is large. Returns whether it is intact. */

@@ -28,15 +28,17 @@ import { KeyMerge } from './key-merge.js';
 import {
   decodeKeyEvent,
   decodeSubject,
-  decodeVote,
+  decodeVoteEvent,
   encodeKeyEvent,
   firstTokenOf,
   type KeyEvent,
   type Subject,
+  type VoteEvent,
 } from './log-events.js';
-import { PartitionCut } from './partition-cut.js';
+import { PartitionCut, type LoggedVote } from './partition-cut.js';
 import { eventsFile, sortLogs, type ReadParts, type SortedLogs } from './sort-logs.js';
 import { openSection, pagesOf, SectionWriter } from './spool.js';
+import { VoteHistory } from './vote-history.js';
 import { damagedWork } from './work-folder.js';
 
 interface MergeOptions extends ReadParts {
@@ -167,7 +169,14 @@ interface Group {
   readonly subject: Subject;
   /** The index of its namespace. */
   readonly section: number;
-  readonly merge: KeyMerge | PartitionCut;
+  readonly merge: KeyMerge | PartitionMerge;
+}
+
+interface PartitionMerge {
+  /** A node that does not own the partition may keep votes that its owners have taken back. */
+  readonly writers: readonly number[];
+  readonly votes: VoteHistory<LoggedVote>;
+  readonly cut: PartitionCut;
 }
 
 class LogMerge {
@@ -226,14 +235,14 @@ class LogMerge {
           group = this.#begin(key, group);
         }
         const { merge, subject, section } = group;
-        if (merge instanceof PartitionCut) {
-          merge.add(decodeVote(value));
+        if (!(merge instanceof KeyMerge)) {
+          this.#addVote(merge, decodeVoteEvent(value));
           continue;
         }
         const event = decodeKeyEvent(value);
         if (event.kind === 'hinted' && namespaces[section]!.mode === 'siblings')
           merge.addHintedSet(await load(this.#options.backup, encodeDataKey(subject), event));
-        else if (!this.#isLateRemoval(event)) merge.add(event);
+        else if (event.kind !== 'removed' || !this.#isLate(event)) merge.add(event);
       }
       done += page.length;
       onProgress('merging', done, Math.max(done, total, 1));
@@ -244,8 +253,15 @@ class LogMerge {
     return tallies;
   }
 
-  #isLateRemoval({ kind, source, segment, position }: KeyEvent): boolean {
-    const passed = kind === 'removed' ? this.#passedAt.get(source) : undefined;
+  #addVote({ writers, votes }: PartitionMerge, event: VoteEvent): void {
+    const { source, kind, vote } = event;
+    if (writers.includes(source) && (vote !== undefined || !this.#isLate(event)))
+      votes.add(source, kind, vote && { source, ...vote });
+  }
+
+  /** Whether a removal came after the moment to restore. */
+  #isLate({ source, segment, position }: KeyEvent | VoteEvent): boolean {
+    const passed = this.#passedAt.get(source);
     return passed !== undefined && (segment - passed.segment || position - passed.position) >= 0;
   }
 
@@ -281,12 +297,15 @@ class LogMerge {
     const settledMs = atMs - settings.clockSkewMaxMs - LIMITS.clientTotalMs;
     const cut = new PartitionCut({ voters, settledMs, watermarkMs });
     this.#cuts.set(byteText(subject.key), cut);
-    return cut;
+    return { writers, votes: new VoteHistory(settledMs), cut };
   }
 
   /** Returns the record to restore, or counts why there is none. */
   async #finish({ subject, section, merge }: Group, tally: Tally): Promise<KeyEvent | undefined> {
-    if (merge instanceof PartitionCut) return undefined;
+    if (!(merge instanceof KeyMerge)) {
+      for (const vote of merge.votes.standing()) merge.cut.add(vote);
+      return undefined;
+    }
     if (merge.isUnreadable()) {
       tally.unreadable += 1;
       if (tally.unreadable <= UNREADABLE_KEYS_KEPT) tally.unreadableKeys.push(toHex(subject.key));

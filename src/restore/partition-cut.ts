@@ -1,6 +1,11 @@
-import { isAbove, isSame } from '../core/serial/paxos-rules.js';
+import { higherOf, isAbove, isSame } from '../core/serial/paxos-rules.js';
+import type { Vote } from '../core/serial/serial-messages.js';
 import type { Version } from '../core/version/version.js';
-import type { VoteEvent } from './log-events.js';
+
+/** A vote, and the index of the log that holds it. */
+export interface LoggedVote extends Vote {
+  readonly source: number;
+}
 
 interface CutParts {
   /** The log of each voter; undefined if the backup lacks it. */
@@ -21,7 +26,8 @@ interface CutParts {
  */
 export class PartitionCut {
   readonly #parts: CutParts;
-  readonly #reached = new Set<number>();
+  /** The highest proposal seen in each log. */
+  readonly #reached = new Map<number, Version>();
   /** The proposals seen so far, which are at most those of the last seconds. */
   readonly #seen: Version[] = [];
   #last: Version | undefined;
@@ -33,11 +39,11 @@ export class PartitionCut {
   }
 
   /** Adds a vote. Votes must arrive in descending order of ballot. */
-  add({ source, ballot, version }: VoteEvent): void {
+  add({ source, ballot, version }: LoggedVote): void {
     const { voters, settledMs, watermarkMs } = this.#parts;
     if (this.#last !== undefined || ballot.ms <= watermarkMs) return;
     this.#seen.push(version);
-    this.#reached.add(source);
+    this.#reached.set(source, higherOf(version, this.#reached.get(source)));
     this.#cutMs = Math.min(this.#cutMs, version.ms);
     // A voter that the backup lacks may have voted for anything.
     const votes = voters.filter((voter) => voter === undefined || this.#reached.has(voter)).length;
@@ -51,9 +57,15 @@ export class PartitionCut {
     );
   }
 
-  /** Whether a committed record belongs to a decision after the cut. */
-  excludes(record: Version): boolean {
-    return record.ms >= this.#cutMs && isAbove(record, this.#last);
+  /** Whether a committed record in the log `source` belongs to a decision after the cut. */
+  excludes(record: Version, source: number): boolean {
+    if (!isAbove(record, this.#last)) return false;
+    if (record.ms >= this.#cutMs) return true;
+    // The collector may have dropped the first votes after the cut, and moved their records. Only a
+    // minority is ahead, so a record that was acknowledged without a vote is in another log too.
+    const reached = this.#reached.get(source);
+    const isAhead = reached !== undefined && isAbove(reached, this.#last);
+    return isAhead && record.ms > Math.max(this.#last?.ms ?? 0, this.#parts.settledMs);
   }
 
   /** Whether the records of an uncommitted proposal are restored. */

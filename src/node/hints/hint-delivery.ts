@@ -3,6 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest, WriteRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import type { Owners } from '../../core/rebalance/owners.js';
 import type { WriteFanout, WriteFanouts } from '../routing/write-fanout.js';
 import type { LivenessService, MetadataService } from '../services.js';
@@ -27,7 +28,7 @@ export interface DeliveryParts {
  * The outcome of sending a hint.
  *
  * - `delivered`: every recipient durably holds the record or a newer one.
- * - `moot`: its namespace was dropped.
+ * - `moot`: its namespace was dropped, or a restore has discarded it.
  * - `refused`: a recipient was overloaded or timed out.
  * - `gone`: the target cannot accept any hints now.
  * - `full`: the target has no disk space for this hint.
@@ -58,6 +59,9 @@ export class HintDelivery {
     if (view === undefined || hint === undefined) return 'later';
     const namespace = view.metadata.namespaces.find((one) => one.id === id.namespace);
     if (namespace === undefined) return 'moot';
+    // A restore by node drops the original's serial hints, which may hold half of a transaction that
+    // it cut off. An index rebuild can bring them back.
+    if (namespace.mode === 'serial' && !memberOf(view.metadata, id.target)) return 'moot';
     const recipients = this.#recipientsOf(id.target, view.ownersOf(namespace, id.token));
     if (recipients.length === 0) return 'later';
     const request: WriteRequest = {

@@ -18,10 +18,11 @@ import {
   STATE_PREFIX,
   stateKey,
   type PartitionAddress,
+  type StateKey,
 } from '../../core/serial/state-format.js';
 import { DATA_PREFIX, decodeDataKey, encodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord, versionOfRecord } from '../../core/version/record-codec.js';
-import { compareVersions, type Version } from '../../core/version/version.js';
+import type { Version } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { copyBytes } from '../../stdx/bytes.js';
 import {
@@ -42,9 +43,9 @@ import {
   type SegmentName,
 } from '../backup-log.js';
 import { BackupOwners } from '../backup-owners.js';
-import type { VoteEvent } from '../log-events.js';
 import { ceilingOf } from '../log-reader.js';
-import { PartitionCut } from '../partition-cut.js';
+import { PartitionCut, type LoggedVote } from '../partition-cut.js';
+import { VoteHistory } from '../vote-history.js';
 import { needsMerge, staleHintMs } from './restored-cluster.js';
 
 /** Where a backup has a value. */
@@ -55,7 +56,7 @@ interface Located {
   readonly place: Pick<Place, 'position' | 'length'>;
 }
 
-interface RecentVote extends VoteEvent {
+interface RecentVote extends LoggedVote {
   /** The proposal and its predecessor, unless the vote is a commit. */
   readonly open: Located | undefined;
   readonly after: Version | undefined;
@@ -64,7 +65,7 @@ interface RecentVote extends VoteEvent {
 /** A serial partition of this node in which some replica voted while the logs were being sealed. */
 interface ActivePartition {
   readonly address: PartitionAddress;
-  readonly votes: RecentVote[];
+  readonly history: VoteHistory<RecentVote>;
   readonly cut: PartitionCut;
 }
 
@@ -112,8 +113,8 @@ export class InFlight {
         damaged.set(log, error);
       });
     }
-    for (const { votes, cut } of this.#partitions.values())
-      for (const vote of votes.sort((a, b) => compareVersions(b.ballot, a.ballot)))
+    for (const { history, cut } of this.#partitions.values())
+      for (const vote of history.standing())
         // An old proposal has votes that were not read, so it counts as settled under any ballot.
         cut.add(vote.version.ms > this.#settledMs ? vote : { ...vote, ballot: vote.version });
     return damaged;
@@ -150,7 +151,13 @@ export class InFlight {
           const { position, length } = place;
           const at = { log, segment, key: copyBytes(key), place: { position, length } };
           this.#addVote(source, at, value);
-        }
+        } else if (!isReceiptKey(key)) this.#removeVote(source, key);
+  }
+
+  #removeVote(source: number, key: Uint8Array): void {
+    const address = decodeStateKey(key);
+    if (address !== undefined)
+      this.#partitions.get(nameOf(address))?.history.add(source, kindOf(address), undefined);
   }
 
   #addVote(source: number, at: Located, value: Uint8Array): void {
@@ -158,7 +165,8 @@ export class InFlight {
     const namespace = address && this.#serial.get(address.namespace);
     if (address === undefined || namespace === undefined) return;
     const { writers, voters } = this.#owners.of(namespace, address.token);
-    if (!writers.includes(this.#own) || !writers.includes(source)) return;
+    // A node that was gaining the partition in a cancelled plan takes its own votes back.
+    if (writers.includes(this.#own) ? !writers.includes(source) : source !== this.#own) return;
     const open = address.kind === STATE_KIND.open ? decodeOpen(at.key, value) : undefined;
     const head = address.kind === STATE_KIND.head ? decodeHead(at.key, value) : undefined;
     const [ballot, version] = [(open ?? head)?.ballot, (open?.proposal ?? head)?.version];
@@ -167,12 +175,13 @@ export class InFlight {
       throw needsMerge(this.#backup.id, 'has too many recent serial writes for one node to merge');
     const partition = this.#partitions.get(nameOf(address)) ?? {
       address,
-      votes: [],
+      history: new VoteHistory<RecentVote>(this.#settledMs),
       cut: new PartitionCut({ voters, settledMs: this.#settledMs, watermarkMs: 0 }),
     };
     this.#partitions.set(nameOf(address), partition);
     const after = open?.proposal.after;
-    partition.votes.push({ source, ballot, version, after, open: open && at });
+    const vote = { source, ballot, version, after, open: open && at };
+    partition.history.add(source, kindOf(address), vote);
   }
 
   /** Whether a record or a receipt belongs to a decision after its partition's cut. */
@@ -184,7 +193,7 @@ export class InFlight {
     if (cut === undefined) return false;
     const found = data ? decodeRecord(key, value) : isReceiptKey(key) && decodeReceipt(key, value);
     if (typeof found !== 'object') return false;
-    return found.version.ms > this.#settledMs && cut.excludes(found.version);
+    return found.version.ms > this.#settledMs && cut.excludes(found.version, this.#own);
   }
 
   /**
@@ -221,8 +230,8 @@ export class InFlight {
   /** Writes the records and receipts of each last decision that this node has not committed. */
   async #completeProposals(store: AdoptedLog): Promise<void> {
     const wanted: (Located & Pick<ActivePartition, 'address'> & { source: number })[] = [];
-    for (const { address, votes, cut } of this.#partitions.values()) {
-      const last = votes.filter(({ version }) => cut.completes(version));
+    for (const { address, history, cut } of this.#partitions.values()) {
+      const last = history.standing().filter(({ version }) => cut.completes(version));
       if (last.some(({ source, open }) => source === this.#own && open === undefined)) continue;
       const { source = 0, open } = last.find((vote) => vote.open !== undefined) ?? {};
       if (open !== undefined) wanted.push({ address, source, ...open });
@@ -243,7 +252,8 @@ export class InFlight {
   }
 
   /** Leaves the last decision as this node's only vote, or else takes back its recent votes. */
-  async #resetVotes(store: AdoptedLog, { address, votes, cut }: ActivePartition): Promise<void> {
+  async #resetVotes(store: AdoptedLog, { address, history, cut }: ActivePartition): Promise<void> {
+    const votes = history.standing();
     const headKey = copyBytes(stateKey(STATE_KIND.head, address));
     const openKey = copyBytes(stateKey(STATE_KIND.open, address));
     const open = decodeOpen(openKey, (await store.get(openKey)) ?? NO_BYTES);
@@ -271,6 +281,10 @@ const HINT_PREFIX = HINT_KEYS.gte[0]!;
 
 function nameOf({ namespace, partition }: PartitionAddress): string {
   return `${namespace} ${byteText(partition)}`;
+}
+
+function kindOf({ kind }: StateKey): 'head' | 'open' {
+  return kind === STATE_KIND.head ? 'head' : 'open';
 }
 
 async function commit(

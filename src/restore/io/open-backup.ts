@@ -46,7 +46,7 @@ interface OpenParts {
 }
 
 /** The layout of the temporary files, and the rule that divides the work. */
-const WORK_FORMAT = 1;
+const WORK_FORMAT = 2;
 const PIECE_BYTES = 16 * 1024 * 1024;
 /** Every piece reads a section from the file of every other piece, so their number is limited. */
 const PIECES_MAX = { tasksOfWorker: 64, inAll: 32_768 };

@@ -1,13 +1,17 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import { SLOT_COUNT } from '../../../src/core/ring/token.js';
+import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
+import { SLOT_COUNT, tokenOf } from '../../../src/core/ring/token.js';
+import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
+import { encodeDataKey } from '../../../src/core/version/data-key.js';
+import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { readRestoreNote } from '../../../src/node/backup/restore-note.js';
 import { readIdentity } from '../../../src/node/identity/identity-file.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { LOG_FOLDER } from '../../../src/store/format.js';
 import { defined } from '../../support/defined.js';
-import { addNamespace, BackupDir, loggedCluster } from '../../support/restore/backup-dir.js';
+import { addNamespace, BackupDir, loggedCluster, nowOf } from '../../support/restore/backup-dir.js';
 import { contentByNode, RestoredCluster } from '../../support/restore/by-node.js';
 import { A, B, SerialCluster, via, X } from '../../support/serial/serial-cluster.js';
 
@@ -151,6 +155,50 @@ describe('a restore by node', () => {
     });
     expect(await restored.run(retry)).not.toBeInstanceOf(KvError);
     expect(await restored.content()).toEqual(before);
+  });
+
+  it('leaves no trace of a transaction that it cut off, in a later backup or from a hint', async () => {
+    const cluster = await loggedCluster(3);
+    await addNamespace(cluster, 'bank', { mode: 'serial' });
+    const { client } = cluster.client('c1');
+    const transfer = async (from: string, to: string): Promise<void> => {
+      const writes = [
+        { kind: 'add' as const, key: `{a}${from}`, amount: -5 },
+        { kind: 'add' as const, key: `{a}${to}`, amount: 5 },
+      ];
+      await cluster.run(client.transact({ writes }, { namespace: 'bank' }));
+      await cluster.scheduler.advance(50);
+    };
+    await transfer('x', 'y');
+    await cluster.scheduler.advance(60_000);
+    const backups = new BackupDir(cluster);
+    backups.sealEarly('n1', 'n2');
+    await transfer('x', 'y');
+    await transfer('y', 'z');
+    const atMs = nowOf(cluster);
+    const restored = await RestoredCluster.before(backups, backups.take());
+    const balanced = { 'bank/{a}x': '-5', 'bank/{a}y': '5' };
+    expect(await restored.content()).toEqual(balanced);
+
+    const second = new BackupDir(restored);
+    second.take();
+    expect.soft(await second.content()).toEqual(balanced);
+    expect.soft(await second.content({ atMs })).toEqual(balanced);
+
+    // The log does not keep the removal of a hint, so an index rebuild can bring one back.
+    const key = utf8Encode('{a}z');
+    const { id: namespace } = namespaceNamed(restored.view('n1').metadata.namespaces, 'bank');
+    const address = { namespace, token: tokenOf(key), key };
+    const record = encodeRecord(encodeDataKey(address), {
+      version: ballotAt(atMs),
+      tombstone: false,
+      value: utf8Encode('5'),
+    });
+    const { hints } = restored.at('n3').node;
+    hints.keep({ targets: [cluster.at('n1').node.nodeId], record, ...address });
+    await restored.until(() => hints.count > 0);
+    await restored.until(() => hints.count === 0);
+    expect(await restored.content()).toEqual(balanced);
   });
 
   it('warns of unknown security, and takes no identity that the seeds deny after the copy', async () => {

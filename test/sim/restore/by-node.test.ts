@@ -83,6 +83,9 @@ describe('a backup whose nodes seal at different moments, under load and faults'
     restored.kill('n2');
     expect(await restored.content()).toEqual(merged);
     expect(Object.keys(merged).length).toBeGreaterThan(30);
+    const idle = new BackupDir(restored);
+    idle.take();
+    expect(await idle.content()).toEqual(merged);
 
     const { client } = restored.client('after');
     for (const tag of [0, 1, 2]) {

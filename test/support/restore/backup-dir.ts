@@ -69,16 +69,17 @@ const LOG_FINDER: ClusterObserver = {
   failed: () => undefined,
 };
 
-/** Boots an empty cluster. With `graceMs`, it purges tombstones that soon. */
+/** Boots an empty cluster, at `atMs` if that is given. With `graceMs`, it purges tombstones that soon. */
 export async function loggedCluster(
   size: number,
-  { seed = 1, graceMs = 0, dc = 'dc1' } = {},
+  { seed = 1, graceMs = 0, dc = 'dc1', atMs = 0 } = {},
 ): Promise<ChangingCluster> {
   const cluster = new ChangingCluster(new Scheduler(eachTurn), seed);
   cluster.observer = LOG_FINDER;
   cluster.startOptions = { vnodes: 2, repairCycleMs: graceMs || 3_600_000 };
   cluster.locationOf = (host) => ({ host, rack: 'rack1', dc });
   if (graceMs > 0) cluster.settings = { ...cluster.settings, graceMs, hintWindowMs: graceMs };
+  if (atMs > 0) await cluster.scheduler.advance(atMs - nowOf(cluster));
   await cluster.boot(size);
   await cluster.until(() => size < 3 || cluster.view('n1').metadata.voters.length >= 3);
   return cluster;

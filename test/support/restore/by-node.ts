@@ -111,24 +111,29 @@ export class RestoredCluster extends ChangingCluster {
   async content(): Promise<Content> {
     await this.bringUp(this.names.filter((name) => this.find(name) === undefined));
     await this.until(() => this.serves(), 300_000);
-    const { client } = this.client('reader');
-    const content: Content = {};
-    const read = async (): Promise<void> => {
-      for (const { name: namespace, mode } of this.view('n1').metadata.namespaces)
-        for await (const entry of client.scan({
-          namespace,
-          ...(mode === 'lww' && { level: 'one' }),
-        })) {
-          const key = entry.keyText();
-          const values =
-            mode === 'siblings' ? (await client.get(key, { namespace })).values : [entry];
-          content[`${namespace}/${key}`] = values.map((one) => utf8Decode(one.value).trim()).join();
-        }
-    };
-    await this.run(read());
-    client.close();
-    return content;
+    return await served(this);
   }
+}
+
+/** Reads all namespaces as a client. */
+export async function served(cluster: ChangingCluster): Promise<Content> {
+  const { client } = cluster.client('reader');
+  const content: Content = {};
+  const read = async (): Promise<void> => {
+    for (const { name: namespace, mode } of cluster.view('n1').metadata.namespaces)
+      for await (const entry of client.scan({
+        namespace,
+        ...(mode === 'lww' && { level: 'one' }),
+      })) {
+        const key = entry.keyText();
+        const values =
+          mode === 'siblings' ? (await client.get(key, { namespace })).values : [entry];
+        content[`${namespace}/${key}`] = values.map((one) => utf8Decode(one.value).trim()).join();
+      }
+  };
+  await cluster.run(read());
+  client.close();
+  return content;
 }
 
 /** Restores a backup by node, and returns its content. */
