@@ -1,6 +1,6 @@
 import type { BackupSpec } from '../core/backup/backup-spec.js';
 import type { PartProgress } from '../core/backup/backup-views.js';
-import type { BackupSegment, Manifest } from '../core/backup/manifest.js';
+import type { BackupSegment, Manifest, ManifestHead } from '../core/backup/manifest.js';
 import type { ClusterMetadata } from '../core/metadata/cluster-metadata.js';
 import type { Pacer } from './pacer.js';
 
@@ -40,6 +40,8 @@ export interface RetentionScope {
   readonly departed: readonly Omit<BackupPlace, 'dir'>[];
   /** Another node has found that backups before this time have expired. */
   readonly keptFromMs: number;
+  /** Whether this cluster has made a scheduled backup. The others neither count nor expire. */
+  readonly isOwn?: ((backup: Pick<ManifestHead, 'id' | 'upToMs'>) => boolean) | undefined;
   /** Tells which restores into the node's own cluster are unfinished. */
   readonly metadata?:
     | Pick<ClusterMetadata, 'clusterId' | 'clusterName' | 'epoch' | 'namespaces'>

@@ -1058,9 +1058,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"step","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"step"},
             {"name":"share","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"share"},
             {"name":"left_ms","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"leftMs","proto3Optional":true},
+            {"name":"cluster","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"cluster","proto3Optional":true},
+            {"name":"cluster_id","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":2,"jsonName":"clusterId","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_left_ms"},
+            {"name":"_cluster"},
+            {"name":"_cluster_id"},
           ],
         },
         {
@@ -1475,6 +1479,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"tokens_omitted","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":2,"jsonName":"tokensOmitted","proto3Optional":true},
             {"name":"router_dc","number":21,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":3,"jsonName":"routerDc","proto3Optional":true},
             {"name":"parts","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.DescribedParts","oneofIndex":4,"jsonName":"parts","proto3Optional":true},
+            {"name":"restoring","number":23,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":5,"jsonName":"restoring","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_formats"},
@@ -1482,6 +1487,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_tokens_omitted"},
             {"name":"_router_dc"},
             {"name":"_parts"},
+            {"name":"_restoring"},
           ],
         },
         {

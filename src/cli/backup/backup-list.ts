@@ -14,6 +14,7 @@ interface BackupRow {
   readonly id: string;
   readonly state: StoredBackup['state'];
   readonly cluster: string | undefined;
+  readonly clusterId?: string | undefined;
   readonly upTo: string | undefined;
   readonly scheduled: boolean;
   readonly namespaces: readonly string[];
@@ -49,6 +50,7 @@ export async function backupRows(backups: readonly StoredBackup[]): Promise<read
       id,
       state,
       cluster: summary?.metadata.clusterName,
+      clusterId: summary?.metadata.clusterId,
       upTo: summary && new Date(summary.upToMs).toISOString(),
       scheduled: summary?.isScheduled === true,
       namespaces: summary?.namespaces.filter((name) => !isLockName(name)) ?? [],
@@ -77,6 +79,7 @@ export function holdersText(holds: readonly { readonly cluster: string }[]): str
 
 export function backupTable(rows: readonly BackupRow[], options: RenderOptions): readonly string[] {
   const clusters = new Set(rows.flatMap(({ cluster }) => cluster ?? []));
+  const ids = new Set(rows.flatMap(({ clusterId }) => clusterId ?? []));
   const columns: readonly Column<BackupRow>[] = [
     { title: 'ID', cell: ({ id }) => id },
     {
@@ -100,6 +103,10 @@ export function backupTable(rows: readonly BackupRow[], options: RenderOptions):
     },
     { title: 'KEY', cell: ({ keyId }) => keyId ?? 'none', wide: rows.every(({ keyId }) => !keyId) },
     { title: 'CLUSTER', cell: ({ cluster }) => cluster ?? UNKNOWN, wide: clusters.size < 2 },
+    // The restores of one backup keep its cluster's name.
+    ...(ids.size > clusters.size
+      ? [{ title: 'CLUSTER ID', cell: ({ clusterId }: BackupRow) => clusterId ?? UNKNOWN }]
+      : []),
     {
       title: 'NAMESPACES',
       cell: (row) => (row.allNamespaces ? '(all)' : row.namespaces.join(',')),

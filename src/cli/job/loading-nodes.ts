@@ -4,7 +4,7 @@ import { NodeLoading, type LoadProgress } from '../../core/backup/node-loading.j
 import { expected } from '../../core/errors.js';
 import type { JobView } from '../../core/views/job-views.js';
 
-const STEPS = ['reading', 'copying', 'sorting', 'indexing', 'hashing'];
+const STEPS = ['reading', 'copying', 'sorting', 'indexing', 'hashing', 'starting'];
 
 /**
  * Returns a row for each endpoint that is loading its part of a backup, the slowest first. The cluster
@@ -25,7 +25,7 @@ export async function loadingJobs(
     .map(jobOf);
 }
 
-function jobOf({ backup, ...progress }: LoadProgress): JobView {
+function jobOf({ backup, cluster, clusterId, ...progress }: LoadProgress): JobView {
   const about = `the part of ${progress.node} from backup ${backup}`;
   const none = { done: 0, total: 0, problem: '' };
   return { kind: 'restore', state: 'running', unit: 'part', about, ...none, ...progress };

@@ -9,6 +9,9 @@ export interface LoadProgress {
   /** The share and the estimate are those of the step. */
   readonly share: number;
   readonly leftMs?: number | undefined;
+  /** The name of the new cluster, and the id that this node proposes. Absent in release 0.6.0. */
+  readonly cluster?: string | undefined;
+  readonly clusterId?: string | undefined;
 }
 
 /** A node that loads its part has no metadata yet and so serves no call. Its refusal carries the progress. */

@@ -27,6 +27,8 @@ export interface DescribeView {
   readonly atMs?: number | undefined;
   /** Set only if a router passed this response on: the router's data centre. */
   readonly routerDc?: string | undefined;
+  /** Set while a restore by node is unfinished. Absent before release 0.7.0. */
+  readonly restoring?: boolean | undefined;
 }
 
 /** The formats that decide which versions of kv a node can work with. */

@@ -1,3 +1,4 @@
+import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import { badUsage, KvError } from '../../core/errors.js';
 import {
   METADATA_FORMAT,
@@ -161,6 +162,7 @@ export class AdminService {
         metadataInUse: metadata.minFormat,
         data: this.upkeep.dataFormat(),
       },
+      ...(unfinishedByNode(metadata) && { restoring: true }),
     };
   }
 

@@ -8,6 +8,7 @@ import {
 } from '../../core/backup/manifest.js';
 import { badUsage, KvError } from '../../core/errors.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import type { MetadataLog } from '../../core/metadata/metadata-log.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { PACE } from '../../core/pace-limits.js';
 import type { BackupFiles, Retention, Transfer } from '../../env/backup-files.js';
@@ -18,6 +19,7 @@ import type { SealedLog, SegmentHold } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import type { ContextParts, MetadataService } from '../services.js';
+import { ownBackups } from './own-backups.js';
 import {
   isLoss,
   NOTHING_YET,
@@ -41,6 +43,7 @@ export interface PartEnv extends ContextParts<'ownId' | 'log'>, PacerEnv {
   readonly files: BackupFiles;
   readonly records: PartRecordFile;
   readonly metadata: Pick<MetadataService, 'current'>;
+  readonly metadataLog: () => MetadataLog;
   readonly seal: () => Promise<SealedLog>;
 }
 
@@ -231,6 +234,7 @@ export class BackupPart {
             isBucket(place.dir) && this.#driverTerm?.driver !== place.nodeId ? [] : departed,
           keptFromMs: keptFromMs[at] ?? 0,
           metadata: metadata.current()?.metadata,
+          isOwn: ownBackups(this.#env.metadataLog()),
         };
         const pruned = await files.prune(place, retention, scope);
         found.push(pruned.keptFromMs);

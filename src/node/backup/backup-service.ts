@@ -39,7 +39,9 @@ const STOP_MS = 5000;
 const JOBS_KEPT = 8;
 
 export interface BackupEnv
-  extends NodeContext, Pick<PartServerEnv, 'files' | 'seal' | 'unfit' | 'persistedHold'> {
+  extends
+    NodeContext,
+    Pick<PartServerEnv, 'files' | 'seal' | 'unfit' | 'persistedHold' | 'metadataLog'> {
   readonly settle: JobEnv['settle'];
   readonly refusal: SchedulerEnv['refusal'];
   readonly forwarder: Pick<AdminForwarder, 'forward'>;

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
-import { flag, JsonReader, oneOf, text } from '../../core/metadata/json-reader.js';
+import { flag, JsonReader, oneOf, optional, text } from '../../core/metadata/json-reader.js';
 import type { Disk } from '../../env/storage.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { parseSmallFile } from '../identity/identity-file.js';
@@ -11,12 +11,15 @@ const STAGES = ['copying', 'copied', 'empty'] as const;
 /** Says that a data directory was filled by `--restore`. It is written before any data. */
 export interface RestoreNote {
   readonly backup: string;
+  /** Only a proposal until the directory has its identity. */
   readonly clusterId: string;
   readonly name: string;
   /** `empty` means that the node has no usable part. */
   readonly stage: (typeof STAGES)[number];
   /** From then on, the directory may hold data that the backup lacks. */
   readonly hasStarted: boolean;
+  /** The node had already run in this restore, from a directory that is lost. */
+  readonly isRepeated?: boolean | undefined;
 }
 
 /** @throws KvError KV_DATA_DIR_UNUSABLE */
@@ -28,6 +31,7 @@ export async function readRestoreNote(disk: Disk): Promise<RestoreNote | undefin
     name: text,
     stage: oneOf(STAGES),
     hasStarted: flag,
+    isRepeated: optional(flag),
   };
   return bytes && parseSmallFile(FILE, () => JsonReader.parse(bytes, 'it').pick(fields));
 }

@@ -1,4 +1,4 @@
-import { badUsage, KvError } from '../../core/errors.js';
+import { asKvError, badUsage, KvError } from '../../core/errors.js';
 import { awaitedShortage } from '../../host/descriptors.js';
 import { isOpenToOthers } from '../../host/directories.js';
 import { lowerCompactor } from '../../host/compactor-priority.js';
@@ -12,8 +12,9 @@ import type { RawSettings } from '../../server/settings/gather-settings.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { LateTableDamage } from '../../store/api/open.js';
 import { LevelDisk } from '../../store/io/api.js';
+import { readRestoreNote } from '../backup/restore-note.js';
 import { readIdentity } from '../identity/identity-file.js';
-import { namedTilde, nodeConfig } from './config/node-config.js';
+import { namedTilde, nodeConfig, type NodeConfig } from './config/node-config.js';
 import { isRevocation } from './seeds.js';
 import { standBy } from './standby.js';
 import { startNode, type RunningNode } from './start-node.js';
@@ -79,7 +80,7 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   try {
     running = await startNode(config, context);
   } catch (error) {
-    if (acceptRollback && error instanceof KvError && (error.highestBoot ?? 0) > 0)
+    if (await isBehindPeers(error, config, acceptRollback))
       log.info('peers have seen a later boot of this node: accepting the rollback above it');
     else if (config.rejoin && isShutOut(error)) {
       log.warn(`${error.message}; standing by until ${name} has a new certificate`);
@@ -92,8 +93,13 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     }
     running = await startNode({ ...config, name }, context);
   }
-  const { drain, failed, reportWaiting } = running;
-  void reportWaiting(options.waiting).catch((error: unknown) => {
+  const startAgain = async (): Promise<RunningNode> => {
+    log.info('the nodes in --join restore under another cluster id: starting again to take it');
+    await running?.drain();
+    return (running = await startNode({ ...config, name }, context));
+  };
+  const { drain, failed } = acrossStarts(running, startAgain);
+  void running.reportWaiting(options.waiting).catch((error: unknown) => {
     log.warn('could not determine whether this node is waiting to join', { error });
   });
   stopListening?.();
@@ -104,6 +110,39 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
       `the data directory is open to other accounts on this machine: close it with chmod o-rwx ${shellQuote(config.dataDir)}`,
     );
   return await end;
+}
+
+/** Whether a node that accepts a rollback was refused only because it must skip more boots. */
+async function isBehindPeers(
+  error: unknown,
+  { dataDir, restore }: NodeConfig,
+  acceptRollback: boolean,
+): Promise<boolean> {
+  if (!(error instanceof KvError) || (error.highestBoot ?? 0) === 0) return false;
+  if (acceptRollback || restore === undefined) return acceptRollback;
+  return (await readRestoreNote(new LevelDisk(dataDir)))?.isRepeated === true;
+}
+
+/** Controls a node that starts again in this process whenever it is outvoted. */
+function acrossStarts(
+  first: RunningNode,
+  startAgain: () => Promise<RunningNode>,
+): Pick<RunningNode, 'drain' | 'failed'> {
+  let current = Promise.resolve(first);
+  let isDraining = false as boolean;
+  const follow = async (): Promise<KvError> => {
+    for (;;) {
+      const { failed, outvoted } = await current;
+      const end = await Promise.race([failed, outvoted]);
+      if (end instanceof KvError || isDraining) return await failed;
+      current = startAgain();
+    }
+  };
+  const drain = async (): Promise<void> => {
+    isDraining = true;
+    await (await current).drain();
+  };
+  return { drain, failed: follow().catch(asKvError) };
 }
 
 /** An ordinary exit waits for every thread of the pool, but the end by a signal does not. */

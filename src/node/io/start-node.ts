@@ -44,7 +44,7 @@ import { closeListeners, openListeners, seedEnv, type Listeners } from './listen
 import { findPeers } from './peer-finder.js';
 import { readyFacts, type ReadyFacts } from './ready-facts.js';
 import { advertisedListener, ListenerGossip } from './redis/listener-gossip.js';
-import { restoredIdentity } from './restore-node.js';
+import { restoredIdentity, watchRivals } from './restore-node.js';
 import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
 import { SystemProbe } from './system-probe.js';
 import { reportWaiting, type WaitingOptions } from './waiting-node.js';
@@ -57,6 +57,8 @@ export interface RunningNode {
   readonly reloadTls: () => void;
   /** Resolves on a fatal error. */
   readonly failed: Promise<KvError>;
+  /** Resolves if the node must start again, to take the cluster id of the rest of its restore. */
+  readonly outvoted: Promise<void>;
   /**
    * Reports a pending join, if there is one, and optionally starts the join plan.
    * @throws KvError
@@ -111,19 +113,18 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       buggify: () => false,
       fatal: (error) => fatal.resolve(asKvError(error)),
     };
-    const known = await restoredIdentity(config, { env, tls: listeners.tls, setStartingError });
+    const restoring = { env, tls: listeners.tls, setStartingError };
+    const { known, isRepeated } = await restoredIdentity(config, restoring);
     const started = await KvNode.start({
       env,
       ...configuredOptions(config, known),
       addresses: listeners.addresses,
-      ...directoryOptionsOf(config, context),
+      ...directoryOptionsOf(config, context, isRepeated),
       onWaiting: setStartingError,
       intent: await intentOf(config, {
-        env,
         known,
-        tls: listeners.tls,
         own: { host: config.advertise, port: listeners.addresses.clientPort },
-        setStartingError,
+        ...restoring,
       }),
       clientReport: () => listeners.client.report(),
       redis: () => listeners.redis?.report(config.advertise),
@@ -152,13 +153,15 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
 function directoryOptionsOf(
   { dataDir }: NodeConfig,
   { acceptLoss, acceptRollback }: StartContext,
+  isRepeated = false,
 ): Pick<
   NodeOptions,
   'acceptLoss' | 'acceptRollback' | 'measurePinned' | 'directoryBirth' | 'countsKeys'
 > {
   return {
     acceptLoss,
-    acceptRollback,
+    // A part that was read again is an old image of the node that ran from it.
+    acceptRollback: acceptRollback || isRepeated,
     measurePinned: new PinnedFiles(dataDir).measure,
     directoryBirth: () => directoryBirth(dataDir),
     countsKeys: true,
@@ -251,15 +254,27 @@ function serve(parts: {
   const watched = { tasks, members, events: node.events, dataDir: config.dataDir };
   tasks.spawn('descriptor watch', () => watchDescriptors(watched));
   tasks.spawn('ballast', () => ballast.fill(tasks.signal));
-  const search = { env: seedEnv(env, listeners.tls), node, join: config.join, tasks };
-  tasks.spawn('peer search', () => findPeers(search));
   return {
+    outvoted: searchSeeds(node, config, { env: seedEnv(env, listeners.tls), tasks }),
     facts: ready,
     failed: fatal.promise,
     reloadTls: () => listeners.tls.reload(),
     reportWaiting: (how) => reportWaiting(node, ready.listen, how),
     drain: () => drainNode({ node, listeners, tasks, disk, log }),
   };
+}
+
+/** Looks for the node's peers through --join. Returns `RunningNode.outvoted`. */
+function searchSeeds(
+  node: KvNode,
+  { join, restore }: NodeConfig,
+  { env, tasks }: { readonly env: SeedEnv; readonly tasks: TaskGroup },
+): Promise<void> {
+  tasks.spawn('peer search', () => findPeers({ env, node, join, tasks }));
+  return new Promise((onOutvoted) => {
+    if (restore !== undefined)
+      tasks.spawn('rival search', () => watchRivals(node, { env, join, tasks, onOutvoted }));
+  });
 }
 
 function followMetadata({ metadata, nodeId }: KvNode, { client }: Listeners): void {

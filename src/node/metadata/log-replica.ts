@@ -22,6 +22,7 @@ import {
   logFromSnapshot,
   trimLog,
   type LogPart,
+  type MetadataLog,
 } from '../../core/metadata/metadata-log.js';
 import { historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
 import { learn, vote, type VoteRequest, type VoterState } from '../../core/metadata/voter.js';
@@ -150,7 +151,11 @@ export class LogReplica {
    * Returns an epoch's committed entry, or undefined if it is not applied yet or has been trimmed.
    */
   entryAt(epoch: number): MetadataEntry | undefined {
-    return entryAt(this.#journal.state().log, epoch);
+    return entryAt(this.appliedLog(), epoch);
+  }
+
+  appliedLog(): MetadataLog {
+    return this.#journal.state().log;
   }
 
   /** Whether votes that this node has forgotten may still matter. See `awaitNewEpoch`. */

@@ -9,6 +9,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { snapshotOf } from '../../core/metadata/metadata-codec.js';
+import type { MetadataLog } from '../../core/metadata/metadata-log.js';
 import { refuseRequest } from '../../core/metadata/peer-rights.js';
 import type { LogHistory } from '../../core/metadata/recoveries.js';
 import type { VoteRequest, VoterState } from '../../core/metadata/voter.js';
@@ -145,6 +146,11 @@ export class LogService implements MetadataService {
   /** Returns an epoch's entry, unless it is not applied yet or has been trimmed. */
   entryAt(epoch: number): MetadataEntry | undefined {
     return this.#logReplica.entryAt(epoch);
+  }
+
+  /** Returns the recent entries, and the state before them. */
+  appliedLog(): MetadataLog {
+    return this.#logReplica.appliedLog();
   }
 
   subscribe(listener: (view: ClusterView) => void): () => void {

@@ -8,7 +8,7 @@ import type { NodeContext } from '../services.js';
 import type { OpenedNode } from './open-node.js';
 import type { SerialServices } from './serial-services.js';
 
-interface BackupParts extends Pick<BackupEnv, 'forwarder'> {
+interface BackupParts extends Pick<BackupEnv, 'forwarder' | 'metadataLog'> {
   readonly recovery: Pick<Recovery, 'isOver'>;
   readonly serial: Pick<SerialServices, 'handover'>;
 }
@@ -17,7 +17,7 @@ interface BackupParts extends Pick<BackupEnv, 'forwarder'> {
 export function wireBackup(
   node: NodeContext,
   { store, options }: OpenedNode,
-  { forwarder, recovery, serial }: BackupParts,
+  { forwarder, metadataLog, recovery, serial }: BackupParts,
 ): BackupService | undefined {
   const files = options.backupFiles;
   if (files === undefined) return undefined;
@@ -28,6 +28,7 @@ export function wireBackup(
     log: node.log.child('backup'),
     files,
     forwarder,
+    metadataLog,
     refusal: () => node.readiness.notReady() ?? clockSkewError(node),
     seal: () => upkeep.seal(),
     persistedHold: () => upkeep.persistedHold(),

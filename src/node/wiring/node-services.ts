@@ -95,7 +95,8 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
   });
   const handleAdmin = adminCallHandler(opened);
   const forwarder = new AdminForwarder({ ...node, handleAdmin });
-  const backups = wireBackup(node, opened, { forwarder, recovery, serial });
+  const metadataLog = metadata.appliedLog.bind(metadata);
+  const backups = wireBackup(node, opened, { forwarder, metadataLog, recovery, serial });
   const routers = new RouterTable(node.clock);
   const admin = wireAdmin(opened, shown, { topology: topology.admin, report, routers });
   const health = new HealthMetrics({ ...node, liveness: membership, others, report });

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { epochOf } from '../../core/metadata/metadata-log.js';
 import type { VoterState } from '../../core/metadata/voter.js';
 import type { ClusterSettings } from '../../core/settings.js';
@@ -129,6 +129,20 @@ export async function openDirectory(
     await close();
     throw error;
   }
+}
+
+/** Reads the metadata of a stopped member. Leaves it to the start to report why that fails. */
+export async function peekMetadata(env: DirectoryEnv): Promise<VoterState | undefined> {
+  const read = async (): Promise<VoterState> => {
+    await checkFormat(env.disk);
+    const meta = await openMeta(env, { mustExist: true, checksWriteLog: true });
+    return await loadMetadata(meta).finally(() => meta.close());
+  };
+  await env.disk.lock();
+  const found = await read()
+    .catch(expected)
+    .finally(() => env.disk.unlock());
+  return found instanceof KvError ? undefined : found;
 }
 
 /**

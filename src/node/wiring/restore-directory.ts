@@ -19,6 +19,7 @@ import {
   withoutPlan,
   type NewClusterChoice,
 } from '../../restore/by-node/restored-cluster.js';
+import { assert } from '../../stdx/assert.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { checkFormat, LOG_FOLDER, SHARD_FOLDER, type ProgressEnv } from '../../store/api/format.js';
 import { adoptLog, adoptNothing } from '../../store/api/open.js';
@@ -30,7 +31,7 @@ import {
 } from '../backup/restore-note.js';
 import { countBoot } from '../identity/boot-counter.js';
 import { writeIdentity } from '../identity/identity-file.js';
-import { changesBetween } from '../metadata/metadata-store.js';
+import { changesBetween, loadMetadata } from '../metadata/metadata-store.js';
 import { META_FOLDER } from './open-directory.js';
 
 interface DirectoryRestore extends NewClusterChoice {
@@ -40,9 +41,16 @@ interface DirectoryRestore extends NewClusterChoice {
   readonly summary: BackupSummary;
   /** The parts that are there, once for each segment that is copied at a time. */
   readonly lanes: readonly (readonly BackupLog[])[];
-  /** Runs after the copy, and throws if the node must not take its identity after all. */
-  readonly confirm: () => Promise<void>;
+  /** The id that this node proposes while it copies. */
+  readonly clusterId: string;
+  /** The directory is restored already, and only takes another identity. */
+  readonly isFilled: boolean;
+  /** Runs after the copy, and throws if the node must not take an identity after all. */
+  readonly confirm: () => Promise<Admission>;
 }
+
+/** The cluster that a node enters with its part. */
+export type Admission = Pick<RestoreNote, 'clusterId' | 'isRepeated'>;
 
 /**
  * Turns an empty data directory into that of a stopped member of the restored cluster. It resumes
@@ -50,42 +58,33 @@ interface DirectoryRestore extends NewClusterChoice {
  * @throws KvError
  */
 export async function restoreDirectory(parts: DirectoryRestore): Promise<void> {
-  const { env, name, summary } = parts;
+  const { env, name, summary, isFilled } = parts;
   const { disk } = env;
-  const state = checkedCluster(parts);
-  const { clusterId, members } = state;
-  const nodeId = members.find((one) => one.name === name)?.nodeId;
-  if (nodeId === undefined)
-    throw new KvError(
-      'KV_CONFIG_INVALID',
-      `backup ${summary.id} has no node ${name}: set --name to one of ${namesText(members.map((one) => one.name))}, or restore into a running cluster of another shape`,
-      { hints: ['kv restore --help'] },
-    );
+  checkBackup(parts);
   await disk.lock();
   try {
     await checkFormat(disk);
     const found = await readRestoreNote(disk);
-    if (found?.hasStarted ?? (await holdsData(parts)))
+    if (!isFilled && (found?.hasStarted ?? (await holdsData(parts))))
       throw new KvError(
         'KV_DATA_DIR_UNUSABLE',
         'the data directory holds data, which --restore never overwrites: use an empty one',
       );
-    if (found !== undefined && (found.clusterId !== clusterId || found.name !== name))
+    if (found !== undefined && (found.backup !== summary.id || found.name !== name))
       throw unfinishedDirectory(found);
-    env.log.info(`restoring ${name} from backup ${summary.id}, into the new cluster ${clusterId}`);
     const warning = securityWarning(summary, parts);
     if (warning !== undefined) env.log.warn(warning);
-    const note = { backup: summary.id, clusterId, name, hasStarted: false };
-    await fillStore(parts, found?.stage, (stage) => writeRestoreNote(disk, { stage, ...note }));
-    await parts.confirm();
-    const batch = changesBetween(
-      { log: EMPTY_LOG, acceptor: FRESH_ACCEPTOR },
-      { log: logFromSnapshot(state), acceptor: FRESH_ACCEPTOR },
-    );
-    const meta = await disk.openStorage(META_FOLDER, parts.options);
-    await meta.write(batch, { sync: true }).finally(() => meta.close());
-    await countBoot(disk, env.random);
-    await writeIdentity(disk, { clusterId, nodeId, name });
+    const first = { backup: summary.id, name, stage: 'copying', hasStarted: false } as const;
+    let note: RestoreNote = { ...first, ...found, clusterId: parts.clusterId };
+    const update = (change: Partial<RestoreNote>): Promise<void> =>
+      writeRestoreNote(disk, (note = { ...note, ...change }));
+    if (!isFilled) {
+      env.log.info(`restoring ${name} from backup ${summary.id}`);
+      await fillStore(parts, found?.stage, (stage) => update({ stage }));
+    }
+    const admission = await parts.confirm();
+    await update(admission);
+    await takeIdentity(parts, restoredCluster(summary, parts, admission.clusterId));
   } catch (error) {
     if (!(error instanceof PartDamage)) throw error;
     const message = `${error.problem}: put it back and start again, or restore another backup into empty directories`;
@@ -95,16 +94,47 @@ export async function restoreDirectory(parts: DirectoryRestore): Promise<void> {
   }
 }
 
-function checkedCluster(parts: DirectoryRestore): ClusterMetadata {
-  const { summary, hasCertificate } = parts;
+function checkBackup({ summary, name, hasCertificate }: DirectoryRestore): void {
   const obstacle = obstacleOf(summary);
   if (obstacle !== undefined) throw needsMerge(summary.id, obstacle);
-  if (hasCertificate || stageOf(summary.metadata) === 'off') return restoredCluster(summary, parts);
-  throw new KvError(
-    'KV_CONFIG_INVALID',
-    `backup ${summary.id} is of a secured cluster: issue this node a certificate and pass --tls-dir`,
-    { hints: ['kv help cert node'] },
-  );
+  if (!hasCertificate && stageOf(summary.metadata) !== 'off')
+    throw new KvError(
+      'KV_CONFIG_INVALID',
+      `backup ${summary.id} is of a secured cluster: issue this node a certificate and pass --tls-dir`,
+      { hints: ['kv help cert node'] },
+    );
+  const names = withoutPlan(summary.metadata).members.map((one) => one.name);
+  if (!names.includes(name))
+    throw new KvError(
+      'KV_CONFIG_INVALID',
+      `backup ${summary.id} has no node ${name}: set --name to one of ${namesText(names)}, or restore into a running cluster of another shape`,
+      { hints: ['kv restore --help'] },
+    );
+}
+
+/** Replaces any earlier metadata and votes in one batch. The store holds no id of the cluster. */
+async function takeIdentity(
+  { env: { disk, random, log }, options, name }: DirectoryRestore,
+  state: ClusterMetadata,
+): Promise<void> {
+  const { clusterId, clusterName, members } = state;
+  const nodeId = members.find((one) => one.name === name)?.nodeId;
+  assert(nodeId !== undefined, 'the name was checked before the copy');
+  const empty = { log: EMPTY_LOG, acceptor: FRESH_ACCEPTOR };
+  const meta = await disk.openStorage(META_FOLDER, options);
+  try {
+    const stored = await loadMetadata(meta);
+    const removals = changesBetween(stored, empty);
+    const puts = changesBetween(empty, { ...empty, log: logFromSnapshot(state) });
+    // A node that keeps its cluster must keep its promises.
+    if (stored.log.state?.clusterId !== clusterId)
+      await meta.write([...removals, ...puts], { sync: true });
+  } finally {
+    await meta.close();
+  }
+  await countBoot(disk, random);
+  await writeIdentity(disk, { clusterId, nodeId, name });
+  log.info(`${name} belongs to the new cluster ${clusterName} (${clusterId})`);
 }
 
 async function holdsData({ env: { disk }, options }: DirectoryRestore): Promise<boolean> {

@@ -8,10 +8,9 @@ import { withLeaving } from '../../core/rebalance/plan-entries.js';
 import { isUrgent } from '../../core/rebalance/topology-plan.js';
 import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
 import { securityOf, stageOf } from '../../core/security/security-state.js';
-import { hex32, utf8Encode } from '../../stdx/bytes.js';
-import { hash64 } from '../../stdx/hash64.js';
 import { namesText } from '../../stdx/wording.js';
 import type { BackupLogs } from '../backup-log.js';
+import { derivedId, idOf } from './cluster-id.js';
 
 /** What the nodes of one restore must agree on, apart from the backup. */
 export interface NewClusterChoice {
@@ -76,25 +75,23 @@ export function withoutPlan(metadata: ClusterMetadata): ClusterMetadata {
   return { ...rest, members, ...(joins.length > 0 && { staged: joins }) };
 }
 
-/** Whether a cluster was restored by node from this backup. It needs no access to the backup. */
-export function isRestoredFrom(clusterId: string, backupId: string): boolean {
-  return clusterId.startsWith(idOf(backupId).slice(0, 8));
-}
-
 /**
- * Computes the first metadata of the new cluster. Every node gets the same result without asking
- * another. Nodes that were given different choices get different cluster ids, and never mix.
+ * Computes the first metadata of the new cluster. Nodes with the same choice and id get the same
+ * result. Without an id, it has the one that release 0.6.0 derives.
  */
-export function restoredCluster(summary: BackupSummary, choice: NewClusterChoice): ClusterMetadata {
+export function restoredCluster(
+  summary: BackupSummary,
+  choice: NewClusterChoice,
+  id?: string,
+): ClusterMetadata {
   const { backup, maintenance, ended, initialNodes, ...old } = withoutPlan(summary.metadata);
   const { clusterName = old.clusterName, hasCertificate } = choice;
   const security =
     hasCertificate && stageOf(old) === 'off'
       ? { ...securityOf(old), stage: 'required' as const }
       : old.security;
-  const own = idOf(`${old.clusterId} ${clusterName} ${security?.stage ?? ''}`);
-  const clusterId = idOf(summary.id).slice(0, 8) + own.slice(0, 8);
-  // A backup's folders are named by node id, so the new cluster cannot prune the original's.
+  const clusterId = id ?? derivedId(summary, clusterName, security?.stage);
+  // A backup's folders are named by node id, so the new cluster cannot prune another's.
   const renamed = (nodeId: NodeId): NodeId => idOf(`${clusterId} ${nodeId}`);
   const members = old.members.map((member, at) => ({
     ...member,
@@ -133,9 +130,4 @@ export function restoredCluster(summary: BackupSummary, choice: NewClusterChoice
 /** A hint up to this version may be older than a tombstone that was purged. */
 export function staleHintMs({ upToMs, metadata }: Pick<BackupLogs, 'upToMs' | 'metadata'>): number {
   return Math.max(0, Math.floor(upToMs - forgottenAgeAt(metadata.settings, upToMs)));
-}
-
-function idOf(text: string): string {
-  const { hi, lo } = hash64(utf8Encode(text), { hi: 0, lo: 0 });
-  return hex32(hi) + hex32(lo);
 }

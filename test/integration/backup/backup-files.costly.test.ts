@@ -394,6 +394,13 @@ it('retention counts and deletes only the backups that its namespaces replace', 
   expect(await verdicts()).toEqual([3, 4, 5, 6].map(idOf));
 });
 
+it('retention neither counts nor deletes the backups of a twin', async () => {
+  for (const number of [1, 2, 3, 4]) await backUp(manifestOf(number, [1]));
+  const isOwn = ({ id }: { readonly id: string }): boolean => [2, 3].map(idOf).includes(id);
+  await files.prune(place, { keep: 1, kept: [] }, { ...SCOPE, isOwn });
+  expect(await verdicts()).toEqual([1, 3, 4].map(idOf));
+});
+
 describe('a backup of two nodes, followed by a newer one', () => {
   const other = { name: 'n2', nodeId: '00000000000000a2' };
   const retention = { keep: 1, kept: [] };

@@ -44,6 +44,15 @@ it('one backup runs per interval, at its offset, until the schedule is turned of
   expect((await status()).backup).toBeUndefined();
 });
 
+it('retention is told which backups the log of this cluster knows', async () => {
+  await cluster.scheduler.advance(3 * MINUTE_MS);
+  const isOwn = mount.scopes.get('n1')?.isOwn;
+  const upToMs = cluster.machine('n1').clock.wallMs() - MINUTE_MS;
+  expect(mount.ids().map((id) => isOwn?.({ id, upToMs }))).toEqual([true, true, true, true]);
+  expect(isOwn?.({ id: '20260101-000000-7717', upToMs })).toBe(false);
+  expect(isOwn?.({ id: '19700101-000000-01d0', upToMs: 0 })).toBe(true);
+});
+
 it('a node that counts fewer backups is told what the others expired', async () => {
   mount.keptFromMs.set('n1', 7).set('n2', 7).set('n3', 5);
   await cluster.until(() => mount.retentions.length === 7, 2 * MINUTE_MS);

@@ -1,13 +1,19 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
+import { logFromSnapshot } from '../../../src/core/metadata/metadata-log.js';
 import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
 import { SLOT_COUNT, tokenOf } from '../../../src/core/ring/token.js';
 import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
+import { ownBackups } from '../../../src/node/backup/own-backups.js';
 import { readRestoreNote } from '../../../src/node/backup/restore-note.js';
 import { readIdentity } from '../../../src/node/identity/identity-file.js';
+import { drawClusterId, fitsRestore } from '../../../src/restore/by-node/cluster-id.js';
+import { restoredCluster } from '../../../src/restore/by-node/restored-cluster.js';
+import { findBackup } from '../../../src/restore/io/open-parts.js';
+import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { LOG_FOLDER } from '../../../src/store/format.js';
 import { defined } from '../../support/defined.js';
@@ -199,6 +205,21 @@ describe('a restore by node', () => {
     await restored.until(() => hints.count > 0);
     await restored.until(() => hints.count === 0);
     expect(await restored.content()).toEqual(balanced);
+  });
+
+  it('prunes no unknown backup if release 0.6.0 has given it the ids of a twin', async () => {
+    const { backups, id } = await backedUp();
+    const { summary } = await findBackup(backups.dir, id, {});
+    const choice = { clusterName: undefined, hasCertificate: false };
+    const derived = restoredCluster(summary, choice);
+    const drawn = restoredCluster(summary, choice, drawClusterId(derived, new SeededRandom(1)));
+    const prunes = [derived, drawn].map((state) => ownBackups(logFromSnapshot(state))(summary));
+    expect(prunes).toEqual([false, true]);
+
+    const secured = restoredCluster(summary, { ...choice, hasCertificate: true });
+    const ids = [derived, drawn].map(({ clusterId }) => clusterId);
+    expect(ids.map((one) => fitsRestore(drawn, one))).toEqual([true, true]);
+    expect(ids.map((one) => fitsRestore(secured, one))).toEqual([false, false]);
   });
 
   it('warns of unknown security, and takes no identity that the seeds deny after the copy', async () => {

@@ -3,11 +3,14 @@ import type { BackupSummary } from '../../../src/core/backup/manifest.js';
 import type { StoredPart } from '../../../src/host/backup/read-backups.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { readIdentity } from '../../../src/node/identity/identity-file.js';
-import { restoreDirectory } from '../../../src/node/wiring/restore-directory.js';
+import { restoreDirectory, type Admission } from '../../../src/node/wiring/restore-directory.js';
 import { damagedPart, type BackupLog } from '../../../src/restore/backup-log.js';
+import { drawClusterId } from '../../../src/restore/by-node/cluster-id.js';
+import { restoredCluster } from '../../../src/restore/by-node/restored-cluster.js';
 import { findBackup } from '../../../src/restore/io/open-parts.js';
 import { RestoreFiles } from '../../../src/restore/io/restore-files.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
+import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
@@ -16,6 +19,8 @@ import { LogDisk } from '../../../src/store/log/log-disk.js';
 import { STORE_OPTIONS } from '../../../src/store/store-options.js';
 import { ChangingCluster } from '../cluster/changing-cluster.js';
 import { nowOf, type BackupDir, type Content } from './backup-dir.js';
+
+const CHOICE = { clusterName: undefined, hasCertificate: false };
 
 /** Reads files without waiting, because virtual time does not wait for real I/O. */
 async function logOf(part: StoredPart): Promise<BackupLog> {
@@ -44,12 +49,15 @@ export class RestoredCluster extends ChangingCluster {
   readonly names: readonly string[];
   readonly #summary: BackupSummary;
   logs: readonly BackupLog[];
-  confirm = (): Promise<void> => Promise.resolve();
+  clusterId: string;
+  confirm = (): Promise<Admission> => Promise.resolve({ clusterId: this.clusterId });
 
   private constructor(summary: BackupSummary, logs: readonly BackupLog[]) {
     super(new Scheduler(eachTurn), summary.upToMs % 1000);
     this.#summary = summary;
     this.logs = logs;
+    const random = new SeededRandom(summary.metadata.epoch);
+    this.clusterId = drawClusterId(restoredCluster(summary, CHOICE), random);
     this.names = summary.metadata.members.flatMap((one) =>
       one.state === 'removed' ? [] : one.name,
     );
@@ -84,8 +92,9 @@ export class RestoredCluster extends ChangingCluster {
       summary: this.#summary,
       lanes: [this.logs, this.logs],
       confirm: this.confirm,
-      clusterName: undefined,
-      hasCertificate: false,
+      clusterId: this.clusterId,
+      isFilled: false,
+      ...CHOICE,
     });
     try {
       return await this.run(Promise.race([filled.then(() => true), crashed.promise]));

@@ -124,7 +124,11 @@ export interface DescribeResponse {
     | string
     | undefined;
   /** If set, `namespaces` and `nodes` lack each part whose digest the request had in the same place. */
-  readonly parts?: DescribedParts | undefined;
+  readonly parts?:
+    | DescribedParts
+    | undefined;
+  /** Set while a restore by node is unfinished. Absent before 0.7.0. */
+  readonly restoring?: boolean | undefined;
 }
 
 /** The first part of a description is its namespaces. Each further one is the next 64 members. */
@@ -2340,6 +2344,7 @@ function createBaseDescribeResponse(): DescribeResponse {
     tokensOmitted: undefined,
     routerDc: undefined,
     parts: undefined,
+    restoring: undefined,
   };
 }
 
@@ -2392,6 +2397,9 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
     }
     if (message.parts !== undefined) {
       DescribedParts.encode(message.parts, writer.uint32(178).fork()).join();
+    }
+    if (message.restoring !== undefined) {
+      writer.uint32(184).bool(message.restoring);
     }
     return writer;
   },
@@ -2535,6 +2543,14 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
             }
 
             message.parts = DescribedParts.decode(reader, reader.uint32());
+            continue;
+          }
+          case 23: {
+            if (tag !== 184) {
+              break;
+            }
+
+            message.restoring = reader.bool();
             continue;
           }
         }

@@ -506,7 +506,12 @@ export interface LoadProgress {
   /** Of the step, from 0 to 1. */
   readonly share: number;
   /** The estimated time until the step ends. */
-  readonly leftMs?: number | undefined;
+  readonly leftMs?:
+    | number
+    | undefined;
+  /** The name of the new cluster, and the id that this node proposes for it. Absent before 0.7.0. */
+  readonly cluster?: string | undefined;
+  readonly clusterId?: string | undefined;
 }
 
 /** The first condition that did not hold, and the state of its key. */
@@ -3202,7 +3207,16 @@ export const Error: MessageFns<Error> = {
 };
 
 function createBaseLoadProgress(): LoadProgress {
-  return { job: "", node: "", backup: "", step: "", share: 0, leftMs: undefined };
+  return {
+    job: "",
+    node: "",
+    backup: "",
+    step: "",
+    share: 0,
+    leftMs: undefined,
+    cluster: undefined,
+    clusterId: undefined,
+  };
 }
 
 export const LoadProgress: MessageFns<LoadProgress> = {
@@ -3224,6 +3238,12 @@ export const LoadProgress: MessageFns<LoadProgress> = {
     }
     if (message.leftMs !== undefined) {
       writer.uint32(49).double(message.leftMs);
+    }
+    if (message.cluster !== undefined) {
+      writer.uint32(58).string(message.cluster);
+    }
+    if (message.clusterId !== undefined) {
+      writer.uint32(66).string(message.clusterId);
     }
     return writer;
   },
@@ -3287,6 +3307,22 @@ export const LoadProgress: MessageFns<LoadProgress> = {
             }
 
             message.leftMs = reader.double();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.cluster = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.clusterId = reader.string();
             continue;
           }
         }

@@ -111,12 +111,13 @@ function ruleOf(
   { keep, kept, holds = [] }: Retention & { readonly holds?: readonly RestoreHold[] },
   scope: RetentionScope,
 ): Rule {
-  const { namespaces } = scope;
-  const own = scheduled.filter(({ isFinished }) => isFinished);
+  const { namespaces, isOwn = () => true } = scope;
+  const own = scheduled.filter((one) => one.isFinished && isOwn(one));
   const times = own.filter((one) => coversNamespaces(one, namespaces)).map(({ upToMs }) => upToMs);
   const keptFromMs = Math.max(scope.keptFromMs, times.sort((a, b) => b - a)[keep - 1] ?? 0);
   const isExpired = (backup: ManifestHead): boolean =>
     backup.upToMs < keptFromMs &&
+    isOwn(backup) &&
     !kept.includes(backup.id) &&
     !holds.some((hold) => holdCovers(hold, backup.id)) &&
     (namespaces.length === 0 || backup.namespaces.every((name) => namespaces.includes(name)));

@@ -8,6 +8,7 @@ const BACKUP: Row = {
   id: 'b1',
   state: 'complete',
   cluster: 'prod',
+  clusterId: '5f',
   upTo: undefined,
   scheduled: false,
   namespaces: ['default'],
@@ -31,6 +32,7 @@ it('shows how many members a backup has, and its whole and added size', () => {
 it.each<readonly [string, Partial<Row>]>([
   ['KIND', { scheduled: true }],
   ['CLUSTER', { cluster: 'test' }],
+  ['CLUSTER ID', { clusterId: 'a0' }],
   ['NAMESPACES', { allNamespaces: false }],
 ])('adds the column %s when a backup differs in it', (column, difference) => {
   const [header] = cellsOf([BACKUP, { ...BACKUP, ...difference }]);

@@ -2,7 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import type { DescribeView } from '../../../../src/core/views/describe-views.js';
 import { eachTurn } from '../../../../src/host/turn.js';
-import { seedViews } from '../../../../src/node/io/restore-node.js';
+import { seedReplies } from '../../../../src/node/io/restore-node.js';
+import { viewsIn } from '../../../../src/node/io/seeds.js';
 import { LogRecorder } from '../../../../src/sim/recorders.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
@@ -18,7 +19,7 @@ async function ask(replyAt: (ms: number) => { error: KvError } | { view: Describ
     { address: 'n1', error: COPYING },
     { address: 'n2', ...replyAt(scheduler.nowMs()) },
   ];
-  const views = await scheduler.settle(seedViews(query, env), 20_000);
+  const views = viewsIn(await scheduler.settle(seedReplies(query, env), 20_000));
   return { views, warnings: log.lines.length };
 }
 
