@@ -64,6 +64,13 @@ export class Introduction {
     const self = present.filter(({ nodeId }) => nodeId === directory.nodeId);
     const rank = ({ nodeId }: Member): number => (voters.includes(nodeId) ? 0 : 1);
     const others = present.filter((one) => one !== self[0]).sort((a, b) => rank(a) - rank(b));
+    // The first metadata of a restore by node has no addresses, so only the seeds lead to its members.
+    const unlisted = seeds.flatMap(({ nodeId, host, port }) => {
+      const member = present.find((one) => one.nodeId === nodeId);
+      return port > 0 && member?.addresses.peerPort === 0
+        ? { nodeId: member.nodeId, host, port }
+        : [];
+    });
     // A node without peers greets nobody: its copy is a separate cluster, and cannot disturb it.
     const greeted = (others.length > 0 ? [...self, ...acrossHosts(others, self[0])] : [])
       .slice(0, LIMITS.metadataPullPeers + 1)
@@ -71,6 +78,7 @@ export class Introduction {
         nodeId,
         ...(directory.addresses.get(nodeId)?.[0] ?? { host, port }),
       }))
+      .concat(unlisted.slice(0, LIMITS.metadataPullPeers))
       .filter(({ host, port }) => host !== own.host || port !== own.peerPort);
     const greet = (link: PeerLink): Promise<unknown> =>
       link.control({ kind: 'probe' }, LIMITS.metadataPullMs);
