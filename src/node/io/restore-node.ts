@@ -293,7 +293,9 @@ export async function watchRivals(
     rounds = rival === undefined ? 0 : rounds + 1;
     if (rival === undefined || metadata.current()?.metadata !== state) continue;
     // Two nodes that list only each other must not swap their ids, so the one that leads waits.
-    if (leaderOf([rival, state]) === rival || rounds >= RIVALS.patience) return onOutvoted();
+    if (leaderOf([rival, state]) !== rival && rounds < RIVALS.patience) continue;
+    onOutvoted();
+    return;
   }
 }
 

@@ -84,7 +84,7 @@ describe('restores by node of one backup', { timeout: 480_000 }, () => {
       .toMatchObject({ liveness: 'up', clientPort: alone.client.port });
 
     // The second loss must also pass the boot that the first one has reached.
-    for (const _ of [1, 2]) {
+    for (let losses = 0; losses < 2; losses++) {
       await cluster.node('n2').process.kill();
       rmSync(join(stage.dir, 'n2'), { recursive: true });
       const again = await cluster.startNode('n2', flags);

@@ -1,5 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { stepByNode, unfinishedByNode } from '../../../src/core/backup/restore-state.js';
 import { KvError } from '../../../src/core/errors.js';
 import { logFromSnapshot } from '../../../src/core/metadata/metadata-log.js';
 import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
@@ -13,6 +14,7 @@ import { readIdentity } from '../../../src/node/identity/identity-file.js';
 import { drawClusterId, fitsRestore } from '../../../src/restore/by-node/cluster-id.js';
 import { restoredCluster } from '../../../src/restore/by-node/restored-cluster.js';
 import { findBackup } from '../../../src/restore/io/open-parts.js';
+import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { LOG_FOLDER } from '../../../src/store/format.js';
@@ -108,6 +110,20 @@ describe('a restore by node', () => {
     expect.soft(total('kv_metadata_proposals_total', { outcome: 'outbid' })).toBeLessThan(12);
     // Each node records its address, and a few entries hold all shares.
     expect(restored.view('n1').metadata.epoch - firstEpoch).toBeLessThan(24 + 12);
+  });
+
+  it('takes a part again from a node that lost its disk while the nodes compared', async () => {
+    const { backups, id, expected } = await backedUp();
+    const restored = await RestoredCluster.before(backups, id);
+    await restored.bringUp();
+    const stepNow = () => stepByNode(defined(unfinishedByNode(restored.view('n1').metadata))).step;
+    await restored.until(() => stepNow() === 'comparing');
+    restored.kill('n2');
+    restored.addMachine('n2', new MemoryDisk());
+    restored.acceptingRollback.add('n2');
+    await restored.fill('n2');
+    expect(await restored.content()).toEqual(expected);
+    expect(restored.keysOn('n2')).toHaveLength(20);
   });
 
   it('knows its number of keys without another walk', async () => {
