@@ -9,7 +9,7 @@ import { livenessAt } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { clusterLatency } from '../latency/fetch-latency.js';
-import { endpointOf } from '../member-caller.js';
+import { endpointOf } from '../member-endpoint.js';
 import type { MissingPart } from '../output/envelope.js';
 import { redactedJson } from './redacted-json.js';
 

@@ -4,7 +4,7 @@ import { isMissingMethod } from '../../core/features.js';
 import type { LatencyQuery, LatencyView } from '../../core/latency/latency-views.js';
 import { compareNames } from '../../stdx/compare-names.js';
 import { explainOlderNode } from '../errors/older-node.js';
-import { endpointOf } from '../member-caller.js';
+import { endpointOf } from '../member-endpoint.js';
 
 /** Asks any node, or an upgraded one if that node is too old. @throws KvError */
 export function clusterLatency(client: KvClient, query: LatencyQuery): Promise<LatencyView> {

@@ -20,7 +20,7 @@ import { formatElapsed, formatLatency } from '../../stdx/figures.js';
 import { inertLine, keyText } from '../../stdx/inert-text.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
-import { endpointOf } from '../member-caller.js';
+import { endpointOf } from '../member-endpoint.js';
 import { missingWarnings, type Facts, type MissingPart } from '../output/envelope.js';
 import { adviceLines, document, timeText } from '../output/lines.js';
 import { noteLines } from '../output/many-rows.js';

@@ -6,7 +6,7 @@ import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../../core/views/namespace-views.js';
 import { namesText } from '../../stdx/wording.js';
 import type { Printer } from '../base-command.js';
-import { describedEndpoint } from '../member-caller.js';
+import { describedEndpoint } from '../member-endpoint.js';
 import type { Warning } from '../output/envelope.js';
 import { feedSizeWarnings } from './namespace-sizes.js';
 import { renderNamespaceChanged } from './render-namespaces.js';

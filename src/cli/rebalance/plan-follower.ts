@@ -13,7 +13,7 @@ import { assert } from '../../stdx/assert.js';
 import type { KnownMembers } from '../failover-client.js';
 import { detachedFrom } from '../job/found-job.js';
 import { pollJob, type JobWatch } from '../job/poll-job.js';
-import { endpointOf } from '../member-caller.js';
+import { endpointOf } from '../member-endpoint.js';
 import { cleanText } from '../output/show-key.js';
 import { planEnd, type PlanEnd } from './plan-end.js';
 import { PlanProgressPrinter } from './plan-progress-printer.js';

@@ -26,7 +26,7 @@ import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import { confirmByName, confirmYes, type Confirmation } from '../confirm.js';
 import { EXIT } from '../errors/exit-codes.js';
 import type { JobWatch } from '../job/poll-job.js';
-import { describedEndpoint } from '../member-caller.js';
+import { describedEndpoint } from '../member-endpoint.js';
 import { adviceLines, document } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';

@@ -22,7 +22,7 @@ import type { NamespaceView } from '../../core/views/namespace-views.js';
 import { pause } from '../../env/pause.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { countOf } from '../../stdx/wording.js';
-import { describedEndpoint } from '../member-caller.js';
+import { describedEndpoint } from '../member-endpoint.js';
 import type { Warning } from '../output/envelope.js';
 import { RestoreReporter } from './restore-reporter.js';
 import { callRestore, RestoreWriter, type BatchLimits, type RestoreEnv } from './restore-writer.js';

@@ -1,6 +1,6 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { describedEndpoint } from '../../cli/member-caller.js';
+import { describedEndpoint } from '../../cli/member-endpoint.js';
 import { behindWarnings } from '../../cli/namespace/change-namespace.js';
 import { document } from '../../cli/output/lines.js';
 import { renderTable, type Column } from '../../cli/output/table.js';

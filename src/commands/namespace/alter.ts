@@ -1,7 +1,7 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import { ClientCommand, type ConnectionFlags } from '../../cli/client-command.js';
 import { ACCEPT_LINK_FLAG, decisionsIn } from '../../cli/dc/decision-flags.js';
-import { describedEndpoint } from '../../cli/member-caller.js';
+import { describedEndpoint } from '../../cli/member-endpoint.js';
 import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
 import {
   CHANGES_FLAGS,

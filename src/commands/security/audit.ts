@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { describedEndpoint } from '../../cli/member-caller.js';
+import { describedEndpoint } from '../../cli/member-endpoint.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import { auditSettingLines } from '../../cli/security/render-audit.js';
 import { waitsForUpgrade } from '../../core/features.js';

@@ -3,7 +3,7 @@ import { ClientCommand, type ConnectionFlags } from '../../cli/client-command.js
 import { promptOnTerminal } from '../../cli/confirm.js';
 import type { GivenFlags } from '../../cli/errors/advice.js';
 import { pathFlag } from '../../cli/flags.js';
-import { describedEndpoint } from '../../cli/member-caller.js';
+import { describedEndpoint } from '../../cli/member-endpoint.js';
 import { document } from '../../cli/output/lines.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { Authority, issueTime, type IssuedCertificate } from '../../cli/security/authority.js';
