@@ -52,7 +52,7 @@ describe('docs/scenarios.md', () => {
     const forms = rowsUnder('Faults').flatMap(([some]) => some.slice(0, 2));
     const lines = forms.filter((form) => !/^[-+]/.test(form)).map(lineOf);
     const kinds = lines.map((line) => parseScenario(`at 1s ${line}`).faults[0]?.fault.kind);
-    expect(new Set(kinds).size).toBe(22);
+    expect(new Set(kinds).size).toBe(23);
     const verbs = [...new Set(lines.map((line) => line.split(' ')[0]))];
     const refused = (): unknown => parseScenario('at 1s explode n1');
     expect(refused).toThrow(`expected a fault: ${verbs.join(', ')}`);
