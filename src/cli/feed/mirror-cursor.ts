@@ -61,8 +61,8 @@ export async function loadCursor(
     (saved.filter === own.filter ? undefined : 'with another --prefix or --worker: to change them');
   if (fresh === undefined && change !== undefined)
     throw badUsage(`${path} belongs to a mirror ${change}, repeat the command with --mend`);
-  if (fresh !== undefined && hasGoneBack(saved, decodeFeedCursor(fresh)))
-    return { cursor, state: 'stale' };
+  const loss = fresh === undefined ? undefined : lossOfHistory(saved, decodeFeedCursor(fresh));
+  if (loss !== undefined) return { cursor, state: loss };
   if (change !== undefined) return { cursor, state: 'none' };
   return { cursor, state: file.isUnverified ? 'unverified' : 'verified' };
 }
@@ -82,13 +82,15 @@ async function lossOfTarget({ target }: MirrorPair, saved: string): Promise<stri
   return 'whose target was dropped: to copy everything again';
 }
 
-/** Whether the source's metadata, or the notes of all its nodes, have been rolled back or lost. */
-function hasGoneBack(saved: FeedCursor, now: FeedCursor): boolean {
-  if (saved.feed !== now.feed) return saved.feed > now.feed;
+/** Says whether the source's metadata, or the notes of all its nodes, have been rolled back or lost. */
+function lossOfHistory(saved: FeedCursor, now: FeedCursor): CursorState | undefined {
+  if (saved.feed !== now.feed) return saved.feed > now.feed ? 'stale' : undefined;
   const positions = new Map(now.members.map(({ member, position }) => [member, position]));
   const verdicts = saved.members.flatMap(({ member, position: old }) => {
     const own = positions.get(member);
-    return old && own ? [own.chain !== old.chain || own.number < old.number] : [];
+    if (!old || !own) return [];
+    return own.chain !== old.chain ? 'unchained' : own.number < old.number ? 'stale' : 'kept';
   });
-  return verdicts.length > 0 && verdicts.every(Boolean);
+  if (verdicts.length === 0 || verdicts.includes('kept')) return undefined;
+  return verdicts.includes('stale') ? 'stale' : 'unchained';
 }

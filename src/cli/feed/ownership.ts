@@ -20,9 +20,10 @@ const TELLING_KEYS = 16;
 
 /**
  * What a cursor file says of the target. A `verified` copy was made with this source and share. The
- * source of a `stale` cursor has since been dropped, restored or rolled back.
+ * source of a `stale` cursor has since been dropped, restored or rolled back. That of an `unchained`
+ * one has begun new chains of notes, which a rollback does, but so does the rebuild of an index.
  */
-export type CursorState = 'none' | 'unverified' | 'verified' | 'stale';
+export type CursorState = 'none' | 'unverified' | 'verified' | 'stale' | 'unchained';
 
 interface Claim extends MirrorPair {
   readonly mends: boolean;
@@ -53,6 +54,9 @@ const isLoss = ({ kind }: Difference): boolean => kind !== 'missing';
 /** A key that the source has deleted leaves a tombstone there. */
 const isUnknown = ({ kind, version }: Difference): boolean =>
   kind === 'extra' && version === NO_STAMP;
+/** Whether the target has a write that the source never had, or has lost, after `sinceMs`. */
+const isAhead = (one: Difference, sinceMs = 0): boolean =>
+  isUnknown(one) || (isLoss(one) && one.held.ms > Math.max(one.version.ms, sinceMs));
 
 /**
  * Asks before a mirror destroys keys that its source did not put into the target, and records in the
@@ -78,7 +82,7 @@ export async function claimTarget(claim: Claim): Promise<void> {
   const owns =
     (mends && isConfirmed) ||
     (hasNoLoss && worker === undefined) ||
-    (isUnmarked && (doubt === undefined || source.view.restore === undefined));
+    (isUnmarked && doubt === undefined);
   if (isResumed ? !isUnmarked && cursor !== 'verified' : !isUnmarked || doubt !== undefined)
     await target.markInOrder(OTHER);
   if (owns) await target.markInOrder(`${OWNER}${source.id}`);
@@ -115,6 +119,8 @@ async function doubtOf(claim: Claim, standing: Standing): Promise<Doubt | undefi
     return { why: 'has lost the history that this copy was made from', endangers: isLoss };
   if (!isUnmarked && !isOwner && !isSharing)
     return { why: 'is not the one that made this copy', endangers: isLoss };
+  if (cursor === 'unchained')
+    return { why: 'has lost its history, and the target is ahead of it', endangers: isAhead };
   const isMaker = isOwner && covers.length > 0;
   if (isMaker && cursor === 'verified') return undefined;
   const isCertain = isMaker && !isMixed && cursor === 'none';
@@ -136,8 +142,7 @@ async function reversalDoubt(pair: MirrorPair): Promise<Doubt | undefined> {
   const restoredMs = restore ? versionOfRestore(restore).ms : Infinity;
   return {
     why: 'is itself a copy, and the target has writes that it never received',
-    endangers: (one) =>
-      isUnknown(one) || (isLoss(one) && one.held.ms > Math.max(one.version.ms, restoredMs)),
+    endangers: (one) => isAhead(one, restoredMs),
   };
 }
 

@@ -84,7 +84,7 @@ it('a mirror loses nothing when either side goes back in time', { timeout: 360_0
 
   await first.rollBackAfter(write('new'));
   expect(await mirror()).toMatchObject({ code: 65, ...says('ahead') });
-  expect(await mirror('--mend')).toMatchObject({ code: 2, ...says('--confirm shop') });
+  expect(await mirror('--mend')).toMatchObject({ code: 7, ...says('--confirm shop') });
 
   const forgetful = await first.kv(`mirror --to ${copy.address} --to-namespace shop --mend`);
   expect(forgetful).toMatchObject({ code: 7, ...says('namespace default') });

@@ -1,10 +1,18 @@
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { CursorFile } from '../../../src/cli/feed/cursor-file.js';
 import { LoopGuard, type MirrorPair } from '../../../src/cli/feed/loop-guard.js';
+import { loadCursor } from '../../../src/cli/feed/mirror-cursor.js';
 import { MirrorSide } from '../../../src/cli/feed/mirror-side.js';
 import { mirror } from '../../../src/cli/feed/mirror.js';
 import { claimTarget, type CursorState } from '../../../src/cli/feed/ownership.js';
 import { verify, type VerifyReport } from '../../../src/cli/feed/verify.js';
 import type { KvClient } from '../../../src/client/client.js';
+import {
+  decodeFeedCursor,
+  encodeFeedCursor,
+  type MemberPosition,
+} from '../../../src/core/feed/feed-cursor.js';
 import {
   NAMESPACE_MODES,
   type NamespaceMode,
@@ -14,6 +22,7 @@ import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
 import { collect } from '../../support/scan/scan-cluster.js';
+import { temporaryDir } from '../../support/temporary-dir.js';
 
 const COPY = { namespace: 'copy' } as const;
 const KEYS = Array.from({ length: 20 }, (_, i) => `k${i}`);
@@ -65,14 +74,14 @@ class Mirror {
   }
 
   /** Mends as the command does. Returns the question that the user was asked, and accepts it or not. */
-  async mend(accepts = false): Promise<string | undefined> {
+  async mend(accepts = false, cursor: CursorState = 'none'): Promise<string | undefined> {
     let question: string | undefined;
     const confirm = async (what: string): Promise<void> => {
       question = what;
       if (!accepts) throw DECLINED;
     };
     const run = async (pair: MirrorPair): Promise<void> => {
-      await claimTarget({ mends: true, cursor: 'none', confirm, ...pair });
+      await claimTarget({ mends: true, cursor, confirm, ...pair });
       await verify({ mends: true, ...pair });
     };
     await cluster.run(
@@ -240,6 +249,54 @@ describe('a mend', () => {
     expect(await new Mirror('shop', 'third').mend()).toBeUndefined();
     expect(await valuesOf('third')).toEqual(all('w'));
   });
+
+  it('asks after a wrong source has filled a target without marks with its own keys', async () => {
+    await boot();
+    await set('copy', 'v');
+    await set('third', 'w', [...some('x'), ...some('y')]);
+    const wrong = new Mirror('third');
+    for (let run = 0; run < 2; run++) {
+      await wrong.once();
+      expect(await wrong.mend()).toContain('deletes 20 keys');
+    }
+  });
+
+  /** The state of a cursor file whose position differs from the node's present one. */
+  async function stateWith(change: (now: MemberPosition['position']) => object) {
+    const pair = await cluster.run(new Mirror().pair(false));
+    const fresh = await cluster.mark();
+    const now = decodeFeedCursor(fresh);
+    const members = now.members.map(({ position, ...rest }) => ({
+      position: position && { ...position, ...change(position) },
+      ...rest,
+    }));
+    const path = join(temporaryDir(), 'cursor');
+    const file = new CursorFile(path, pair.target.id);
+    await file.advance(encodeFeedCursor({ ...now, members }));
+    return (await loadCursor(file, pair, { path, fresh, wayBack: '' })).state;
+  }
+
+  it.each(NAMESPACE_MODES)(
+    'after a new chain of notes asks only if the copy is ahead, in %s mode',
+    async (mode) => {
+      await boot(mode);
+      await set('shop', 'v');
+      const one = new Mirror();
+      await one.once();
+      await cluster.scheduler.advance(1_000);
+      await set('shop', 'w');
+      await set('shop', undefined, ['k1']);
+      expect(await one.mend(false, await stateWith(() => ({ number: 1e6 })))).toBeDefined();
+      const state = await stateWith((now) => ({ chain: (now?.chain ?? 0) === 1 ? 2 : 1 }));
+      expect(await one.mend(false, state)).toBeUndefined();
+      expect(await valuesOf('copy')).toEqual(all('w').slice(1));
+      // An update, a key that came back, and a new key, which the source has all lost.
+      for (const key of ['k0', 'k1', 'new']) {
+        await set('copy', 'lost', [key]);
+        expect(await one.mend(true, state)).toContain('1 key');
+      }
+    },
+  );
 
   it('asks if --prefix is missing, and not if the prefix only grows', async () => {
     await boot();
