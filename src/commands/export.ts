@@ -24,7 +24,7 @@ export default class Export extends ClientCommand {
 
   static override readonly description = `\`kv import\` reads the result back byte for byte, with expiry times and siblings. Binary data is written as base64. In CSV and TSV, text that a spreadsheet would run as a formula gets a leading apostrophe, which the import removes.
 
-The file appears only when it is complete. If it replaces a file ten times its size, or has no keys, the old file stays as FILE.replaced. An export is not a snapshot: it may or may not include writes made while it runs.`;
+The file appears only when it is complete. If it replaces a file ten times its size, or has no keys, the old file stays as FILE.replaced, or as FILE.replaced.2 and so on if a much larger file has that name. An export is not a snapshot: it may or may not include writes made while it runs.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> -n shop -o shop.jsonl',
@@ -102,7 +102,7 @@ The file appears only when it is complete. If it replaces a file ten times its s
   async #spare(file: string, size: ExportSize): Promise<ExportSize> {
     const old = await stat(file).catch(() => undefined);
     if (old?.isFile() !== true || old.size <= size.bytes * (size.keys === 0 ? 1 : 10)) return size;
-    const kept = `${file}.replaced`;
+    const kept = await spareName(file, old.size);
     try {
       await rm(kept, { force: true });
       await link(await realpath(file), kept).catch(() => copyFile(file, kept));
@@ -112,6 +112,15 @@ The file appears only when it is complete. If it replaces a file ten times its s
     const message = `the export has only ${countOf(size.keys, 'key')}, so the old file (${formatSize(old.size)}) stays as ${kept}: check -n and --prefix`;
     this.warnOnce({ code: 'KV_EXPORT_SHRANK', message });
     return size;
+  }
+}
+
+/** Returns the first name that holds no file of over twice `bytes`, so the names stay few. */
+async function spareName(file: string, bytes: number): Promise<string> {
+  for (let number = 1; ; number++) {
+    const name = `${file}.replaced${number === 1 ? '' : `.${number}`}`;
+    const earlier = await stat(name).catch(() => undefined);
+    if (earlier === undefined || earlier.size <= 2 * bytes) return name;
   }
 }
 

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RealCluster } from '../../support/processes/real-cluster.js';
@@ -28,6 +28,23 @@ it('an export without -n keeps the file that it replaces', async () => {
   expect(await kv(`export -o ${file} --json`)).toContain('KV_EXPORT_SHRANK');
   await kv(`export -o ${file}`);
   expect(readFileSync(`${file}.replaced`, 'utf8')).toBe(whole);
+});
+
+it('an export that shrinks twice keeps both old files', async () => {
+  const file = join(stage.dir, 'few.jsonl');
+  const whole = 'x'.repeat(10_000);
+  writeFileSync(file, whole);
+  await kv('namespace create few');
+  await kv('put -n few k v');
+  for (let run = 0; run < 2; run++) {
+    await kv(`export -n few -o ${file}`);
+    const few = readFileSync(file, 'utf8');
+    const warned = await kv(`export -o ${file} --json`);
+    expect(readFileSync(`${file}.replaced`, 'utf8') === whole).toBe(true);
+    expect(readFileSync(`${file}.replaced.2`, 'utf8')).toBe(few);
+    expect(warned).toContain('few.jsonl.replaced.2');
+  }
+  expect(existsSync(`${file}.replaced.3`)).toBe(false);
 });
 
 it('a schedule without --keep keeps as many backups as before', async () => {
