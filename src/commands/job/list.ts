@@ -13,7 +13,7 @@ export default class JobList extends ClientCommand {
   static override readonly summary = 'list all long work that has not finished';
 
   static override readonly description =
-    'Lists plans (p-12), repairs (r-7c1e), storage jobs (compact-n2, flush-n2, verify-n2), backups (by their id), rolling restarts (restart-5e1c) and restores (restore-9f3a). The other `kv job` commands take these ids. Plans that ended recently follow the table. Staged changes and other ended jobs go to standard error. With -q, only the table is printed.';
+    'Lists plans (p-12), repairs (r-7c1e), storage jobs (compact-n2, flush-n2, verify-n2), backups (by their id), rolling restarts (restart-5e1c) and restores (restore-9f3a). The other `kv job` commands take these ids. Staged changes and plans that ended recently follow the table. Other ended jobs go to standard error. With -q, only the table is printed.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -46,30 +46,29 @@ export default class JobList extends ClientCommand {
       warnings,
       partial: missing,
       text: (options) =>
-        `${renderJobRows(jobs, missing, options)}${this.quiet ? '' : endedPlans(view, options)}`,
+        `${renderJobRows(jobs, missing, options)}${this.quiet ? '' : planText(view, options)}`,
     });
     if (this.wantsJson) return;
     // These are notes, because scripts wait for an id to vanish from standard output.
-    for (const line of idleLines(listing, this.renderOptions)) await this.note(cleanText(line));
+    for (const line of endedLines(listing, this.renderOptions)) await this.note(cleanText(line));
   }
 }
 
 /** Number of ended plans, and of other ended jobs, to list unless the output is wide. */
 const ENDED_SHOWN = 3;
 
-function endedPlans({ ended }: JobListing['topology'], { wide }: RenderOptions): string {
-  const shown = wide ? ended : ended.slice(-ENDED_SHOWN);
-  return shown.map((one) => `${cleanText(`recent: ${endedText(one)}`)}\n`).join('');
+function planText({ staged, ended }: JobListing['topology'], { wide }: RenderOptions): string {
+  const lines = [
+    ...(staged.length === 0 ? [] : [`staged: ${changesText(staged)}`]),
+    ...(wide ? ended : ended.slice(-ENDED_SHOWN)).map((one) => `recent: ${endedText(one)}`),
+  ];
+  return lines.map((line) => `${cleanText(line)}\n`).join('');
 }
 
-function idleLines(
-  { topology: { staged }, recent }: JobListing,
-  { wide }: RenderOptions,
-): readonly string[] {
+function endedLines({ recent }: JobListing, { wide }: RenderOptions): readonly string[] {
   const max = wide ? Infinity : ENDED_SHOWN;
   return [
     ...recent.slice(0, max).map((one) => `recent: ${kindAndLine(one)}`),
     ...(recent.length > max ? [`and ${recent.length - max} more: -o wide shows all`] : []),
-    ...(staged.length === 0 ? [] : [`staged: ${changesText(staged)}`]),
   ];
 }

@@ -51,6 +51,15 @@ describe.each(JOB_KINDS)('a job of kind %s', (kind) => {
   });
 });
 
+it('kv job list prints staged changes on standard output, except with -q', async () => {
+  const cluster = await BackupCluster.of(3);
+  await cluster.change('n1', { action: 'leave', node: 'n3' }, { checks: 'skip', commit: false });
+  const terminal = new Terminal(cluster);
+  const stdout = 'no running jobs\n';
+  expect(await terminal.kv('job list')).toMatchObject({ stdout: `${stdout}staged: n3 leaves\n` });
+  expect(await terminal.kv('job list -q')).toMatchObject({ stdout, stderr: '' });
+});
+
 it('a restore shows its progress, and a watch ends once its command has stopped', async () => {
   const onProgress = (step: string, done: number): void => {
     if (step === 'writing' && done > 60) throw new KvError('KV_IO_FAILED', 'stopped');
