@@ -38,6 +38,12 @@ class Site {
     await this.start('--accept-rollback', '--confirm', 'n1');
   }
 
+  async rebuildIndex(): Promise<void> {
+    await this.node.process.stop('SIGTERM');
+    rmSync(join(this.stage.dir, 'n1', 'shard-0'), { recursive: true });
+    await this.start();
+  }
+
   kv(line: string): Promise<CommandEnd> {
     return this.stage.command(`${line} -e ${this.address}`.split(' '));
   }
@@ -102,4 +108,21 @@ it('a mirror loses nothing when either side goes back in time', { timeout: 360_0
   await source.must('put -n shop k newest');
   expect(await mirror()).toMatchObject({ code: 0 });
   expect(await copy.must('get -n shop k')).toBe('newest');
+});
+
+it('a mend asks nothing after the source has rebuilt its index', { timeout: 180_000 }, async () => {
+  const site = await new Site().start('--init');
+  const file = join(site.stage.dir, 'cursor');
+  const mirror = (flags: string): Promise<CommandEnd> =>
+    site.kv(
+      `mirror -n shop --to ${site.address} --to-namespace default --cursor-file ${file} ${flags}`,
+    );
+  await site.must('namespace create shop --changes 1h');
+  await site.must('put -n shop k old');
+  expect(await mirror('-q')).toMatchObject({ code: 0 });
+  await site.must('put -n shop k new');
+  await site.rebuildIndex();
+  expect(await mirror('-q')).toMatchObject({ code: 65 });
+  expect(await mirror('--mend')).toMatchObject({ code: 0 });
+  expect(await site.must('get k')).toBe('new');
 });
