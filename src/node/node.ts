@@ -20,7 +20,6 @@ import { paceCompiler, type Optimiser } from './admission/compiler-pace.js';
 import type { BackupService } from './backup/backup-service.js';
 import type { RestoreService } from './backup/restore-service.js';
 import { RestoreSteps } from './backup/restore-steps.js';
-import { rehearseReads } from './coordinator/rehearsal.js';
 import type { HintService } from './hints/hint-service.js';
 import { formatAddresses } from './membership/address-fact.js';
 import { ABSTAINS, FACT } from './membership/fact-names.js';
@@ -196,13 +195,11 @@ export class KvNode {
   /**
    * Warms up for at most `maxMs`, and resolves when the next node may stop. Returns undefined if no
    * client's request has reached the node since its start, so that an idle node is ready at once.
-   * A joining node warms up later, when it gets the clients' writes.
    */
   warmUp(maxMs: number, signal: AbortSignal): Promise<void> | undefined {
     const { clock, facts, log } = this.#context;
-    const { replica, coordinator } = this.#services.data;
+    const { replica } = this.#services.data;
     const served = (): number => replica.served();
-    if (maxMs > 0) replica.onWrite = rehearseReads(coordinator.context);
     if (maxMs === 0 || served() === 0) return undefined;
     const startMs = clock.monotonicMs();
     this.readiness.isWarmingUp = true;

@@ -80,8 +80,6 @@ interface AdmittedRequest {
  * A request from a newer epoch waits, within its deadline, for this node to catch up.
  */
 export class Replica implements ReplicaService {
-  /** Hears of each write of a client, until it returns false. */
-  onWrite: ((request: DataRequest) => boolean) | undefined;
   readonly #parts: ReplicaParts;
   #served = 0;
   #written = 0;
@@ -143,7 +141,7 @@ export class Replica implements ReplicaService {
   #serveSerial(request: SerialRequest, deadlineMs: number, done: Done): void {
     const { serial } = this.#parts;
     if (request.key.length > 0) this.#served += 1;
-    if (request.body.kind === 'accept') this.#countWrite(request, 0);
+    if (request.body.kind === 'accept') this.#countWrite(0);
     if (serial !== undefined) serial(request, deadlineMs, (reply) => done(shapedReply(reply)));
     else done(failure(new KvError('KV_WRONG_MODE', 'this replica serves no serial namespaces')));
   }
@@ -213,7 +211,7 @@ export class Replica implements ReplicaService {
     const { namespace, key, record, repair, reportsNew } = request;
     const priority = request.background === true ? 'background' : 'live';
     if (priority === 'live') this.#countBytes(record);
-    if (priority === 'live' && !repair) this.#countWrite(request, record.length);
+    if (priority === 'live' && !repair) this.#countWrite(record.length);
     // A replica that lost data cannot show that it had no newer version, and says so in its reply.
     // That matters only for a client's write of a plain record: sibling sets merge.
     const isRecovering =
@@ -245,9 +243,8 @@ export class Replica implements ReplicaService {
       this.#hintReceivedMs = this.#parts.clock.monotonicMs();
   }
 
-  #countWrite(request: DataRequest, bytes: number): void {
+  #countWrite(bytes: number): void {
     this.#written += 1 + Math.floor(bytes / LIMITS.clientRequestBytes);
-    if (this.onWrite?.(request) === false) this.onWrite = undefined;
   }
 
   #countBytes({ length }: Uint8Array): void {

@@ -1,5 +1,4 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Replica } from '../../../src/node/replica/replica-service.js';
 import { Acceptor } from '../../../src/node/serial/acceptor.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
@@ -25,28 +24,6 @@ async function beforeJoin(namespace: string, keys = 0): Promise<ChangingCluster>
   onTestFinished(() => void vi.restoreAllMocks());
   return cluster;
 }
-
-it.for([
-  { namespace: 'default', warmUpMs: 1, reads: true },
-  { namespace: NAMESPACE, warmUpMs: 1, reads: true },
-  { namespace: 'default', warmUpMs: 0, reads: false },
-])('a node rehearses reads only while it joins: %o', async ({ namespace, warmUpMs, reads }) => {
-  const cluster = await beforeJoin(namespace);
-  await cluster.at('n4').node.warmUp(warmUpMs, new AbortController().signal);
-  const handle = vi.spyOn(Replica.prototype, 'handle');
-  const readCount = (): number =>
-    handle.mock.calls.filter(
-      ([one]) => one.kind === 'read' || (one.kind === 'serial' && one.body.kind === 'inspect'),
-    ).length;
-  await cluster.change('n1', { action: 'commit' });
-  await cluster.stepped('n4', 'read-new');
-  expect(readCount() > 20).toBe(reads);
-  await cluster.planEnds();
-  await cluster.scheduler.advance(100);
-  handle.mockClear();
-  await cluster.scheduler.advance(500);
-  expect(readCount()).toBe(0);
-});
 
 it('a joining node gives the copy half of its time, although it gets writes', async () => {
   const cluster = await beforeJoin('default', 200);
