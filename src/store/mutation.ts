@@ -2,7 +2,6 @@ import type { KvError } from '../core/errors.js';
 import type { RecordHead, StoredRecord } from '../core/version/record.js';
 import type { Version } from '../core/version/version.js';
 import type { BatchOperation } from '../env/storage.js';
-import { oneShape, type AllFields } from '../stdx/keep-shapes.js';
 import type { SpaceUse } from './disk-reserve.js';
 
 /** A record to merge into the store. */
@@ -195,45 +194,3 @@ export interface PendingUpdate extends PendingChange {
 
 /** A change queued for the writer. */
 export type PendingMutation = PendingMerge | PendingSwap | PendingUpdate | PendingSystem;
-
-const blankMutation = (): AllFields<PendingMutation> => ({
-  kind: undefined,
-  deadlineMs: undefined,
-  sizeBytes: undefined,
-  done: undefined,
-  dataKey: undefined,
-  record: undefined,
-  repair: undefined,
-  reportsNew: undefined,
-  isDecision: undefined,
-  compressed: undefined,
-  isAbsent: undefined,
-  expected: undefined,
-  by: undefined,
-  refuses: undefined,
-  records: undefined,
-  operations: undefined,
-  heldBytes: undefined,
-  update: undefined,
-});
-
-/** The writer's compiled code then survives the first copied run, or the first clean-up. */
-export const shapedMutation = oneShape<PendingMutation>(blankMutation);
-
-/** A faster `shapedMutation`, for the mutation of every put. */
-export function shapedMerge(
-  merge: Required<Omit<PendingMerge, 'kind' | 'isDecision'>>,
-): PendingMutation {
-  const pending = blankMutation();
-  pending.kind = 'merge';
-  pending.dataKey = merge.dataKey;
-  pending.record = merge.record;
-  pending.compressed = merge.compressed;
-  pending.isAbsent = merge.isAbsent;
-  pending.repair = merge.repair;
-  pending.reportsNew = merge.reportsNew;
-  pending.deadlineMs = merge.deadlineMs;
-  pending.sizeBytes = merge.sizeBytes;
-  pending.done = merge.done;
-  return pending as PendingMutation;
-}

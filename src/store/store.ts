@@ -23,8 +23,6 @@ import type { DroppedFrames } from './loss/dropped-frames.js';
 import { advised, openShard } from './loss/open-shard.js';
 import { MeasuredSize } from './measured-size.js';
 import {
-  shapedMerge,
-  shapedMutation,
   type ApplyOutcome,
   type CheckedRecord,
   type Mutation,
@@ -203,7 +201,8 @@ export class Store {
       if (error !== undefined) done({ kind: 'failed', error });
       else
         this.#writer.enqueue(
-          shapedMerge({
+          {
+            kind: 'merge',
             dataKey,
             record,
             compressed: undefined,
@@ -213,7 +212,7 @@ export class Store {
             deadlineMs,
             sizeBytes,
             done,
-          }),
+          },
           priority,
         );
     }
@@ -252,7 +251,8 @@ export class Store {
       if (error !== undefined) done({ kind: 'failed', error });
       else
         this.#writer.enqueue(
-          shapedMerge({
+          {
+            kind: 'merge',
             dataKey,
             record,
             compressed,
@@ -262,7 +262,7 @@ export class Store {
             deadlineMs,
             sizeBytes,
             done,
-          }),
+          },
           priority,
         );
     };
@@ -288,7 +288,7 @@ export class Store {
       const dataKey = encodeDataKey(change);
       const sizeBytes = dataKey.length + change.sizeBytes + QUEUE_OVERHEAD;
       this.#writer.enqueue(
-        shapedMutation({ kind: 'update', dataKey, update, deadlineMs, sizeBytes, heldBytes, done }),
+        { kind: 'update', dataKey, update, deadlineMs, sizeBytes, heldBytes, done },
         priority,
       );
     }
@@ -309,7 +309,7 @@ export class Store {
       const { expected, deadlineMs, refuses } = change;
       const sizeBytes = dataKey.length + (by?.encoded.length ?? 0) + QUEUE_OVERHEAD;
       const pending = { dataKey, expected, by, deadlineMs, refuses, sizeBytes, done };
-      this.#writer.enqueue(shapedMutation({ kind: 'swap', ...pending }), 'background');
+      this.#writer.enqueue({ kind: 'swap', ...pending }, 'background');
     }
   }
 
@@ -322,7 +322,7 @@ export class Store {
       let sizeBytes = sizeOf(operations) + QUEUE_OVERHEAD;
       for (const { record } of records ?? []) sizeBytes += record.encodedBytes;
       this.#writer.enqueue(
-        shapedMutation({
+        {
           kind: 'system',
           operations,
           records,
@@ -330,7 +330,7 @@ export class Store {
           refuses,
           sizeBytes,
           done,
-        }),
+        },
         priority,
       );
     }
@@ -503,10 +503,7 @@ export class Store {
     if (operations.length > 0)
       await new Promise((done) => {
         const pending = { operations, deadlineMs: undefined, refuses: undefined, done };
-        this.#writer.enqueue(
-          shapedMutation({ kind: 'system', sizeBytes: sizeOf(operations), ...pending }),
-          'live',
-        );
+        this.#writer.enqueue({ kind: 'system', sizeBytes: sizeOf(operations), ...pending }, 'live');
       });
     await this.#storage.close();
     await this.#faults.noted;

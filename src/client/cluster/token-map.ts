@@ -8,7 +8,6 @@ import {
 } from '../../core/views/describe-views.js';
 import { formatAddress } from '../../stdx/address.js';
 import { mapped } from '../../stdx/filled.js';
-import { interned } from '../../stdx/keep-shapes.js';
 import type { Steps } from '../../stdx/steps.js';
 import type { Endpoint } from '../transport.js';
 
@@ -172,7 +171,7 @@ function routed(node: DescribedNode): RoutedNode {
   return {
     nodeId: node.nodeId,
     name: node.name,
-    dc: interned(node.dc),
+    dc: node.dc,
     endpoint: { host: node.addressHost, port: node.clientPort },
     alive: node.liveness !== 'down',
   };

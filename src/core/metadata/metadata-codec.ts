@@ -42,7 +42,6 @@ import {
   type Shape,
 } from './json-reader.js';
 import { formatOfEntry } from './metadata-format.js';
-import { inOneShape } from './metadata-shape.js';
 import { readNode, NODE_FIELDS } from './node-json.js';
 
 /** Encodes an entry for disk and wire as canonical JSON, so that equal entries have equal bytes. */
@@ -80,7 +79,7 @@ function* snapshotBytes(state: ClusterMetadata): Steps<Uint8Array> {
 
 /** @throws KvError KV_FORMAT_UNKNOWN */
 export function decodeSnapshot(bytes: Uint8Array): ClusterMetadata {
-  return inOneShape(readState(body(bytes, 'metadata snapshot', 'snapshot')));
+  return readState(body(bytes, 'metadata snapshot', 'snapshot'));
 }
 
 /** Encodes a node descriptor for a join request. */

@@ -42,7 +42,6 @@ import {
 import { memberOf } from './member-of.js';
 import { checkDescriptor, checkId, checkName, checkTokens } from './member-rules.js';
 import { formatOf, formatOfEntry } from './metadata-format.js';
-import { inOneShape } from './metadata-shape.js';
 import {
   alterNamespace,
   createNamespace,
@@ -101,7 +100,7 @@ export function applyEntry(
   state: ClusterMetadata | undefined,
   entry: MetadataEntry,
 ): ClusterMetadata {
-  return inOneShape(nextState(state, entry));
+  return nextState(state, entry);
 }
 
 function nextState(state: ClusterMetadata | undefined, entry: MetadataEntry): ClusterMetadata {

@@ -13,7 +13,6 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
-import { digestReply, shapedReply, valueReply, writtenReply } from '../../core/reply-shape.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { SerialRequest } from '../../core/serial/serial-messages.js';
 import { highestOf, type HlcService } from '../../core/version/hlc.js';
@@ -58,11 +57,11 @@ export interface ReplicaParts extends ContextParts<'ownId' | 'clock' | 'metadata
 }
 
 /** Unlike a superseded record, a refused set may hold news, so its hint must not be dropped. */
-const SET_REFUSED: DataReply = shapedReply({
+const SET_REFUSED: DataReply = {
   kind: 'failed',
   code: 'KV_UNAVAILABLE',
   message: 'the set has a value from before the purge watermark; repair the key',
-});
+};
 
 type Done = (reply: DataReply) => void;
 
@@ -107,13 +106,11 @@ export class Replica implements ReplicaService {
 
   handle(request: DataRequest, remainingMs: number, done: Done): void {
     if (remainingMs <= 0) {
-      done(
-        shapedReply({
-          kind: 'failed',
-          code: 'timeout',
-          message: 'the request expired before it started',
-        }),
-      );
+      done({
+        kind: 'failed',
+        code: 'timeout',
+        message: 'the request expired before it started',
+      });
       return;
     }
     const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs;
@@ -132,7 +129,7 @@ export class Replica implements ReplicaService {
     }
     const token = tokenOf(request.key);
     if (!this.#owns(view, request, token)) {
-      done(shapedReply({ kind: 'fenced', epoch: view.metadata.epoch }));
+      done({ kind: 'fenced', epoch: view.metadata.epoch });
       return;
     }
     this.#serve(request, { view, token, deadlineMs }, done);
@@ -142,7 +139,7 @@ export class Replica implements ReplicaService {
     const { serial } = this.#parts;
     if (request.key.length > 0) this.#served += 1;
     if (request.body.kind === 'accept') this.#countWrite(0);
-    if (serial !== undefined) serial(request, deadlineMs, (reply) => done(shapedReply(reply)));
+    if (serial !== undefined) serial(request, deadlineMs, (reply) => done(reply));
     else done(failure(new KvError('KV_WRONG_MODE', 'this replica serves no serial namespaces')));
   }
 
@@ -256,7 +253,7 @@ export class Replica implements ReplicaService {
       const moved = this.#fenceIfMoved(admitted.view);
       if (moved !== undefined) done(moved);
       else if (outcome.kind !== 'assigned') done(this.#toRefusal(outcome));
-      else done(valueReply(outcome.record.encoded, this.#parts.hlc.read()));
+      else done({ kind: 'value', record: outcome.record.encoded, stamp: this.#parts.hlc.read() });
     });
   }
 
@@ -269,7 +266,7 @@ export class Replica implements ReplicaService {
   #fenceIfMoved(view: ClusterView): DataReply | undefined {
     const now = this.#parts.metadata.current()?.metadata;
     if (now === undefined || now.placementEpoch <= view.metadata.epoch) return undefined;
-    return shapedReply({ kind: 'fenced', epoch: now.epoch });
+    return { kind: 'fenced', epoch: now.epoch };
   }
 
   #discard(
@@ -287,7 +284,7 @@ export class Replica implements ReplicaService {
     } as const;
     this.#parts.store.swap(change, (outcome) => {
       const isDone = outcome.kind === 'written';
-      done(isDone ? writtenReply(this.#parts.hlc.read()) : this.#toRefusal(outcome));
+      done(isDone ? { kind: 'written', stamp: this.#parts.hlc.read() } : this.#toRefusal(outcome));
     });
   }
 
@@ -318,7 +315,10 @@ export class Replica implements ReplicaService {
   #confirmWrite(record: Uint8Array, isNew: true | undefined, isRecovering: boolean): DataReply {
     const { hlc } = this.#parts;
     hlc.observe(versionOfRecord(record));
-    return writtenReply(hlc.read(), isNew, isRecovering);
+    const stamp = hlc.read();
+    return isRecovering
+      ? { kind: 'written', stamp, isRecovering }
+      : { kind: 'written', stamp, isNew };
   }
 
   /** Builds the reply for a change that was not applied. */
@@ -327,9 +327,9 @@ export class Replica implements ReplicaService {
     switch (outcome.kind) {
       case 'superseded':
         hlc.observe(outcome.version);
-        return shapedReply({ kind: 'superseded', version: outcome.version, stamp: hlc.read() });
+        return { kind: 'superseded', version: outcome.version, stamp: hlc.read() };
       case 'corrupt':
-        return shapedReply({ kind: 'corrupt' });
+        return { kind: 'corrupt' };
       case 'overloaded':
         return overloaded('writes');
       case 'failed':
@@ -381,15 +381,16 @@ export class Replica implements ReplicaService {
         const { record } = outcome;
         hlc.observe(record.version);
         if (mode !== 'value' || !('encoded' in record))
-          return digestReply(digestOf(record), hlc.read(), expiredMs);
+          return { kind: 'digest', digest: digestOf(record), stamp: hlc.read(), expiredMs };
         this.#countBytes(record.encoded);
-        return valueReply(record.encoded, hlc.read(), expiredMs);
+        return { kind: 'value', record: record.encoded, stamp: hlc.read(), expiredMs };
       }
       case 'missing':
-        if (mode === 'value') return valueReply(undefined, hlc.read(), expiredMs);
-        return digestReply(undefined, hlc.read(), expiredMs);
+        if (mode === 'value')
+          return { kind: 'value', record: undefined, stamp: hlc.read(), expiredMs };
+        return { kind: 'digest', digest: undefined, stamp: hlc.read(), expiredMs };
       case 'corrupt':
-        return shapedReply({ kind: 'corrupt' });
+        return { kind: 'corrupt' };
       case 'overloaded':
         return overloaded('reads');
       case 'failed':
@@ -411,13 +412,13 @@ function refusalOf({ key }: WriteRequest, view: ClusterView): KvError | undefine
 }
 
 function failure({ code, message }: KvError): DataReply {
-  return shapedReply({ kind: 'failed', code, message });
+  return { kind: 'failed', code, message };
 }
 
 function overloaded(what: string): DataReply {
-  return shapedReply({
+  return {
     kind: 'failed',
     code: 'KV_OVERLOADED',
     message: `too many ${what} are waiting for the store`,
-  });
+  };
 }

@@ -1,6 +1,5 @@
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { stampIn } from '../../core/reply-shape.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
@@ -81,8 +80,7 @@ export function outcomesOf(
 
 /** Merges the reply's timestamp into the coordinator's clock. */
 export function observeReply({ hlc }: OperationContext, reply: DataReply): void {
-  const stamp = stampIn(reply);
-  if (stamp !== undefined) hlc.observe(stamp);
+  if ('stamp' in reply) hlc.observe(reply.stamp);
 }
 
 /** Adds the forwarder, if there was one, to a reply's note in a trace. */

@@ -1,6 +1,5 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
-import { stampIn } from '../../core/reply-shape.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { within } from '../../env/within.js';
 import { utf8Encode } from '../../stdx/bytes.js';
@@ -33,7 +32,7 @@ export async function cutClocks(
       const read = { epoch, namespace: namespace.id, key, stamp: hlc.read() };
       const request = { kind: 'read', mode: 'digest', ...read } as const;
       router.send(nodeId, { request, remainingMs }, (reply) => {
-        highestMs = Math.max(highestMs, stampIn(reply)?.ms ?? highestMs);
+        if ('stamp' in reply) highestMs = Math.max(highestMs, reply.stamp.ms);
         resolve();
       });
     });

@@ -1,12 +1,5 @@
 import { isErrorCode } from '../../core/errors.js';
 import type { DataReply, RecordDigest } from '../../core/messages.js';
-import {
-  digestReply,
-  shapedReply,
-  stampIn,
-  valueReply,
-  writtenReply,
-} from '../../core/reply-shape.js';
 import type { Stamp, Version } from '../../core/version/version.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
@@ -42,8 +35,7 @@ export function writeDataReply(writer: ProtoWriter, { id, reply }: NumberedReply
   const start = writer.begin(4);
   writer.uint(1, id);
   writer.uint(2, KINDS.indexOf(reply.kind));
-  const stamp = stampIn(reply);
-  if (stamp !== undefined) writer.stamp(3, stamp);
+  if ('stamp' in reply) writer.stamp(3, reply.stamp);
   switch (reply.kind) {
     case 'superseded':
       writer.version(4, reply.version);
@@ -181,17 +173,19 @@ function readField(reader: ProtoReader, tag: number, fields: ReplyFields): void 
 
 function replyOf(fields: ReplyFields): DataReply {
   const kind = KINDS[fields.kind];
-  if (kind === 'written') return writtenReply(stampOf(fields), fields.isNew, fields.isRecovering);
-  if (kind === 'value') return valueReply(fields.record, stampOf(fields), fields.expiredMs);
-  if (kind === 'digest') return digestReply(digestOf(fields), stampOf(fields), fields.expiredMs);
-  return shapedReply(otherReplyOf(kind, fields));
-}
-
-function otherReplyOf(
-  kind: Exclude<(typeof KINDS)[number], 'written' | 'value' | 'digest'> | undefined,
-  fields: ReplyFields,
-): DataReply {
   switch (kind) {
+    case 'written':
+      if (fields.isRecovering) return { kind, stamp: stampOf(fields), isRecovering: true };
+      return { kind, stamp: stampOf(fields), isNew: fields.isNew || undefined };
+    case 'value':
+      return { kind, record: fields.record, stamp: stampOf(fields), expiredMs: fields.expiredMs };
+    case 'digest':
+      return {
+        kind,
+        digest: digestOf(fields),
+        stamp: stampOf(fields),
+        expiredMs: fields.expiredMs,
+      };
     case 'superseded':
       return { kind, version: versionOf(fields), stamp: stampOf(fields) };
     case 'corrupt':

@@ -1,6 +1,5 @@
 import { randomInt } from 'node:crypto';
 import v8 from 'node:v8';
-import { keepShapes } from '../../stdx/keep-shapes.js';
 
 /**
  * Heap growth between full garbage collections, as a percentage of live data. V8 itself would
@@ -25,22 +24,4 @@ export function tuneHeap(growingPercent = GROWING_PERCENT): void {
   v8.setFlagsFromString('--no-flush-bytecode');
   // Little survives a scavenge, and on busy cores it would wait for its helper threads.
   v8.setFlagsFromString('--no-parallel-scavenge');
-  loosenFirstFields();
-}
-
-const FIRST_FIELDS = ['kind', 'id', 'key', 'namespace', 'view', 'codec', 'plan', 'value'];
-const FIELDS_MAX = 16;
-
-/**
- * Literals with the same size and first field share what V8 assumes about that field. When the decoder
- * of a rare message first assigns its `kind`, V8 would discard the code that reads a request's `kind`.
- */
-function loosenFirstFields(): void {
-  for (const first of FIRST_FIELDS)
-    for (let size = 1, others = ''; size <= FIELDS_MAX; others += `,"f${size++}":0`) {
-      // Parsed objects share their shapes with literals.
-      const sample = JSON.parse(`{"${first}":null${others}}`) as Record<string, unknown>;
-      sample[first] = 0;
-      keepShapes(sample);
-    }
 }
