@@ -251,7 +251,7 @@ export const NODE_SETTINGS = [
     name: 'background-threads',
     value: 'text',
     helpValue: 'yield|compete',
-    fallback: 'yield',
+    fallback: 'compete',
     help: "whether V8's compiler and LevelDB's compactions yield to requests when cores are scarce",
   },
   {

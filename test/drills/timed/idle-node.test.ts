@@ -10,11 +10,12 @@ import {
 } from '../../support/processes/real-node.js';
 import { Stage } from '../../support/processes/stage.js';
 
+const YIELD = ['--background-threads', 'yield'];
 const stage = new Stage();
 let node: RealNode;
 
 beforeAll(async () => {
-  node = await startNode(stage, 'n1', ['--init']);
+  node = await startNode(stage, 'n1', ['--init', ...YIELD]);
 });
 afterAll(() => stage.clear());
 
@@ -41,7 +42,7 @@ it("an idle node still exports its event loop's delay", async () => {
   expect(seconds).toBeLessThan(0.2);
 });
 
-it("only LevelDB's compaction thread has a lower priority than the main thread", async () => {
+it("with yield, only LevelDB's compaction thread has a lower priority", async () => {
   expect((await stage.command(['compact', '-e', node.ready.listen])).code).toBe(0);
   const { pid } = node.process;
   const threads = readdirSync(`/proc/${pid}/task`).map(Number);
@@ -49,8 +50,8 @@ it("only LevelDB's compaction thread has a lower priority than the main thread",
   expect(threads.filter((id) => getPriority(id) > getPriority(pid))).toHaveLength(1);
 });
 
-it('no thread has a lower priority with --background-threads compete', async () => {
-  const other = await startNode(stage, 'n3', ['--init', '--background-threads', 'compete']);
+it('no thread has a lower priority by default', async () => {
+  const other = await startNode(stage, 'n3', ['--init']);
   expect((await stage.command(['compact', '-e', other.ready.listen])).code).toBe(0);
   const threads = readdirSync(`/proc/${other.process.pid}/task`).map(Number);
   expect(threads.filter((id) => getPriority(id) > getPriority())).toEqual([]);
@@ -60,7 +61,10 @@ it('a node serves although the system refuses to change priorities', async () =>
   const refusal = join(stage.dir, 'refusal.cjs');
   writeFileSync(refusal, "require('node:os').setPriority = () => { throw new Error('EPERM'); };");
   const env = { NODE_OPTIONS: `--require ${refusal}` };
-  const started = spawnNode(stage, 'n2', { flags: ['--init', '--log-level', 'debug'], env });
+  const started = spawnNode(stage, 'n2', {
+    flags: ['--init', '--log-level', 'debug', ...YIELD],
+    env,
+  });
   const { ready } = await whenReady(stage, 'n2', started);
   expect((await stage.command(['compact', '-e', ready.listen])).code).toBe(0);
   expect(started.stdout + started.stderr).toContain('cannot lower the priority');

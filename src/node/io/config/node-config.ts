@@ -114,7 +114,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     s3Addressing: raw['s3-addressing']?.value,
     backupKeyFile: raw['backup-key-file']?.value,
     warmUpMs: raw['warm-up']?.value ?? WARM_UP_MS,
-    backgroundThreads: raw['background-threads']?.value ?? 'yield',
+    backgroundThreads: raw['background-threads']?.value ?? 'compete',
     trust: raw.trust?.value ?? [],
     scrubCycleMs: raw['scrub-interval']?.value ?? STORE_LIMITS.scrubCycleMs,
     gossipIntervalMs: raw['gossip-interval']?.value ?? GOSSIP_LIMITS.intervalMs,
