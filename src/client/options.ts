@@ -65,6 +65,11 @@ export interface ClientOptions {
    * a stalled node either way.
    */
   readonly hedge?: boolean | undefined;
+  /**
+   * Ask a key's replicas directly where that needs no coordinator, which saves a hop. On by default,
+   * from a client's first few dozen operations on.
+   */
+  readonly direct?: boolean | undefined;
   /** Reject unknown options, as clients from `connect()` do. By default they are ignored. */
   readonly strict?: boolean | undefined;
 }
@@ -185,6 +190,7 @@ export const CLIENT_OPTIONS = {
   onWarning: FUNCTION,
   failFast: FLAG,
   hedge: FLAG,
+  direct: FLAG,
   strict: FLAG,
 };
 

@@ -62,6 +62,10 @@ interface DataCalls {
   heardMs?(): number;
   /** Returns the data centre of the router at the other end. Undefined for a node, or before dialling. */
   routerDc?(): string | undefined;
+  /** Whether the node takes requests with `direct` or `fallback`. If absent, none are sent. */
+  servesDirect?(): boolean;
+  /** Whether some operation still waits to be sent. If absent, the client assumes so. */
+  hasUnsent?(): boolean;
   /** `done` is called exactly once. */
   operate(
     request: ClientRequest,

@@ -1,4 +1,5 @@
 import { equalBytes } from '../stdx/bytes.js';
+import type { DirectPart, DirectReply, Fallback, IndirectReason } from './direct.js';
 import { KvError } from './errors.js';
 import type { RoutedCaller } from './security/routed-caller.js';
 import { snapshotBytes, type PartitionSnapshot } from './snapshot.js';
@@ -16,8 +17,14 @@ export type ClientRequest =
   | ({ readonly kind: 'delete' } & PlainWrite)
   | TransactRequest;
 
+/** Only for a connection that `servesDirect`. A request has at most one of these fields. */
+interface DirectFields {
+  readonly direct?: DirectPart | undefined;
+  readonly fallback?: Fallback | undefined;
+}
+
 /** A linearizable read of several keys of one partition. `key` is the first, which routes it. */
-export interface SnapshotRequest {
+export interface SnapshotRequest extends DirectFields {
   readonly kind: 'snapshot';
   readonly namespace: string;
   readonly key: Uint8Array;
@@ -41,7 +48,7 @@ export interface TransactRequest extends ClientWrite, Transaction {
 export type KeyRead = Extract<ClientRequest, { readonly kind: 'get' | 'exists' }>;
 
 /** The fields of a read of one key. Its result has an etag if it has `maxStaleMs` or `etag`. */
-interface ClientRead {
+interface ClientRead extends DirectFields {
   readonly namespace: string;
   readonly key: Uint8Array;
   readonly level: string;
@@ -60,7 +67,7 @@ interface PlainWrite extends ClientWrite {
 }
 
 /** The fields common to all writes. */
-interface ClientWrite {
+interface ClientWrite extends DirectFields {
   readonly namespace: string;
   readonly key: Uint8Array;
   readonly level: string;
@@ -107,6 +114,8 @@ export type ClientResult =
       readonly lifeMs?: number | undefined;
       /** The key has so many reads that clients should share them, and spread them over more nodes. */
       readonly isHot?: true | undefined;
+      /** Set in the reply to a direct part. */
+      readonly direct?: DirectReply | undefined;
       readonly coordinator: string;
       readonly tookMs: number;
       readonly trace: TraceView | undefined;
@@ -138,8 +147,34 @@ export type ClientResult =
       readonly repeated?: boolean | undefined;
       /** `serial` only: when the user's id is forgotten, in ms since the Unix epoch. */
       readonly idExpiresAtMs?: number | undefined;
+      /** Set in the reply to a direct part. */
+      readonly direct?: DirectReply | undefined;
       readonly trace: TraceView | undefined;
     };
+
+/** Whether the result is that of the direct part which counts for its whole operation. */
+export function isCountedPart({ direct }: ClientRequest, result: ClientResult | KvError): boolean {
+  if (direct?.role !== 'counted' || result instanceof KvError) return false;
+  return result.direct?.declined === undefined;
+}
+
+/** Builds the reply to a direct part that is not served, whatever its kind. */
+export function declinedResult(
+  declined: IndirectReason,
+  { needed = 0, nowMs = 0 } = {},
+): ClientResult {
+  return {
+    kind: 'read',
+    found: false,
+    value: undefined,
+    version: undefined,
+    expiresAtMs: undefined,
+    coordinator: '',
+    tookMs: 0,
+    trace: undefined,
+    direct: { declined, checksum: 0, needed, nowMs },
+  };
+}
 
 /** Something that the caller of a successful write should know. */
 export interface WriteWarning {

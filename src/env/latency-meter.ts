@@ -1,3 +1,4 @@
+import { INDIRECT_REASONS, type IndirectReason } from '../core/direct.js';
 import type { KvError, ReplicaReport } from '../core/errors.js';
 import { bucketOf, BUCKETS } from '../core/latency/buckets.js';
 import { faultyReplicas, isAnswer, type ErrorCount } from '../core/latency/failures.js';
@@ -17,6 +18,9 @@ const SUMS = [
   ...['cpuMs', 'helperMs', 'gcMs', 'waitMs', 'throttledMs', 'stolenMs', 'pausedMs'],
   ...['longTurnMs', 'stalledMs', 'lagArea'],
   ...WORK_KINDS,
+  // `coordinated` relies on this order.
+  'direct',
+  ...INDIRECT_REASONS.map((reason) => `indirect ${reason}` as const),
 ] as const;
 const HISTOGRAMS = ['reads', 'writes', 'syncs', 'misses'] as const;
 
@@ -130,6 +134,11 @@ export class LatencyMeter {
       }))
       .filter(({ count }) => count > 0);
     return counts.length === 0 ? undefined : { counts };
+  }
+
+  /** Counts an operation that needed a coordinator. */
+  coordinated(reason: IndirectReason): void {
+    this.totals[AT.direct + 1 + INDIRECT_REASONS.indexOf(reason)]! += 1;
   }
 
   replied(nodeId: string, tookMs: number): void {

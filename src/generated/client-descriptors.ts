@@ -642,6 +642,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"remote_reply_ms","number":38,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"remoteReplyMs"},
             {"name":"errors","number":39,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.ErrorCount","jsonName":"errors"},
             {"name":"longest_stall_age_ms","number":40,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":5,"jsonName":"longestStallAgeMs","proto3Optional":true},
+            {"name":"direct_operations","number":41,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":6,"jsonName":"directOperations","proto3Optional":true},
+            {"name":"indirect","number":42,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.IndirectCount","jsonName":"indirect"},
           ],
           oneofDecl: [
             {"name":"_read_p99_ms"},
@@ -650,6 +652,14 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_usual_sync_ms"},
             {"name":"_cache_hit_share"},
             {"name":"_longest_stall_age_ms"},
+            {"name":"_direct_operations"},
+          ],
+        },
+        {
+          name: "IndirectCount",
+          field: [
+            {"name":"reason","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"reason"},
+            {"name":"operations","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"operations"},
           ],
         },
         {
@@ -961,6 +971,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"snapshot","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SnapshotQuery","oneofIndex":5,"jsonName":"snapshot","proto3Optional":true},
             {"name":"max_stale_ms","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":6,"jsonName":"maxStaleMs","proto3Optional":true},
             {"name":"etag","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":7,"jsonName":"etag","proto3Optional":true},
+            {"name":"direct","number":21,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.DirectPart","oneofIndex":8,"jsonName":"direct","proto3Optional":true},
+            {"name":"fallback","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Fallback","oneofIndex":9,"jsonName":"fallback","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_ttl_ms"},
@@ -971,9 +983,47 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_snapshot"},
             {"name":"_max_stale_ms"},
             {"name":"_etag"},
+            {"name":"_direct"},
+            {"name":"_fallback"},
           ],
           reservedRange: [
             {"start":11,"end":12},
+          ],
+        },
+        {
+          name: "DirectPart",
+          field: [
+            {"name":"role","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"role"},
+            {"name":"epoch","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
+            {"name":"replicas","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"replicas"},
+            {"name":"needed","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"needed"},
+            {"name":"waited_us","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"waitedUs","proto3Optional":true},
+            {"name":"missed","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"missed","proto3Optional":true},
+            {"name":"now_ms","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"nowMs"},
+          ],
+          oneofDecl: [
+            {"name":"_waited_us"},
+            {"name":"_missed"},
+          ],
+        },
+        {
+          name: "DirectReply",
+          field: [
+            {"name":"declined","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":0,"jsonName":"declined","proto3Optional":true},
+            {"name":"checksum","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"checksum"},
+            {"name":"needed","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"needed"},
+            {"name":"now_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"nowMs"},
+          ],
+          oneofDecl: [
+            {"name":"_declined"},
+          ],
+        },
+        {
+          name: "Fallback",
+          field: [
+            {"name":"reason","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"reason"},
+            {"name":"lost_us","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"lostUs"},
+            {"name":"counted","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"counted"},
           ],
         },
         {
@@ -1002,6 +1052,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"life_ms","number":19,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":8,"jsonName":"lifeMs","proto3Optional":true},
             {"name":"overwritten_by","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":9,"jsonName":"overwrittenBy","proto3Optional":true},
             {"name":"hot","number":21,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":10,"jsonName":"hot","proto3Optional":true},
+            {"name":"direct","number":24,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.DirectReply","oneofIndex":11,"jsonName":"direct","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_value"},
@@ -1015,6 +1066,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_life_ms"},
             {"name":"_overwritten_by"},
             {"name":"_hot"},
+            {"name":"_direct"},
           ],
         },
         {

@@ -147,8 +147,8 @@ export type HandleAdminCall = (call: AdminCall, remainingMs: number) => Promise<
 export interface Readiness {
   /** Returns the error to reply with, or undefined if the node is serving. */
   notReady(): KvError | undefined;
-  /** Like `notReady`, but for client requests, which a drained node also rejects. */
-  refusesClients(): KvError | undefined;
+  /** Like `notReady`, but for client requests, which a drained node also rejects unless `asReplica`. */
+  refusesClients(asReplica?: boolean): KvError | undefined;
   /**
    * Like `notReady`, but for metadata votes. A node still votes while it drains and after its store
    * has failed.

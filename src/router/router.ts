@@ -31,7 +31,7 @@ import { SharedViews } from './shared-views.js';
 
 export interface RouterOptions extends Pick<
   ClientOptions,
-  'endpoints' | 'transport' | 'clock' | 'random' | 'dc'
+  'endpoints' | 'transport' | 'clock' | 'random' | 'dc' | 'direct'
 > {
   /** Gets a line whenever the router finds or loses its cluster. */
   readonly log: Pick<Logger, 'info' | 'error'>;
@@ -107,10 +107,10 @@ export class Router {
   #unreported: SlowRequest[] = [];
 
   constructor(options: RouterOptions) {
-    const { endpoints, transport, clock, random, dc, clusterId } = options;
+    const { endpoints, transport, clock, random, dc, direct, clusterId } = options;
     this.#options = options;
-    const client = { endpoints, transport, clock, random, dc, clusterChoice: 'first' } as const;
-    this.dispatcher = new Dispatcher(client, this.#openWindow());
+    const client = { endpoints, transport, clock, random, dc, direct };
+    this.dispatcher = new Dispatcher({ clusterChoice: 'first', ...client }, this.#openWindow());
     this.#metrics = new RouterMetrics(options.metrics, this.dispatcher);
     this.slow = new SlowLog({
       clock,
@@ -342,7 +342,10 @@ export class Router {
     const { leaveGraceMs, drainMs, drainDelayMs } = ROUTER_LIMITS;
     await this.#waitWhile(() => clients.areConnected(), leaveGraceMs);
     this.#phase = 'stopping';
-    const isBusy = (): boolean => this.#workingBytes + this.#views > 0 || clients.areWaiting();
+    const isBusy = (): boolean =>
+      this.#workingBytes + this.#views > 0 ||
+      clients.areWaiting() ||
+      this.dispatcher.context.direct?.isFollowing === true;
     await this.#waitWhile(isBusy, drainMs - drainDelayMs - leaveGraceMs);
   }
 

@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import type { MethodDefinition } from '@grpc/grpc-js';
 import type { AdminCalls, ServedAdminCalls } from '../core/admin-calls.js';
 import { hideKeys } from '../core/hot/hot-views.js';
+import { withLists } from '../core/latency/latency-views.js';
 import { LIMITS } from '../core/limits.js';
 import { authorize } from '../core/security/authorize.js';
 import type { AdmittedCaller } from '../core/security/requester.js';
@@ -307,7 +308,14 @@ const ROWS: Rows = {
     access: 'view-cluster',
     repeatable: true,
     request: (query, ms) => [query, ms],
-    serve: (query, { admin, ms }) => admin.latency(query, ms),
+    serve: async (query, { admin, ms }) => {
+      const view = await admin.latency(query, ms);
+      const nodes = view.nodes.map(({ node, figures }) => ({
+        node,
+        figures: figures && withLists(figures),
+      }));
+      return { ...view, nodes };
+    },
     result: (view) => view,
   },
   reportRouter: {

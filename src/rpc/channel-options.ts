@@ -51,5 +51,8 @@ export const FORMAT_HEADER = 'kv-format';
 /** The response header with the milliseconds until a new process wants its full share of operations. */
 export const WARM_UP_HEADER = 'kv-warm-up-ms';
 
+/** The response header of a node that serves the parts of direct operations. Absent before 0.7.0. */
+export const DIRECT_HEADER = 'kv-direct';
+
 /** The response header by which a router identifies itself. It holds the router's data centre. */
 export const ROUTER_HEADER = 'kv-router';

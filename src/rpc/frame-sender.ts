@@ -74,6 +74,11 @@ export class FrameSender<T> {
     return this.#scheduled ? this.#queue.size : 0;
   }
 
+  /** Whether some item has not been encoded yet. */
+  hasItems(): boolean {
+    return this.#queue.size > 0;
+  }
+
   push(item: T): void {
     this.#waitingBytes += this.#format.bytesOf(item);
     this.#queue.push(item);

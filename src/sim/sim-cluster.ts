@@ -1,6 +1,5 @@
 import { KvClient, type ClientOptions } from '../client/client.js';
 import type { ClientConnection, ClientTransport, Endpoint } from '../client/transport.js';
-import type { ClientRequest } from '../core/operations.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
 import type { Buggify } from '../env/buggify.js';
 import type { NodeEnv } from '../env/env.js';
@@ -22,7 +21,7 @@ import { NodeRun } from './node-run.js';
 import { LogRecorder, MetricsRecorder } from './recorders.js';
 import type { Scheduler } from './scheduler.js';
 import { SeededRandom } from './seeded-random.js';
-import { simConnection, type SimTarget } from './sim-connection.js';
+import { simConnection, type RequestListener, type SimTarget } from './sim-connection.js';
 import { addressesOf, clientAddressOf, peerAddressOf, type SimMachine } from './sim-machine.js';
 import { SimProcess, type CpuCost } from './sim-process.js';
 import { SimRouters } from './sim-router.js';
@@ -43,11 +42,17 @@ export interface ClusterObserver {
 export interface SimClientOptions extends Partial<
   Pick<
     ClientOptions,
-    'dc' | 'endpoints' | 'routing' | 'timeoutMs' | 'failFast' | 'clusterChoice' | 'onWarning'
+    | 'dc'
+    | 'endpoints'
+    | 'routing'
+    | 'timeoutMs'
+    | 'failFast'
+    | 'clusterChoice'
+    | 'onWarning'
+    | 'direct'
   >
 > {
-  /** Called before each request is sent. */
-  readonly onRequest?: ((request: ClientRequest, host: string) => void) | undefined;
+  readonly onRequest?: RequestListener | undefined;
 }
 
 const START_MS = 60_000;

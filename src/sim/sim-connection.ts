@@ -22,14 +22,16 @@ export type SimTarget =
   | { readonly process: SimProcess; readonly node: KvNode }
   | { readonly process: SimProcess; readonly router: Router };
 
+/** Called before each request is sent. It may return `lost`, or a listener for the result. */
+export type RequestListener = (request: ClientRequest, host: string) => unknown;
+
 export interface SimConnectionParts {
   readonly endpoint: Endpoint;
   readonly process: SimProcess;
   readonly network: SimNetwork;
   /** What currently runs at the endpoint. */
   readonly target: () => SimTarget | undefined;
-  /** Called before each request is sent. */
-  readonly onRequest?: ((request: ClientRequest, host: string) => void) | undefined;
+  readonly onRequest?: RequestListener | undefined;
 }
 
 type Done<T> = (result: T | KvError) => void;
@@ -53,6 +55,7 @@ export function simConnection(parts: SimConnectionParts): ClientConnection {
     operate: (request, ms, done) => channel.operate(request, ms, done),
     scan: (request, ms) => channel.call(ms, (target) => serverOf(target).scan(request, ms)),
     changes: (request, ms) => channel.call(ms, (target) => serverOf(target).changes(request, ms)),
+    servesDirect: () => channel.servesDirect(),
     routerDc: () => channel.routerDc,
     close: () => channel.close(),
     ...nodeAdminCalls((ms, call) => channel.callNode(ms, call), parts.process),
@@ -113,6 +116,11 @@ class SimChannel implements Connection {
     return target === undefined || (this.#broken && 'node' in target) ? 'broken' : 'ready';
   }
 
+  servesDirect(): boolean {
+    const target = this.#parts.target();
+    return target !== undefined && 'node' in target;
+  }
+
   belongsTo(process: SimProcess): boolean {
     return this.#parts.process === process;
   }
@@ -140,7 +148,7 @@ class SimChannel implements Connection {
   }
 
   operate(request: ClientRequest, remainingMs: number, done: Done<ClientResult>): void {
-    this.#parts.onRequest?.(request, this.#parts.endpoint.host);
+    const fate = this.#parts.onRequest?.(request, this.#parts.endpoint.host);
     const write = isWrite(request);
     const late = (why: string): KvError =>
       write
@@ -152,11 +160,14 @@ class SimChannel implements Connection {
         bytes: SMALL_BYTES + payloadBytes(request),
         late,
         serve: (target, reply) => {
-          gateOf(target).execute(request, remainingMs, reply);
+          if (fate !== 'lost') gateOf(target).execute(request, remainingMs, reply);
         },
         bytesOf: (result) => SMALL_BYTES + (resultValueBytes(result) ?? 0),
       },
-      done,
+      (result) => {
+        if (typeof fate === 'function') (fate as Done<ClientResult>)(result);
+        done(result);
+      },
     );
   }
 

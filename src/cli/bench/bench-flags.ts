@@ -75,4 +75,9 @@ export const BENCH_FLAGS = {
   home: Flags.string({ helpValue: 'DC', summary: 'serial mode: the data centre that decides' }),
   replication: replicationFlag({ summary: "replicas per data centre [default: the cluster's]" }),
   'endpoints-only': Flags.boolean({ summary: 'dial no other nodes, as through a tunnel' }),
+  direct: Flags.boolean({
+    allowNo: true,
+    default: true,
+    summary: "ask a key's replicas directly, as the library does",
+  }),
 };

@@ -12,6 +12,7 @@ import {
   stallText,
 } from '../../wording/latency-text.js';
 import type { Facts } from '../output/envelope.js';
+import { directText } from '../../wording/direct-text.js';
 import { figureColumn } from '../output/figure-column.js';
 import { adviceLines, document } from '../output/lines.js';
 import { renderLongTable } from '../output/many-rows.js';
@@ -53,9 +54,9 @@ export function renderLatency(view: LatencyView, options: RenderOptions): string
   const table = renderLongTable(layout, view.nodes, options);
   if (!options.header) return document(table);
   const findings = view.findings.map(({ message }, at) => (at > 0 ? `also: ${message}` : message));
-  const sentences = [headlineOf(view), ...findings.map(cleanText)].flatMap((text) =>
-    options.bounded ? wrapText(text, options.width) : text,
-  );
+  const sentences = [headlineOf(view), ...findings.map(cleanText), directText(view) ?? []]
+    .flat()
+    .flatMap((text) => (options.bounded ? wrapText(text, options.width) : text));
   const advice = adviceLines(
     mainFindings(view).flatMap(({ hints }) => hints),
     options,

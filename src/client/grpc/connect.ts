@@ -25,7 +25,7 @@ export interface ConnectOptions
     SecurityOptions,
     Pick<
       ClientOptions,
-      'timeoutMs' | 'dc' | 'level' | 'namespace' | 'onWarning' | 'failFast' | 'hedge'
+      'timeoutMs' | 'dc' | 'level' | 'namespace' | 'onWarning' | 'failFast' | 'hedge' | 'direct'
     > {
   /** Initial nodes to contact. The client discovers the rest from them. */
   readonly endpoints?: Endpoints | undefined;
@@ -43,7 +43,7 @@ const ADDRESSES = arrayOf((name, given) => {
 const ENDPOINTS: Check = (name, given) => {
   (Array.isArray(given) ? ADDRESSES : ADDRESS)(name, given);
 };
-const { timeoutMs, dc, level, namespace, onWarning, failFast, hedge } = CLIENT_OPTIONS;
+const { timeoutMs, dc, level, namespace, onWarning, failFast, hedge, direct } = CLIENT_OPTIONS;
 const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
   endpoints: ENDPOINTS,
   timeoutMs,
@@ -53,6 +53,7 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
   onWarning,
   failFast,
   hedge,
+  direct,
   ...SECURITY_OPTIONS,
 };
 

@@ -175,6 +175,14 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     return this.#session.gathered();
   }
 
+  servesDirect(): boolean {
+    return this.#session.servesDirect;
+  }
+
+  hasUnsent(): boolean {
+    return this.#session.hasUnsent() || this.#leaving.some((session) => session.hasUnsent());
+  }
+
   warmth(): number {
     return this.#session.warmth();
   }

@@ -11,6 +11,7 @@ import type { Clock } from '../../env/clock.js';
 import { KvService } from '../../generated/kv/v1/kv.js';
 import {
   CLUSTER_HEADER,
+  DIRECT_HEADER,
   FORMAT_HEADER,
   MODES_HEADER,
   ROUTER_HEADER,
@@ -154,6 +155,7 @@ export class SessionStream {
   /** False for older nodes, which ignore a context and close the session on a transaction. */
   #knowsModes = false;
   #format = 0;
+  #servesDirect = false;
   #warmAtMs: number | undefined;
   #starvedMs = Number.NEGATIVE_INFINITY;
   #pendingBytes = 0;
@@ -218,6 +220,14 @@ export class SessionStream {
 
   gathered(): number {
     return this.#sender.gathered();
+  }
+
+  hasUnsent(): boolean {
+    return this.#sender.hasItems();
+  }
+
+  get servesDirect(): boolean {
+    return this.#servesDirect;
   }
 
   /** See ClientConnection.warmth. */
@@ -332,6 +342,8 @@ export class SessionStream {
   /** Returns the error for a request that this node would misread. */
   #upgradeRefusal(request: ClientRequest): KvError | undefined {
     if (!this.#knowsModes && needsModes(request)) return olderNode();
+    if (!this.#servesDirect && request.direct !== undefined)
+      return new KvError('KV_UNREACHABLE', 'the node serves no direct operations');
     if (this.#format >= FEATURES.redis.format || !needsRedisFeature(request)) return undefined;
     return waitsForUpgrade(['a node'], 'redis');
   }
@@ -348,6 +360,7 @@ export class SessionStream {
         const [clusterId] = headers.get(CLUSTER_HEADER);
         this.#repliesToAll = clusterId !== undefined;
         this.#knowsModes = headers.get(MODES_HEADER).length > 0;
+        this.#servesDirect = headers.get(DIRECT_HEADER).length > 0;
         this.#format = Number(headers.get(FORMAT_HEADER)[0] ?? 0);
         const warmUpMs = Math.min(LIMITS.warmUpMs, Number(headers.get(WARM_UP_HEADER)[0]) || 0);
         this.#warmAtMs = this.#clock.monotonicMs() + warmUpMs;

@@ -8,11 +8,8 @@ import { copyBytes, readU32be } from '../../stdx/bytes.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import type { RoutedNode, TokenMap } from '../cluster/token-map.js';
 import { clientClosed } from '../operations/open-calls.js';
-import {
-  runOperation,
-  type OperationCall,
-  type OperationContext,
-} from '../operations/operation.js';
+import type { OperationCall, OperationContext } from '../operations/operation-context.js';
+import { runOperation } from '../operations/operation.js';
 import { steadyRoute } from '../policies/route-policy.js';
 import type { ClientConnection } from '../transport.js';
 import { KeyMarks, type Mark } from './key-marks.js';

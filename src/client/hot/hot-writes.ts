@@ -1,10 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { ClientResult } from '../../core/operations.js';
-import {
-  runOperation,
-  type OperationCall,
-  type OperationContext,
-} from '../operations/operation.js';
+import type { OperationCall, OperationContext } from '../operations/operation-context.js';
+import { runOperation } from '../operations/operation.js';
 import { steadyRoute } from '../policies/route-policy.js';
 import type { ClientConnection } from '../transport.js';
 import { KeyMarks, type Mark } from './key-marks.js';

@@ -15,7 +15,7 @@ import { copyBytes } from '../../stdx/bytes.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
 import { LinkedList, type Linked } from '../../stdx/linked-list.js';
 import { onAbort } from '../../stdx/on-abort.js';
-import type { OperationCall } from '../operations/operation.js';
+import type { OperationCall } from '../operations/operation-context.js';
 
 type ReadResult = Extract<ClientResult, { readonly kind: 'read' }>;
 

@@ -13,6 +13,7 @@ import { NodeCalls } from '../cluster/node-calls.js';
 import { NodeRanking } from '../cluster/node-ranking.js';
 import { RingCopy, type NodeRingView } from '../cluster/ring-copy.js';
 import type { PageSource } from '../cluster/scan-failover.js';
+import { DirectQuorums, type DirectStats } from '../direct/direct-quorums.js';
 import { HotReads } from '../hot/hot-reads.js';
 import { HotWrites } from '../hot/hot-writes.js';
 import { ReadCache, type CacheStats } from '../hot/read-cache.js';
@@ -22,17 +23,13 @@ import { allRoutes, connectedRoute, isLocal, type RouteSources } from '../polici
 import { activeTracer, traced, type ClientConnection } from '../transport.js';
 import { LimitGates } from './limit-gates.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
-import {
-  runOperation,
-  type OperationCall,
-  type OperationContext,
-  type OperationStats,
-} from './operation.js';
+import type { OperationCall, OperationContext, OperationStats } from './operation-context.js';
+import { runOperation } from './operation.js';
 import { RetryLoop } from './retry-loop.js';
 import { StallDetector } from './stall-detector.js';
 
 /** A client's counters. */
-export interface ClientStats extends OperationStats, CacheStats {
+export interface ClientStats extends OperationStats, CacheStats, DirectStats {
   /** Reads of hot keys that shared the request of another read. */
   readonly sharedReads: number;
 }
@@ -97,27 +94,7 @@ export class Dispatcher {
       send: (call, done) => this.#sendUncached(call, done),
     });
     this.#versions = new VersionIssuer(options.random.bytes(8));
-    this.context = {
-      clock: options.clock,
-      random: options.random,
-      budget: new RetryBudget(),
-      hedgeBudget: options.hedge === false ? undefined : new RetryBudget(LIMITS.clientHedgeBurst),
-      stalls: new StallDetector(options.clock, this.#connections),
-      stats: { hedges: 0, hedgesWon: 0, rateLimited: 0 },
-      window: routerWindow ?? new OperationWindow(options.clock),
-      patience: routerWindow ? 'relay' : patienceOf(options),
-      modeOf: (namespace) => this.ring.map?.modeOf(namespace),
-      waiting: { bytes: 0 },
-      gates: routerWindow === undefined ? new LimitGates(options.clock) : undefined,
-      retryLoop,
-      sources: this.#sources(),
-      refresh: () => {
-        if (options.routing !== 'any') this.ring.renew();
-      },
-      observe: (version) => this.#versions.observe(version),
-      issue: () => this.#versions.issue(options.clock.wallMs()),
-      isClosed: () => this.calls.isClosed,
-    };
+    this.context = this.#contextOf(retryLoop, routerWindow);
     this.#hotReads = new HotReads(this.context);
     this.#hotWrites = new HotWrites(this.context);
   }
@@ -179,7 +156,12 @@ export class Dispatcher {
   }
 
   stats(): ClientStats {
-    return { ...this.context.stats, ...this.cache.stats(), sharedReads: this.#hotReads.shared };
+    return {
+      ...this.context.stats,
+      ...this.cache.stats(),
+      ...this.context.direct?.stats(),
+      sharedReads: this.#hotReads.shared,
+    };
   }
 
   #sendUncached(call: OperationCall, done: (result: ClientResult | KvError) => void): void {
@@ -195,6 +177,36 @@ export class Dispatcher {
     else if (request.kind === 'put' || request.kind === 'delete')
       this.#hotWrites.send(call, observed);
     else runOperation(this.context, call, observed);
+  }
+
+  #contextOf(retryLoop: RetryLoop, routerWindow: SendWindow | undefined): OperationContext {
+    const options = this.#options;
+    const { clock } = options;
+    const sources = this.#sources();
+    const isDirect = options.direct !== false && options.routing !== 'any';
+    const refresh = (): void => {
+      if (options.routing !== 'any') this.ring.renew();
+    };
+    return {
+      clock,
+      random: options.random,
+      budget: new RetryBudget(),
+      hedgeBudget: options.hedge === false ? undefined : new RetryBudget(LIMITS.clientHedgeBurst),
+      stalls: new StallDetector(clock, this.#connections),
+      stats: { hedges: 0, hedgesWon: 0, rateLimited: 0 },
+      window: routerWindow ?? new OperationWindow(clock),
+      patience: routerWindow ? 'relay' : patienceOf(options),
+      modeOf: (namespace) => this.ring.map?.modeOf(namespace),
+      waiting: { bytes: 0 },
+      gates: routerWindow === undefined ? new LimitGates(clock) : undefined,
+      retryLoop,
+      sources,
+      refresh,
+      direct: isDirect ? new DirectQuorums({ clock, sources, refresh }, this.calls) : undefined,
+      observe: (version) => this.#versions.observe(version),
+      issue: () => this.#versions.issue(clock.wallMs()),
+      isClosed: () => this.calls.isClosed,
+    };
   }
 
   #ringCopy(retryLoop: RetryLoop): RingCopy {

@@ -45,6 +45,12 @@ export class OpenCalls {
     this.#requests += 1;
   }
 
+  /** Adds a request that outlasts the open call which started it. Follow it with `endRequest`. */
+  extend(): void {
+    this.#calls += 1;
+    this.#requests += 1;
+  }
+
   endRequest(): void {
     this.#requests -= 1;
     this.#requestsEnded += 1;

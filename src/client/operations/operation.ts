@@ -1,25 +1,24 @@
+import type { Fallback } from '../../core/direct.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import {
   isWrite,
   payloadBytes,
   resultValueBytes,
-  type ClientRequest,
   type ClientResult,
 } from '../../core/operations.js';
-import type { RetryBudget } from '../../core/retry/retry-budget.js';
 import { LONG_DOWN_MS } from '../../core/retry/retry-schedule.js';
-import { RetryState, type RestampRules, type RetryStep } from '../../core/retry/retry-state.js';
+import { RetryState, type RetryStep } from '../../core/retry/retry-state.js';
 import { HandshakeError } from '../../core/security/handshake-error.js';
-import { formatVersion, type Stamp, type Version } from '../../core/version/version.js';
+import { formatVersion, type Stamp } from '../../core/version/version.js';
 import type { TraceStep } from '../../core/views/trace-views.js';
-import type { Clock, Timer } from '../../env/clock.js';
-import { WindowPlace, type Sendable, type SendWindow } from '../../env/operation-window.js';
-import type { Random } from '../../env/random.js';
+import type { Timer } from '../../env/clock.js';
+import { WindowPlace, type Sendable } from '../../env/operation-window.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import { mergeErrors } from '../cluster/merge-errors.js';
+import { DirectAttempt, type DirectOwner } from '../direct/direct-attempt.js';
 import { mayHedge } from '../policies/hedge-policy.js';
 import {
   allRoutes,
@@ -27,60 +26,12 @@ import {
   hedgeRoute,
   isLocal,
   retryRoute,
-  type RouteSources,
 } from '../policies/route-policy.js';
 import { QueueFull, showsStarvation, type ClientConnection } from '../transport.js';
-import type { LimitGate, LimitGates } from './limit-gates.js';
+import type { LimitGate } from './limit-gates.js';
 import { clientClosed } from './open-calls.js';
-import type { RetryLoop } from './retry-loop.js';
-import type { Attempt, AttemptOwner, StallDetector } from './stall-detector.js';
-
-/** The counters of a client's operations. */
-export interface OperationStats {
-  /** Operations that were also sent to a second node, because the first had stalled. */
-  hedges: number;
-  /** Those of them that succeeded on the second node first. */
-  hedgesWon: number;
-  /** Attempts that a rate limit refused. */
-  rateLimited: number;
-}
-
-/** State shared by all operations of a client. */
-export interface OperationContext extends RestampRules {
-  readonly clock: Clock;
-  readonly random: Random;
-  /** Undefined if hedging is off. */
-  readonly hedgeBudget: RetryBudget | undefined;
-  readonly stalls: StallDetector;
-  readonly stats: OperationStats;
-  readonly window: SendWindow;
-  /** The cost of the operations that wait for replicas, outside the window. */
-  readonly waiting: { bytes: number };
-  /** Undefined if a rate limit's refusal goes back to the caller at once. */
-  readonly gates: LimitGates | undefined;
-  readonly retryLoop: RetryLoop;
-  readonly sources: RouteSources;
-  /** Called after a failure that refreshing the ring might avoid. */
-  readonly refresh: () => void;
-  /** Ensures that versions issued later are higher than this one. */
-  readonly observe: (version: Stamp) => void;
-  /** Returns a version higher than any this client has issued or observed. */
-  readonly issue: () => Version;
-  /** Once true, no new attempt starts. */
-  readonly isClosed: () => boolean;
-}
-
-export interface OperationCall {
-  readonly request: ClientRequest;
-  /** Starts when the operation is sent, so it excludes time in the client's queue. */
-  readonly timeoutMs: number;
-  readonly start: number;
-  readonly signal: AbortSignal | undefined;
-  /** Called when the operation leaves the queue and its timeout starts. */
-  readonly onBegin?: (() => void) | undefined;
-  /** Chooses the node of the first attempt, or returns undefined for the usual one. */
-  readonly route?: (() => ClientConnection | undefined) | undefined;
-}
+import type { OperationCall, OperationContext } from './operation-context.js';
+import { isResponsive, type Attempt, type AttemptOwner } from './stall-detector.js';
 
 /** What a waiting operation costs beside its payload. */
 const WAITING_BYTES = 16 * 1024;
@@ -116,7 +67,7 @@ export function runOperation(
   new Operation(context, call, done).enter();
 }
 
-class Operation implements Sendable, AttemptOwner {
+class Operation implements Sendable, AttemptOwner, DirectOwner {
   readonly #context: OperationContext;
   readonly #call: OperationCall;
   readonly #done: (result: ClientResult | KvError) => void;
@@ -140,6 +91,9 @@ class Operation implements Sendable, AttemptOwner {
   #stalled: ClientConnection | undefined;
   /** The hedge's error, until the attempt beside it has ended too. */
   #hedgeError: KvError | undefined;
+  #direct: DirectAttempt | undefined;
+  /** Why the next attempt goes to a coordinator. */
+  #fallback: Fallback | undefined;
   #timer: Timer | undefined;
   #stopListening: (() => void) | undefined;
   /** Set while the operation waits for a rate limit. */
@@ -183,11 +137,38 @@ class Operation implements Sendable, AttemptOwner {
     // queued.
     if (this.#state.ownsVersion) this.#state.stamp(issue());
     try {
-      this.#attempt();
+      if (!this.#startDirect()) this.#attempt();
     } catch (cause) {
       // Fail this operation, not the one whose completion triggered the call.
       this.#end(new KvError('KV_INTERNAL', `the operation failed: ${String(cause)}`, { cause }));
     }
+  }
+
+  #startDirect(): boolean {
+    const { clock, direct, isClosed } = this.#context;
+    if (direct === undefined || isClosed()) return false;
+    const { request } = this.#state;
+    const { route, start, timeoutMs } = this.#call;
+    const plan = direct.plan(request, clock.monotonicMs(), route !== undefined);
+    if (plan === undefined || 'reason' in plan) {
+      this.#fallback = plan;
+      return false;
+    }
+    this.#direct = new DirectAttempt(this.#context, direct, { request, plan, start, timeoutMs });
+    this.#state.followDirect(this.#direct);
+    this.#direct.start(this);
+    return true;
+  }
+
+  onAgreement(result: ClientResult): void {
+    this.#context.budget.refill();
+    this.#context.hedgeBudget?.refill();
+    this.#end(result);
+  }
+
+  onFallback(fallback: Fallback): void {
+    this.#fallback = fallback;
+    this.#attempt();
   }
 
   refuse(error: KvError): void {
@@ -249,6 +230,7 @@ class Operation implements Sendable, AttemptOwner {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#timer?.cancel();
+    this.#direct?.release();
     this.#withdraw?.();
     this.#stopListening?.();
     this.#context.waiting.bytes -= this.#waitingBytes;
@@ -286,6 +268,7 @@ class Operation implements Sendable, AttemptOwner {
       wasRefused,
       onEnd: (end) => {
         this.#withdraw = undefined;
+        this.#direct?.release();
         if (end instanceof KvError) {
           this.#giveUp(end);
           return;
@@ -313,8 +296,14 @@ class Operation implements Sendable, AttemptOwner {
     const maxMs = connection.endsSilence === true ? leftMs : Math.min(leftMs, LIMITS.requestMs);
     const round = this.#round;
     this.#inFlight += 1;
-    connection.operate(request, Math.max(1, maxMs), (result) => {
+    const fallback = connection.servesDirect?.() === true ? this.#fallback : undefined;
+    if (fallback !== undefined && fallback.lostMs > 0) this.#fallback = { ...fallback, lostMs: 0 };
+    const sent = fallback === undefined ? request : { ...request, fallback };
+    connection.operate(sent, Math.max(1, maxMs), (result) => {
       const nowMs = clock.monotonicMs();
+      // No node has recorded the time of this operation.
+      if (fallback?.isCounted === true && !(result instanceof KvError))
+        this.#context.direct?.waitsOf(request).add(result.tookMs, nowMs);
       stalls.ended(attempt);
       if (isResponsive(result)) {
         health.recordReply(nowMs);
@@ -454,6 +443,7 @@ class Operation implements Sendable, AttemptOwner {
     // The bound is a version of the key, or a time if the timestamp was too old.
     if (supersededBy !== undefined) this.#trace('restamp', `above ${formatVersion(supersededBy)}`);
     this.#round += 1;
+    this.#direct?.release();
     this.#inFlight = 0;
     this.#context.observe(above);
     this.#state.stamp(this.#context.issue());
@@ -535,17 +525,6 @@ class Operation implements Sendable, AttemptOwner {
 
 function unanswered(): KvError {
   return new KvError('KV_WRITE_TIMEOUT', 'a stalled node did not respond', { outcome: 'unknown' });
-}
-
-/**
- * Whether the result shows a responsive node. Even a timeout reported by the node does not count: a
- * node that slow should not be tried first.
- */
-function isResponsive(result: ClientResult | KvError): boolean {
-  if (!(result instanceof KvError)) return true;
-  if (result instanceof QueueFull) return false;
-  const { code } = result;
-  return code !== 'KV_READ_TIMEOUT' && code !== 'KV_WRITE_TIMEOUT' && code !== 'KV_UNREACHABLE';
 }
 
 /** Without a user's id, only this operation's own retry can have found a stored result. */

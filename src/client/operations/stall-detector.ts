@@ -1,10 +1,11 @@
+import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ClientRequest } from '../../core/operations.js';
+import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import { LinkedList, type Linked } from '../../stdx/linked-list.js';
 import type { Connections } from '../cluster/connections.js';
 import type { NodeHealth } from '../cluster/node-health.js';
-import type { ClientConnection } from '../transport.js';
+import { QueueFull, type ClientConnection } from '../transport.js';
 import { UsualReplyTimes, type ReplyTime } from './usual-reply-times.js';
 
 /** The shortest timer, which also lets the event loop read the sockets once. */
@@ -137,4 +138,15 @@ function checkStall(attempt: Attempt, nowMs: number, pausedMs: number): number {
   if (nowMs < attempt.confirmMs) return attempt.confirmMs;
   health.stalled(silentSinceMs);
   return Infinity;
+}
+
+/**
+ * Whether the result shows a responsive node. Even a timeout reported by the node does not count: a
+ * node that slow should not be tried first.
+ */
+export function isResponsive(result: ClientResult | KvError): boolean {
+  if (!(result instanceof KvError)) return true;
+  if (result instanceof QueueFull) return false;
+  const { code } = result;
+  return code !== 'KV_READ_TIMEOUT' && code !== 'KV_WRITE_TIMEOUT' && code !== 'KV_UNREACHABLE';
 }

@@ -22,6 +22,12 @@ export class ReplyTime {
     return Math.min(LIMITS.requestMs, Math.max(LIMITS.stallMinMs, LATE_FACTOR * this.#medianMs));
   }
 
+  /** After this long, a direct read asks a spare replica, even if the node is not silent. */
+  get slowMs(): number {
+    if (this.#samples === 0) return LIMITS.silentReplicaMs;
+    return Math.max(LIMITS.lateReplicaMinMs, LIMITS.lateReplicaFactor * this.#medianMs);
+  }
+
   /**
    * Moves the estimate one step towards the sample, however far away that is, so that outliers
    * cannot raise the threshold that detects them. The first steps are large, because the first

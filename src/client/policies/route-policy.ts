@@ -56,14 +56,19 @@ export function firstRoute(
   start: number,
 ): ClientConnection | undefined {
   const route = routeInTurn(place, sources, start);
-  const warmth = route?.warmth?.() ?? 1;
-  if (warmth >= 1 || (start * GOLDEN_RATIO) % 1 < warmth) return route;
+  if (route === undefined || takesTurn(route, start)) return route;
   const next = routeInTurn(place, sources, start + 1);
   return (next?.warmth?.() ?? 0) >= 1 ? next : route;
 }
 
 /** The fractions of its multiples are evenly spread, also for every third one. */
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
+
+/** Whether a node takes this turn. One that has just started takes a growing share of them. */
+export function takesTurn(connection: ClientConnection, start: number): boolean {
+  const warmth = connection.warmth?.() ?? 1;
+  return warmth >= 1 || (start * GOLDEN_RATIO) % 1 < warmth;
+}
 
 function routeInTurn(
   place: RoutedKey,

@@ -42,7 +42,7 @@ interface NodeAttempts {
 }
 
 interface MeasuredAttempts extends Readonly<Record<'reads' | 'writes' | 'spanMs', number>> {
-  readonly errors: readonly ErrorCount[];
+  readonly errors?: readonly ErrorCount[];
 }
 
 /** The part of a node's report that tells how its attempts ended. */
@@ -134,7 +134,7 @@ export function measuredFailures(
   nodes: readonly { readonly node: string; readonly figures: MeasuredAttempts }[],
 ): Failures {
   return failuresOf(
-    nodes.map(({ node, figures: { reads, writes, spanMs, errors } }) => ({
+    nodes.map(({ node, figures: { reads, writes, spanMs, errors = [] } }) => ({
       node,
       perSecond: (1000 * (reads + writes)) / Math.max(1, spanMs),
       errors,

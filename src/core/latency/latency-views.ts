@@ -96,7 +96,17 @@ export interface LatencyFigures {
   readonly slowMissMs: number;
   readonly peers: readonly PeerFigures[];
   readonly remoteReplyMs: number;
-  readonly errors: readonly ErrorCount[];
+  /** These three are optional, because a program of 0.6.0 may build such figures. */
+  readonly errors?: readonly ErrorCount[];
+  readonly directOperations?: number | undefined;
+  readonly indirect?: readonly { readonly reason: string; readonly operations: number }[];
+}
+
+/** Figures with all the lists that their message has. */
+type ListedFigures = LatencyFigures & Required<Pick<LatencyFigures, 'errors' | 'indirect'>>;
+
+export function withLists({ errors = [], indirect = [], ...rest }: LatencyFigures): ListedFigures {
+  return { errors, indirect, ...rest };
 }
 
 /** One answer to the question why the cluster is slow. */

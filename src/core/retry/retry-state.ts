@@ -1,5 +1,6 @@
 import { namesText } from '../../stdx/wording.js';
 import { withClause, KvError } from '../errors.js';
+import { isRejection } from '../latency/failures.js';
 import { LIMITS } from '../limits.js';
 import { isWrite, type ClientRequest } from '../operations.js';
 import type { Stamp, Version } from '../version/version.js';
@@ -33,6 +34,7 @@ export type RetryStep =
  * Further restamps get a head start: see `withHeadStart`.
  */
 const PLAIN_RESTAMPS = 2;
+const DIRECT_CLAUSE = 'the write may have reached a replica directly';
 /** A head start never takes a version further ahead than a clock may be without a warning. */
 const HEAD_START_MAX_MS = 500;
 /** The states in which a report shows no sign of a replica's life. */
@@ -71,6 +73,7 @@ export class RetryState {
   #unknown: KvError | undefined;
   /** The error of a superseded attempt that some replica has stored or may still store. */
   #leftBehind: KvError | undefined;
+  #direct: { readonly mayHaveApplied: boolean } | undefined;
   #lacksReplicas = false;
   /** The latest error that says what was wrong with the replicas. */
   #explanation: KvError | undefined;
@@ -96,7 +99,9 @@ export class RetryState {
 
   /** Whether a failed attempt may have applied, or may still apply. */
   get mayHaveApplied(): boolean {
-    return this.#unknown !== undefined || this.#leftBehind !== undefined;
+    return (
+      (this.#unknown ?? this.#leftBehind) !== undefined || this.#direct?.mayHaveApplied === true
+    );
   }
 
   /** Whether a coordinator has lacked replicas. */
@@ -140,10 +145,20 @@ export class RetryState {
     });
   }
 
+  /** Takes into account a direct attempt, whose parts may still be on their way. */
+  followDirect(attempt: { readonly mayHaveApplied: boolean }): void {
+    this.#direct = attempt;
+  }
+
   /** Records a failed attempt. */
   record(error: KvError): void {
     if (error.code === 'KV_SUPERSEDED' && error.supersededBy !== undefined) {
       if (error.outcome !== 'not_applied') this.#leftBehind = error;
+      else if (this.#direct?.mayHaveApplied === true)
+        this.#leftBehind = withClause(error, DIRECT_CLAUSE, {
+          outcome: 'unknown',
+          supersededBy: error.supersededBy,
+        });
       return;
     }
     (this.#schedule ??= new RetrySchedule(this.#rules, this)).record(error);
@@ -198,7 +213,13 @@ export class RetryState {
     if (isBareTimeout(last) && this.#explanation !== undefined)
       return inSequence(this.#explanation, last, last);
     const earlier = this.#unknown ?? this.#leftBehind;
-    if (earlier === undefined || last.outcome === 'unknown') return last;
+    if (last.outcome === 'unknown') return last;
+    if (earlier === undefined) {
+      if (this.#direct?.mayHaveApplied !== true) return last;
+      // A refusal keeps its code, so that the caller does not take it for a timeout and retry.
+      const code = isRejection(last.code) ? last.code : 'KV_WRITE_TIMEOUT';
+      return withClause(last, DIRECT_CLAUSE, { code, outcome: 'unknown' });
+    }
     return inSequence(earlier, last, { code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
   }
 

@@ -154,13 +154,13 @@ export class StarvationGate {
   }
 }
 
-function refuse({ remainingMs, done }: Waiter, clock: StarvationGateParts['clock']): void {
+function refuse({ request, remainingMs, done }: Waiter, clock: StarvationGateParts['clock']): void {
   const error = new KvError(
     'KV_OVERLOADED',
     'overloaded: this node is short of processor time; slow down and retry, or give it more',
     // The client gives up if the wait leaves it no time, although another node may have room.
     { retryAfterMs: Math.ceil(Math.min(RETRY_AFTER_MS, remainingMs / 2)) },
   );
-  meterOf(clock).failed(error);
+  if (request.direct === undefined) meterOf(clock).failed(error);
   done(error);
 }

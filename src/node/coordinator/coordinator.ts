@@ -1,10 +1,13 @@
-import { KvError } from '../../core/errors.js';
+import type { DirectPart } from '../../core/direct.js';
+import { ERRORS, KvError } from '../../core/errors.js';
 import { HotSketch } from '../../core/hot/hot-sketch.js';
 import type { KeyHeat } from '../../core/hot/key-heat.js';
 import { isTraffic } from '../../core/latency/failures.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import {
+  declinedResult,
+  isCountedPart,
   isWrite,
   payloadBytes,
   withEtag,
@@ -26,6 +29,7 @@ import { OperationStats } from '../../env/operation-stats.js';
 import { silentReplicas } from '../../env/wait-log.js';
 import { assert } from '../../stdx/assert.js';
 import type { ExpiryClock } from '../../store/api/access.js';
+import { AdmittedReplica } from '../admission/admitted-replica.js';
 import type { ByteBudget } from '../admission/byte-budget.js';
 import { holderOf, OperationAdmission } from '../admission/operation-admission.js';
 import { RateLimiter } from '../admission/rate-limiter.js';
@@ -42,6 +46,7 @@ import { WriteFanouts } from '../routing/write-fanout.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 import type { ContextParts, HintSink, ReplicaService } from '../services.js';
 import { CorruptHealer, type HealerParts } from './corrupt-healer.js';
+import { DirectReplica } from './direct-replica.js';
 import { HintedHandoff } from './hinted-handoff.js';
 import { inspectCopies, type Inspection } from './inspect.js';
 import { ReadFlights } from './read-flights.js';
@@ -78,6 +83,9 @@ export interface CoordinatorParts extends ContextParts<
   readonly storedHead?: HealerParts['storedHead'];
 }
 
+/** The exit code of an error that the request itself caused. */
+const USAGE_EXIT = 2;
+
 type Done = (result: ClientResult | KvError) => void;
 
 /** A value from a backup. */
@@ -110,6 +118,7 @@ export class Coordinator {
   readonly #validator: RequestValidator;
   readonly #admission: OperationAdmission;
   readonly #handoff: HintedHandoff;
+  readonly #direct: DirectReplica;
   readonly #reads: OperationStats;
   readonly #writes: OperationStats;
   readonly #readFlights: ReadFlights;
@@ -152,6 +161,8 @@ export class Coordinator {
     };
     this.#readFlights = new ReadFlights(this.#context);
     this.#writeFlights = new WriteFlights(this.#context, this.#handoff);
+    const admitted = new AdmittedReplica(parts.replica, parts.budget);
+    this.#direct = new DirectReplica(this.#context, admitted, parts.hints);
     const healer = new CorruptHealer(this.#context, parts);
   }
 
@@ -165,7 +176,31 @@ export class Coordinator {
    * plus one timer tick.
    */
   execute(request: ClientRequest, remainingMs: number, done: Done): void {
-    this.#start(this.#newOperation(request, remainingMs, done), remainingMs);
+    const running = this.#newOperation(request, remainingMs, done);
+    if (request.direct === undefined) this.#start(running, remainingMs);
+    else this.#servePart(running, request.direct, remainingMs);
+  }
+
+  /** Serves one replica's part of a direct operation. The client's next attempt explains a refusal. */
+  #servePart(running: RunningOperation, part: DirectPart, remainingMs: number): void {
+    const { request, done } = running;
+    const refusal = this.#validator.refusalOf(request, remainingMs);
+    if (refusal !== undefined) {
+      done(declinedResult(ERRORS[refusal.code].exit === USAGE_EXIT ? 'refused' : 'down'));
+      return;
+    }
+    if (part.role !== 'counted') this.#meter.requested();
+    this.#direct.serve(running, part, (result) => {
+      if (result instanceof KvError || !isCountedPart(request, result)) {
+        done(result);
+        return;
+      }
+      this.#metrics.direct.inc();
+      this.#meter.add('direct');
+      running.heat = this.#sketch.count(running);
+      // A hot key needs the flights of a coordinator.
+      this.#end(running, holderOf(running.heat)?.isHot ? { isHot: true, ...result } : result);
+    });
   }
 
   /**
@@ -206,7 +241,13 @@ export class Coordinator {
       this.#end(running, namespace);
       return;
     }
-    running.heat = this.#sketch.count(running);
+    const { fallback } = request;
+    if (!running.isForwarded) {
+      const reason = namespace.mode === 'lww' ? (fallback?.reason ?? 'client') : 'mode';
+      this.#metrics.indirect[reason].inc();
+      this.#meter.coordinated(reason);
+    }
+    if (fallback?.isCounted !== true) running.heat = this.#sketch.count(running);
     const sizeBytes = sizeOfRequest(request);
     const excess = this.#admission.admit(running, namespace, sizeBytes);
     if (excess !== undefined) {
@@ -468,8 +509,13 @@ export class Coordinator {
 
   #end(running: RunningOperation, result: ClientResult | KvError): void {
     const { request, done } = running;
-    const tookMs = this.#tookMs(running);
     const error = result instanceof KvError ? result : undefined;
+    if (error === undefined && request.fallback?.isCounted === true) {
+      done(result);
+      return;
+    }
+    const endMs = this.#parts.clock.monotonicMs();
+    const tookMs = request.direct?.waitedMs ?? this.#tookMs(running, endMs);
     const outcome = error?.code ?? 'ok';
     this.#metrics.ended(request, outcome, tookMs);
     const resultBytes = result instanceof KvError ? 0 : (resultValueBytes(result) ?? 0);
@@ -482,12 +528,12 @@ export class Coordinator {
       if (error !== undefined) this.#meter.failed(error);
       if (!isWrite(request)) this.#clientReads += 1;
       this.#metrics.byNamespace.count(request.kind, request, outcome);
-      this.#metrics.errorBudget.count(error, running.startMs, running.startMs + tookMs);
+      this.#metrics.errorBudget.count(error, endMs - tookMs, endMs);
     }
     if (outcome === 'ok') this.#context.hedging.refill();
     if (error === undefined) this.#sketch.countResult(running, resultBytes);
     const stats = isWrite(request) ? this.#writes : this.#reads;
-    if (isCounted) stats.record(running.startMs + tookMs, tookMs);
+    if (isCounted) stats.record(endMs, tookMs);
     done(result);
   }
 
@@ -502,8 +548,9 @@ export class Coordinator {
     return this.#context.router.nameOf(this.#parts.ownId);
   }
 
-  #tookMs({ startMs }: RunningOperation): number {
-    return this.#parts.clock.monotonicMs() - startMs;
+  /** Includes the time of a direct attempt before this one. */
+  #tookMs({ startMs, request }: RunningOperation, nowMs = this.#parts.clock.monotonicMs()): number {
+    return nowMs - startMs + (request.fallback?.lostMs ?? 0);
   }
 }
 

@@ -53,7 +53,10 @@ export class RequestValidator {
     remainingMs: number,
     valueBytesMax?: number,
   ): KvError | undefined {
-    const refusal = this.#parts.readiness.refusesClients();
+    // A drained node stays a replica, so it misses no writes.
+    const asReplica =
+      request.direct !== undefined && (isWrite(request) || request.direct.role === 'hint');
+    const refusal = this.#parts.readiness.refusesClients(asReplica);
     if (refusal !== undefined) return refusal;
     const metadata = this.#parts.metadata.current()?.metadata;
     if (metadata === undefined) return notJoined();

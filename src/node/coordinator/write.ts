@@ -508,7 +508,8 @@ function beginWriteAttempt(route: Route, stamped: StampedWrite): WriteAttempt {
 
 const NO_VALUE = new Uint8Array(0);
 
-function recordOf(
+/** Encodes the record of a client's write. */
+export function recordOf(
   namespace: Namespace,
   { request, token, version, expiresAtMs }: StampedWrite,
 ): Uint8Array {

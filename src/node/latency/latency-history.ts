@@ -1,3 +1,4 @@
+import { INDIRECT_REASONS } from '../../core/direct.js';
 import { BUCKETS, p99Of, tailOf } from '../../core/latency/buckets.js';
 import { faultyReplicas } from '../../core/latency/failures.js';
 import {
@@ -215,6 +216,11 @@ function operationFigures(slot: Slot, targetMs: number) {
     readP99Ms: p99Of([reads]),
     writeP99Ms: p99Of([writes]),
     slowOperations: tailOf(reads, targetMs).count + tailOf(writes, targetMs).count,
+    directOperations: slot.sum('direct'),
+    indirect: INDIRECT_REASONS.map((reason) => ({
+      reason,
+      operations: slot.sum(`indirect ${reason}`),
+    })).filter(({ operations }) => operations > 0),
     hotOperations: slot.sum('hot'),
     contendedOperations: slot.sum('contended'),
     largeOperations: slot.sum('large'),

@@ -79,14 +79,14 @@ export class NodeReadiness implements Readiness {
     this.#isAnnouncing = isAnnouncing;
   }
 
-  refusesClients(): KvError | undefined {
+  refusesClients(asReplica = false): KvError | undefined {
     const notReady = this.notReady();
     if (notReady === undefined && this.#restoreAwaits !== undefined)
       return new KvError(
         'KV_NOT_READY',
         `the cluster is being restored: waiting for ${this.#restoreAwaits}`,
       );
-    if (notReady !== undefined || !this.isDrained()) return notReady;
+    if (notReady !== undefined || asReplica || !this.isDrained()) return notReady;
     const why = this.#maintained ? 'is in maintenance' : 'is drained';
     const message = `the node ${why}: it rejects clients but still serves as a replica`;
     return new KvError('KV_NOT_READY', message);

@@ -1,4 +1,5 @@
 import { CONSISTENCY_LEVELS } from '../../core/consistency-level.js';
+import { INDIRECT_REASONS, type IndirectReason } from '../../core/direct.js';
 import type { ErrorCode } from '../../core/errors.js';
 import { isTraffic } from '../../core/latency/failures.js';
 import type { ClientRequest } from '../../core/operations.js';
@@ -25,6 +26,8 @@ export class CoordinatorMetrics {
   readonly spreadReplies: Counter;
   readonly writeFlights: Counter;
   readonly mergedWrites: Counter;
+  readonly direct: Counter;
+  readonly indirect: Readonly<Record<IndirectReason, Counter>>;
   readonly byNamespace: NamespaceOperations;
   readonly errorBudget: ErrorBudget;
   readonly #superseded: Counter;
@@ -83,6 +86,11 @@ export class CoordinatorMetrics {
       'kv_write_merged_total',
       'Writes for which a flight stored a higher version in their place.',
     );
+    this.direct = counter(
+      'kv_direct_operations_total',
+      'Operations whose clients asked the replicas themselves, each counted by one replica.',
+    );
+    this.indirect = indirectCounters(metrics);
     this.#durations = new Map(KINDS.map((kind) => [kind, this.#duration(kind)]));
   }
 
@@ -115,6 +123,17 @@ export class CoordinatorMetrics {
       labels: { kind },
     });
   }
+}
+
+function indirectCounters(metrics: Metrics): Record<IndirectReason, Counter> {
+  const counterOf = (reason: IndirectReason): Counter =>
+    metrics.counter({
+      name: 'kv_indirect_operations_total',
+      help: 'Attempts that needed this node as a coordinator, by the reason why they were not direct.',
+      labels: { reason },
+    });
+  const counters = INDIRECT_REASONS.map((reason) => [reason, counterOf(reason)]);
+  return Object.fromEntries(counters) as Record<IndirectReason, Counter>;
 }
 
 // Clients supply the level, so only known levels may become label values.

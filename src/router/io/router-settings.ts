@@ -21,6 +21,7 @@ import {
 } from '../../server/settings/server-config.js';
 import {
   isWrong,
+  oneOf,
   parseSetting,
   wholeNumber,
   type Wrong,
@@ -32,6 +33,7 @@ import { ROUTER_LIMITS } from '../router-limits.js';
 export interface RouterConfig extends ServerConfig {
   readonly clusterId: string | undefined;
   readonly dc: string | undefined;
+  readonly direct: boolean;
   readonly workers: number;
   readonly drainDelayMs: number;
 }
@@ -90,6 +92,13 @@ const ROUTER_SETTINGS = [
     help: 'data centre to prefer, and to count for local- levels',
   },
   {
+    name: 'direct',
+    value: 'text',
+    helpValue: 'on|off',
+    fallback: 'on',
+    help: "ask a key's replicas directly where that needs no coordinator",
+  },
+  {
     name: 'drain-delay',
     value: 'text',
     helpValue: 'DURATION',
@@ -104,6 +113,7 @@ type Name = (typeof ROUTER_SETTINGS)[number]['name'];
 interface OwnSettings {
   readonly workers?: GivenSetting<number>;
   readonly 'cluster-id'?: GivenSetting<string>;
+  readonly direct?: GivenSetting<string>;
   readonly 'drain-delay'?: GivenSetting<number>;
 }
 
@@ -113,6 +123,7 @@ export const ROUTER_SCHEMA: SettingsSchema<Name> = {
   parse: (name, text) => {
     if (name === 'workers') return parseWorkers(text);
     if (name === 'cluster-id') return parseClusterId(text);
+    if (name === 'direct') return oneOf(['on', 'off'] as const)(text);
     return name === 'drain-delay' ? parseDrainDelay(text) : parseSetting(name, text);
   },
 };
@@ -136,6 +147,7 @@ export function routerConfig(sources: SettingSources): RouterConfig {
     tlsDir: raw['tls-dir']?.value,
     clusterId: raw['cluster-id']?.value,
     dc: raw.dc?.value,
+    direct: raw.direct?.value !== 'off',
     drainDelayMs: raw['drain-delay']?.value ?? ROUTER_LIMITS.drainDelayMs,
     readyFile: raw['ready-file']?.value,
     logLevel: raw['log-level']?.value ?? 'info',

@@ -76,6 +76,7 @@ export class RouterWorker {
       endpoints: config.join,
       transport: security.transport(env),
       dc: config.dc,
+      direct: config.direct,
       clusterId: config.clusterId,
       log: context.clusterLog,
       metrics,

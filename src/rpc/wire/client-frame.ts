@@ -1,4 +1,5 @@
 import { canonicalLevel } from '../../core/consistency-level.js';
+import type { DirectPart, Fallback } from '../../core/direct.js';
 import { payloadBytes, type ClientRequest } from '../../core/operations.js';
 import type { ClaimedCaller } from '../../core/security/routed-caller.js';
 import type { Version } from '../../core/version/version.js';
@@ -6,6 +7,7 @@ import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
 import { FieldBudget } from './field-budget.js';
+import { readDirectPart, readFallback, writeDirectPart, writeFallback } from './direct-message.js';
 import {
   decodeSnapshotQuery,
   decodeTransaction,
@@ -41,6 +43,8 @@ const KINDS = ['unspecified', 'get', 'exists', 'put', 'delete', 'transact', 'sna
 const EMPTY = new Uint8Array(0);
 /** Maximum size of an Op's fixed fields. */
 const FIXED_BYTES = 128;
+/** Maximum size of a direct part or a fallback, with the id of a node. */
+const DIRECT_BYTES = 128;
 /** Maximum size of a condition or write, without its key and value. */
 const PART_BYTES = 64;
 
@@ -49,7 +53,8 @@ export function clientOpBytes(request: ClientRequest): number {
   const { caller } = request;
   const callerLength = caller === undefined ? 0 : caller.key.length + caller.address.length;
   const words = 3 * (request.namespace.length + request.level.length + callerLength);
-  const bytes = FIXED_BYTES + words + payloadBytes(request);
+  const directBytes = (request.direct ?? request.fallback) === undefined ? 0 : DIRECT_BYTES;
+  const bytes = FIXED_BYTES + directBytes + words + payloadBytes(request);
   if (request.kind === 'snapshot') return bytes + PART_BYTES * request.keys.length;
   if (request.kind !== 'transact') return bytes;
   const { conditions, writes, id = '' } = request;
@@ -89,6 +94,8 @@ export function writeClientOp(writer: ProtoWriter, op: ClientOp): void {
     writer.string(16, request.caller.key);
     writer.string(17, request.caller.address);
   }
+  if (request.direct !== undefined) writeDirectPart(writer, 21, request.direct);
+  if (request.fallback !== undefined) writeFallback(writer, 22, request.fallback);
   writer.end(start);
 }
 
@@ -132,6 +139,8 @@ interface OpFields {
   snapshot: Uint8Array;
   maxStaleMs: number | undefined;
   etag: Uint8Array | undefined;
+  direct: DirectPart | undefined;
+  fallback: Fallback | undefined;
 }
 
 function readOp(reader: ProtoReader, budget: FieldBudget | undefined): ClientOp {
@@ -155,6 +164,8 @@ function readOp(reader: ProtoReader, budget: FieldBudget | undefined): ClientOp 
     snapshot: EMPTY,
     maxStaleMs: undefined,
     etag: undefined,
+    direct: undefined,
+    fallback: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readOpField(reader, tag, fields);
   const { id, remainingMs, callerProof: key, callerAddress: address } = fields;
@@ -212,6 +223,19 @@ function readOpField(reader: ProtoReader, tag: number, fields: OpFields): void {
     case 112:
       fields.maxStaleMs = reader.uint();
       return;
+    default:
+      readLibraryField(reader, tag, fields);
+  }
+}
+
+function readLibraryField(reader: ProtoReader, tag: number, fields: OpFields): void {
+  switch (tag) {
+    case 170:
+      fields.direct = readDirectPart(reader);
+      return;
+    case 178:
+      fields.fallback = readFallback(reader);
+      return;
     case 122:
       fields.etag = reader.bytes();
       return;
@@ -227,28 +251,30 @@ function readOpField(reader: ProtoReader, tag: number, fields: OpFields): void {
 }
 
 function requestOf(fields: OpFields, budget: FieldBudget | undefined): ClientRequest {
-  const { namespace, key, level, trace, version, context } = fields;
+  const { namespace, key, level, trace, version, context, direct, fallback } = fields;
   const kind = KINDS[fields.kind];
   // Ignoring it would turn a conditional write into an unconditional one.
   if (fields.transaction !== undefined && kind !== 'transact')
     throw new BadFrame('a transaction in an operation of another kind');
+  if (direct !== undefined && (kind === 'transact' || kind === 'snapshot'))
+    throw new BadFrame(`a direct part of kind ${kind}`);
   switch (kind) {
     case 'get':
     case 'exists': {
       const { maxStaleMs, etag } = fields;
-      return { kind, namespace, key, level, trace, maxStaleMs, etag };
+      return { kind, namespace, key, level, trace, maxStaleMs, etag, direct, fallback };
     }
     case 'put': {
       const { value, ttlMs } = fields;
       return withExpiry(
-        { kind, namespace, key, value, ttlMs, level, trace, version, context },
+        { kind, namespace, key, value, ttlMs, level, trace, version, context, direct, fallback },
         fields,
       );
     }
     case 'snapshot':
       return { kind, namespace, level, trace, ...decodeSnapshotQuery(fields.snapshot, budget) };
     case 'delete':
-      return { kind, namespace, key, level, trace, version, context };
+      return { kind, namespace, key, level, trace, version, context, direct, fallback };
     case 'transact':
       return {
         kind,

@@ -1,3 +1,4 @@
+import { withLists } from '../../core/latency/latency-views.js';
 import type { MetaReply, MetaRequest } from '../../core/messages.js';
 import {
   decodeDescriptor,
@@ -141,7 +142,12 @@ export function metaReplyBody(reply: MetaReply): NonNullable<ResponseMessage['bo
     case 'hot-counts':
       return { $case: 'hotCounts', value: reply };
     case 'latency':
-      return { $case: 'latency', value: reply };
+      return {
+        $case: 'latency',
+        value: {
+          windows: reply.windows.map((one) => ({ ...one, figures: withLists(one.figures) })),
+        },
+      };
     case 'admin':
       return { $case: 'admin', value: reply };
     case 'tls-checked':

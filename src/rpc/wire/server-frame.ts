@@ -1,9 +1,11 @@
+import type { DirectReply } from '../../core/direct.js';
 import { KvError } from '../../core/errors.js';
 import { resultValueBytes, type ClientResult } from '../../core/operations.js';
 import type { Version } from '../../core/version/version.js';
 import { SerialResult, Siblings, Trace } from '../../generated/kv/v1/kv.js';
 import { BadFrame, generated } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
+import { readDirectReply, writeDirectReply } from './direct-message.js';
 import { decodeError, encodeError } from './error-message.js';
 import {
   decodeSnapshot,
@@ -103,6 +105,7 @@ function writeResult(writer: ProtoWriter, result: ClientResult): void {
   }
   if (result.context !== undefined) writer.bytesAlways(13, result.context);
   writer.bool(21, result.isHot === true);
+  if (result.direct !== undefined) writeDirectReply(writer, 24, result.direct);
   writer.string(7, result.coordinator);
   writer.double(8, result.tookMs);
   if (result.trace !== undefined) writer.bytesAlways(11, Trace.encode(result.trace).finish());
@@ -158,6 +161,7 @@ interface ResultFields {
   lifeMs: number | undefined;
   overwrittenBy: Version | undefined;
   isHot: boolean;
+  direct: DirectReply | undefined;
 }
 
 function readResult(reader: ProtoReader): OpResult {
@@ -185,6 +189,7 @@ function readResult(reader: ProtoReader): OpResult {
     lifeMs: undefined,
     overwrittenBy: undefined,
     isHot: false,
+    direct: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readResultField(reader, tag, fields);
   return {
@@ -246,6 +251,9 @@ function readResultField(reader: ProtoReader, tag: number, fields: ResultFields)
     case 186:
       (fields.warningCodes ??= []).push(reader.string());
       return;
+    case 194:
+      fields.direct = readDirectReply(reader);
+      return;
     default:
       readHotKeyField(reader, tag, fields);
   }
@@ -277,12 +285,14 @@ function readHotKeyField(reader: ProtoReader, tag: number, fields: ResultFields)
 }
 
 function resultOf(fields: ResultFields): ClientResult | KvError {
-  const { version, coordinator, tookMs } = fields;
+  const { version, coordinator, tookMs, direct } = fields;
   const trace = fields.trace === undefined ? undefined : generated(fields.trace, decodeTrace);
   switch (fields.kind) {
     case READ: {
       const { found, value, expiresAtMs } = fields;
       const kind = 'read';
+      if (direct !== undefined)
+        return { kind, found, value, version, expiresAtMs, coordinator, tookMs, trace, direct };
       const read = {
         kind,
         found,
@@ -301,6 +311,8 @@ function resultOf(fields: ResultFields): ClientResult | KvError {
       const { acks, warnings, warningCodes } = fields;
       if (version === undefined) throw new BadFrame('a write result without a version');
       const kind = 'written';
+      if (direct !== undefined)
+        return { kind, version, acks, coordinator, tookMs, warnings, trace, direct };
       const written = { kind, version, acks, coordinator, tookMs, warnings, trace } as const;
       return warningCodes === undefined ? written : { warningCodes, ...written };
     }

@@ -1,5 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import {
+  declinedResult,
+  isCountedPart,
   isWrite,
   payloadBytes,
   resultValueBytes,
@@ -47,15 +49,21 @@ export function executeAuthorized(
   const request = sent.namespace === '' ? { ...sent, namespace: 'default' } : sent;
   const { kind, namespace } = request;
   const { caller } = context;
-  const action = isWrite(request) ? 'write' : 'read';
+  const action = isWrite(request) || request.direct?.role === 'hint' ? 'write' : 'read';
   const refusal = authorize(caller, action, namespace);
+  const isAudited = observer?.watchesData() === true;
+  // The coordinator records a refusal or an access, so that each has one entry in the audit log.
+  const isDeclined = refusal !== undefined || isAudited || facade.router !== undefined;
+  if (request.direct !== undefined && isDeclined) {
+    done(declinedResult(refusal === undefined && isAudited ? 'audit' : 'refused'));
+    return;
+  }
   if (refusal !== undefined) {
     gate.refused(caller, { method: METHODS[kind], need: { action, namespace } }, refusal);
     meterOf(clock).failed(refusal);
     done(refusal);
     return;
   }
-  const isAudited = observer?.watchesData() === true;
   const startMs = clock.monotonicMs();
   const startedIn = facade.slow?.namespaces;
   facade.execute(request, context, (result) => {
@@ -68,8 +76,11 @@ export function executeAuthorized(
 export function recordIfSlow(
   { facade: { slow }, clock }: DataServiceEnv,
   { request, context, protocol, unreadMs }: Arrival,
-  { startMs, startedIn, result }: Ending,
+  { startMs: arrivedMs, startedIn, result }: Ending,
 ): void {
+  // A direct operation has several parts, and at most one entry.
+  if (request.direct !== undefined && !isCountedPart(request, result)) return;
+  const startMs = arrivedMs - (request.fallback?.lostMs ?? 0);
   const endMs = clock.monotonicMs();
   if (slow?.wants(unreadMs + endMs - startMs, endMs) !== true) return;
   const isError = result instanceof KvError;

@@ -7,6 +7,7 @@ import type { Caller } from '../../core/security/caller.js';
 import { meterOf } from '../../env/latency-meter.js';
 import {
   CLUSTER_HEADER,
+  DIRECT_HEADER,
   FORMAT_HEADER,
   MODES_HEADER,
   ROUTER_HEADER,
@@ -84,7 +85,8 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     headers.set(MODES_HEADER, NAMESPACE_MODES.join(' '));
     headers.set(FORMAT_HEADER, String(METADATA_FORMAT));
     if (warmUpMs > 0) headers.set(WARM_UP_HEADER, warmUpMs.toFixed(0));
-    if (env.facade.router !== undefined) headers.set(ROUTER_HEADER, env.facade.router.dc());
+    if (env.facade.router === undefined) headers.set(DIRECT_HEADER, '1');
+    else headers.set(ROUTER_HEADER, env.facade.router.dc());
     call.sendMetadata(headers);
     this.#stream.start();
   }
@@ -140,7 +142,8 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
 
   expired(op: ClientOp): OpResult {
     const result = new KvError('KV_OVERLOADED', 'the node could not start the operation in time');
-    meterOf(this.#env.clock).failed(result);
+    // The operation of a direct part may have succeeded without it.
+    if (op.request.direct === undefined) meterOf(this.#env.clock).failed(result);
     recordIfSlow(this.#env, this.#arrivalOf(op, 0), {
       startMs: this.#env.clock.monotonicMs(),
       result,

@@ -85,7 +85,7 @@ const parseTrust: Parse<readonly ('clock' | 'copy')[]> = (text) => {
     : { wanted: 'use clock, copy or clock,copy' };
 };
 
-function oneOf<const T extends readonly string[]>(values: T): Parse<T[number]> {
+export function oneOf<const T extends readonly string[]>(values: T): Parse<T[number]> {
   return (text) =>
     values.find((value) => value === text.toLowerCase()) ?? {
       wanted: `use one of ${values.join(', ')}`,

@@ -100,6 +100,7 @@ export class AvailabilityWatch {
   }
 
   #isExcused(operation: EndedOperation, error: KvError): boolean {
+    if (error.code === 'KV_CANCELLED') return true;
     // After an unanswered attempt, a refusal of the retry is reported as the cause of a timeout.
     const isRetryRefused = error.cause instanceof KvError && isCallersFault(error.cause);
     if (isCallersFault(error) || isRetryRefused) return true;

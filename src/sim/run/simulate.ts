@@ -30,6 +30,7 @@ import { SimClient } from '../workload/sim-client.js';
 import { Buggifier } from './buggifier.js';
 import { checkConvergence } from './convergence.js';
 import { describeError } from './describe-error.js';
+import { DirectWatch } from './direct-watch.js';
 import { FailingRepairs } from './failing-repairs.js';
 import { Findings } from './findings.js';
 import { hasForgetDrill } from './forget-drill.js';
@@ -358,8 +359,12 @@ class Simulation {
       onRequest: (request, node) => {
         this.#levels.sent(name, request, node);
         simClient.onRequest(request);
+        if (!simClient.diesAt(request)) return direct.sent(request);
+        direct.forget(request);
+        return 'lost';
       },
     });
+    const direct = new DirectWatch(process, this.#findings);
     const simClient = new SimClient({
       name,
       client: isUnary ? unaryCaller(this.#cluster, process) : client,

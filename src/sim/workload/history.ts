@@ -133,6 +133,7 @@ export type RuleName =
   | 'metadata-diverged'
   | 'hint-forgotten'
   | 'hint-never-ends'
+  | 'missed-without-hint'
   | 'impostor-voted'
   | 'grid-differs'
   | 'index-differs'

@@ -20,7 +20,7 @@ export interface KeyOperations {
   put(
     key: Uint8Array,
     value: Uint8Array,
-    options: Pick<Intent, 'level' | 'ttlMs'>,
+    options: Pick<Intent, 'level' | 'ttlMs'> & { readonly signal?: AbortSignal | undefined },
   ): Promise<WriteResult>;
   delete(key: Uint8Array, options: Level): Promise<WriteResult>;
 }
@@ -48,6 +48,8 @@ export interface SimClientParts {
 const LARGE_BYTES = 20_000;
 const LARGE_SHARE = 0.02;
 const BURST_SHARE = 0.1;
+/** Of this many puts, the client dies in the middle of one, if that one is direct. */
+const DEATH_EVERY = 10;
 /** Longer than the error that the check allows for drift, in most cases. */
 const EXPIRED_FOR_MS = 30;
 
@@ -59,6 +61,9 @@ export class SimClient {
   /** The pending operations, oldest first. */
   readonly #open: OpenOperation[] = [];
   #headSinceMs = 0;
+  #puts = 0;
+  /** The put in which the client will die, and how many of its parts may still leave. */
+  #doomed: { readonly value: Uint8Array; readonly end: AbortController; left: number } | undefined;
 
   constructor(parts: SimClientParts) {
     this.#parts = parts;
@@ -113,6 +118,18 @@ export class SimClient {
     if (open === undefined) return;
     open.stamped ??= request.version;
     open.lastStamped = request.version ?? open.lastStamped;
+  }
+
+  /**
+   * Whether the client dies before it sends this part of a direct write. The cluster then hears no
+   * more of the write, and its outcome is unknown. The workload goes on, as a new process would.
+   */
+  diesAt(request: ClientRequest): boolean {
+    const doomed = this.#doomed;
+    if (request.direct === undefined || request.kind !== 'put') return false;
+    if (request.value !== doomed?.value || doomed.left-- > 0) return false;
+    this.#parts.process.after(0, () => doomed.end.abort());
+    return true;
   }
 
   /** Runs and records one operation. */
@@ -185,14 +202,24 @@ export class SimClient {
     const { client } = this.#parts;
     const bytes = utf8Encode(key);
     switch (kind) {
-      case 'put':
-        return writtenOf(await client.put(bytes, this.#payload(value ?? ''), { level, ttlMs }));
+      case 'put': {
+        const payload = this.#payload(value ?? '');
+        const signal = this.#doom(payload);
+        return writtenOf(await client.put(bytes, payload, { level, ttlMs, signal }));
+      }
       case 'delete':
         return writtenOf(await client.delete(bytes, { level }));
       case 'get':
       case 'exists':
         return readOf(await client[kind](bytes, { level, maxStaleMs }));
     }
+  }
+
+  #doom(value: Uint8Array): AbortSignal | undefined {
+    if (++this.#puts % DEATH_EVERY !== 0) return undefined;
+    const left = 1 + ((this.#puts / DEATH_EVERY) % 2);
+    this.#doomed = { value, end: new AbortController(), left };
+    return this.#doomed.end.signal;
   }
 
   /** Appends `|` and padding of random length. The padding starts with its own length. */

@@ -3,6 +3,7 @@ import type { LatencyFigures, LatencyView, NodeLatency } from '../../core/latenc
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { formatLatency, UNKNOWN } from '../../stdx/figures.js';
 import { figuresOf, type Figure } from '../../wording/figure-columns.js';
+import { directText } from '../../wording/direct-text.js';
 import {
   backgroundText,
   headlineOf,
@@ -120,9 +121,11 @@ function diagnosisOf(view: LatencyView, state: State): readonly Span[] {
   // The cause of failures matters more than their commands.
   const hints = first?.cause === 'failures' && others.length > 0 ? [] : (first?.hints ?? []);
   const advice = hints.map((command) => rowsOf(`try: ${pasted(command, state)}`, 'dim'));
+  const direct = directText(view);
   for (const more of [
     ...advice.filter(({ length }) => length === 1),
     ...others.map(({ message }) => rowsOf(`also: ${message}`)),
+    ...(direct === undefined ? [] : [rowsOf(direct, 'dim')]),
   ])
     if (rows.length + more.length <= room) rows.push(...more);
   return rows.slice(0, room);

@@ -74,9 +74,8 @@ describe.each(MODES)('in %s mode, p99 stays below 10 ms', (mode) => {
   });
 });
 
-it.each(['n3', 'r1'])(
-  'through routers, p99 stays below 10 ms while %s pauses',
-  expectQuickThroughRouters,
+it.each(['n3', 'r1'])('through routers, p99 stays below 10 ms while %s pauses', (paused) =>
+  expectQuickThroughRouters(paused),
 );
 
 describe('a write at quorum', () => {

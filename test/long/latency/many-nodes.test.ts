@@ -4,6 +4,7 @@ import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import type { PeerLivenessView } from '../../../src/core/views/node-views.js';
 import { pause } from '../../../src/env/pause.js';
 import type { PeerLink } from '../../../src/env/transport.js';
+import { withLists } from '../../../src/core/latency/latency-views.js';
 import { LatencyResponse } from '../../../src/generated/kv/v1/latency.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { ClusterLatency } from '../../../src/node/latency/cluster-latency.js';
@@ -53,7 +54,13 @@ it('finds one starved node among 1,200, beside a dead and an older one', async (
   const down = { cause: 'down', nodes: ['n2'] };
   expect(first.findings).toMatchObject([{ cause: 'paused', nodes: ['n700'] }, down]);
   expect(first.uncounted.map(({ cause }) => cause)).toEqual(['down', 'too-old', 'unreachable']);
-  expect(LatencyResponse.encode(first).finish().length).toBeLessThan(1_000_000);
+  const listed = first.nodes.map(({ node, figures }) => ({
+    node,
+    figures: figures && withLists(figures),
+  }));
+  expect(LatencyResponse.encode({ ...first, nodes: listed }).finish().length).toBeLessThan(
+    1_000_000,
+  );
   expect(await ask('n9')).toMatchObject({
     nodes: [{ node: 'n9' }],
     findings: [{ cause: 'outside' }],

@@ -39,7 +39,7 @@ describe('the checks of slow nodes detect', () => {
     [
       'a router that never hedges',
       ignoresStalls,
-      () => expectQuickThroughRouters('n3'),
+      () => expectQuickThroughRouters('n3', false),
       /less than 10/,
     ],
     [

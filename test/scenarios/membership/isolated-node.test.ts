@@ -13,7 +13,9 @@ it('a client soon stops using a node that is isolated from its peers', async () 
   await cluster.until(() => others.every((name) => cluster.sees(name, 'n1') === 'down'));
 
   let attempts = 0;
-  const { client } = cluster.client('c1', { onRequest: () => (attempts += 1) });
+  const { client } = cluster.client('c1', {
+    onRequest: ({ direct }) => direct?.role !== 'plain' && (attempts += 1),
+  });
   for (let i = 0; i < OPERATIONS; i++) {
     const key = utf8Encode(`k${i}`);
     const { coordinator } = await cluster.run(client.put(key, key, { level: 'quorum' }));

@@ -39,10 +39,10 @@ export function total(cluster: BootedCluster, metric: string): number {
 }
 
 /** Pauses a node or a router for 30 ms in every 100, while a client uses two routers. */
-export async function expectQuickThroughRouters(paused: string): Promise<void> {
+export async function expectQuickThroughRouters(paused: string, direct = true): Promise<void> {
   const cluster = await booted();
   const routers = ['r1', 'r2'];
-  for (const name of routers) await cluster.routers.start(name);
+  for (const name of routers) await cluster.routers.start(name, { direct });
   const { client } = cluster.client('c1', { endpoints: routers.map(clientAddressOf) });
   const operate = via(client, { namespace: NAMESPACE });
   await pace(cluster, WARM_UP, operate);

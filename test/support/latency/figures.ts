@@ -12,6 +12,7 @@ export const HEALTHY_FIGURES: LatencyFigures = {
   ...{ syncs: 900, syncMeanMs: 1.5, slowSyncs: 30, slowSyncMs: 8, diskStalled: false },
   ...{ cacheMisses: 600, slowMisses: 6, slowMissMs: 7, peers: [], remoteReplyMs: 0 },
   errors: [],
+  indirect: [],
 };
 
 const ATTEMPTS = { count: 4_460, perSecond: 892, ageMs: 0, nodes: ['n1'] };

@@ -404,7 +404,56 @@ export interface Op {
     | undefined;
   /** As in GetRequest. The result has an etag only if one of them is present; `etag` may be empty. */
   readonly maxStaleMs?: number | undefined;
-  readonly etag?: Uint8Array | undefined;
+  readonly etag?:
+    | Uint8Array
+    | undefined;
+  /** Only for nodes that send the `kv-direct` response header. Others would coordinate a part. */
+  readonly direct?: DirectPart | undefined;
+  readonly fallback?: Fallback | undefined;
+}
+
+/** One replica's part of an operation whose quorum the client counts itself. See src/core/direct.ts. */
+export interface DirectPart {
+  /** A position in DIRECT_ROLES. */
+  readonly role: number;
+  readonly epoch: number;
+  /** The fingerprint of the key's replicas. */
+  readonly replicas: number;
+  /** The number of replies that the client waits for. */
+  readonly needed: number;
+  /** How long a recent operation of the client waited for its quorum. */
+  readonly waitedUs?:
+    | number
+    | undefined;
+  /** For a hint: the id of the replica that missed a write. */
+  readonly missed?:
+    | string
+    | undefined;
+  /** For a put: the nodes' time by the client's estimate. A time to live counts from it. */
+  readonly nowMs: number;
+}
+
+export interface DirectReply {
+  /** A position in INDIRECT_REASONS. Absent if the part was served. */
+  readonly declined?:
+    | number
+    | undefined;
+  /** Of the record that a read found. */
+  readonly checksum: number;
+  /** If the level was declined: the replies that it needs, or 0 if it is never direct. */
+  readonly needed: number;
+  /** The time from which the replica would count a time to live, or 0. */
+  readonly nowMs: number;
+}
+
+/** Why a client that uses direct quorums sends this operation to a coordinator. */
+export interface Fallback {
+  /** A position in INDIRECT_REASONS. */
+  readonly reason: number;
+  /** The time that a direct attempt has taken. */
+  readonly lostUs: number;
+  /** A replica has already counted the operation. */
+  readonly counted: boolean;
 }
 
 /**
@@ -440,7 +489,11 @@ export interface OpResult {
    * For a read, as in ReadResponse. For a write: it shared a flight, so clients should send the
    * key's next writes to its first replica.
    */
-  readonly hot?: boolean | undefined;
+  readonly hot?:
+    | boolean
+    | undefined;
+  /** Set if the operation had `direct`, unless it failed. */
+  readonly direct?: DirectReply | undefined;
 }
 
 /** An error from docs/errors.md, with the details of this occurrence. */
@@ -2423,6 +2476,8 @@ function createBaseOp(): Op {
     snapshot: undefined,
     maxStaleMs: undefined,
     etag: undefined,
+    direct: undefined,
+    fallback: undefined,
   };
 }
 
@@ -2484,6 +2539,12 @@ export const Op: MessageFns<Op> = {
     }
     if (message.etag !== undefined) {
       writer.uint32(122).bytes(message.etag);
+    }
+    if (message.direct !== undefined) {
+      DirectPart.encode(message.direct, writer.uint32(170).fork()).join();
+    }
+    if (message.fallback !== undefined) {
+      Fallback.encode(message.fallback, writer.uint32(178).fork()).join();
     }
     return writer;
   },
@@ -2653,6 +2714,281 @@ export const Op: MessageFns<Op> = {
             message.etag = reader.bytes();
             continue;
           }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.direct = DirectPart.decode(reader, reader.uint32());
+            continue;
+          }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.fallback = Fallback.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDirectPart(): DirectPart {
+  return { role: 0, epoch: 0, replicas: 0, needed: 0, waitedUs: undefined, missed: undefined, nowMs: 0 };
+}
+
+export const DirectPart: MessageFns<DirectPart> = {
+  encode(message: DirectPart, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.role !== 0) {
+      writer.uint32(8).uint32(message.role);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(16).uint64(message.epoch);
+    }
+    if (message.replicas !== 0) {
+      writer.uint32(24).uint32(message.replicas);
+    }
+    if (message.needed !== 0) {
+      writer.uint32(32).uint32(message.needed);
+    }
+    if (message.waitedUs !== undefined) {
+      writer.uint32(40).uint64(message.waitedUs);
+    }
+    if (message.missed !== undefined) {
+      writer.uint32(50).string(message.missed);
+    }
+    if (message.nowMs !== 0) {
+      writer.uint32(56).uint64(message.nowMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DirectPart {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDirectPart() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.role = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.replicas = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.needed = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.waitedUs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.missed = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.nowMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDirectReply(): DirectReply {
+  return { declined: undefined, checksum: 0, needed: 0, nowMs: 0 };
+}
+
+export const DirectReply: MessageFns<DirectReply> = {
+  encode(message: DirectReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.declined !== undefined) {
+      writer.uint32(8).uint32(message.declined);
+    }
+    if (message.checksum !== 0) {
+      writer.uint32(16).uint32(message.checksum);
+    }
+    if (message.needed !== 0) {
+      writer.uint32(24).uint32(message.needed);
+    }
+    if (message.nowMs !== 0) {
+      writer.uint32(32).uint64(message.nowMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DirectReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDirectReply() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.declined = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.checksum = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.needed = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.nowMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFallback(): Fallback {
+  return { reason: 0, lostUs: 0, counted: false };
+}
+
+export const Fallback: MessageFns<Fallback> = {
+  encode(message: Fallback, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reason !== 0) {
+      writer.uint32(8).uint32(message.reason);
+    }
+    if (message.lostUs !== 0) {
+      writer.uint32(16).uint64(message.lostUs);
+    }
+    if (message.counted !== false) {
+      writer.uint32(24).bool(message.counted);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Fallback {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFallback() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.reason = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.lostUs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.counted = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2691,6 +3027,7 @@ function createBaseOpResult(): OpResult {
     lifeMs: undefined,
     overwrittenBy: undefined,
     hot: undefined,
+    direct: undefined,
   };
 }
 
@@ -2764,6 +3101,9 @@ export const OpResult: MessageFns<OpResult> = {
     }
     if (message.hot !== undefined) {
       writer.uint32(168).bool(message.hot);
+    }
+    if (message.direct !== undefined) {
+      DirectReply.encode(message.direct, writer.uint32(194).fork()).join();
     }
     return writer;
   },
@@ -2963,6 +3303,14 @@ export const OpResult: MessageFns<OpResult> = {
             }
 
             message.hot = reader.bool();
+            continue;
+          }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.direct = DirectReply.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -161,7 +161,21 @@ export interface LatencyFigures {
   /** The attempts that failed or were rejected. A failed condition is an answer, and is not listed. */
   readonly errors: readonly ErrorCount[];
   /** The time since the longest stall ended. Absent without one, and from older nodes. */
-  readonly longestStallAgeMs?: number | undefined;
+  readonly longestStallAgeMs?:
+    | number
+    | undefined;
+  /** Operations whose clients asked the replicas themselves, and that this node counted. */
+  readonly directOperations?:
+    | number
+    | undefined;
+  /** The attempts that it coordinated, by the reason why they were not direct. */
+  readonly indirect: readonly IndirectCount[];
+}
+
+export interface IndirectCount {
+  /** One of the reasons in docs/client.md. */
+  readonly reason: string;
+  readonly operations: number;
 }
 
 export interface WorkShare {
@@ -862,6 +876,8 @@ function createBaseLatencyFigures(): LatencyFigures {
     remoteReplyMs: 0,
     errors: [],
     longestStallAgeMs: undefined,
+    directOperations: undefined,
+    indirect: [],
   };
 }
 
@@ -986,6 +1002,12 @@ export const LatencyFigures: MessageFns<LatencyFigures> = {
     }
     if (message.longestStallAgeMs !== undefined) {
       writer.uint32(321).double(message.longestStallAgeMs);
+    }
+    if (message.directOperations !== undefined) {
+      writer.uint32(329).double(message.directOperations);
+    }
+    for (const v of message.indirect) {
+      IndirectCount.encode(v!, writer.uint32(338).fork()).join();
     }
     return writer;
   },
@@ -1321,6 +1343,79 @@ export const LatencyFigures: MessageFns<LatencyFigures> = {
             }
 
             message.longestStallAgeMs = reader.double();
+            continue;
+          }
+          case 41: {
+            if (tag !== 329) {
+              break;
+            }
+
+            message.directOperations = reader.double();
+            continue;
+          }
+          case 42: {
+            if (tag !== 338) {
+              break;
+            }
+
+            message.indirect.push(IndirectCount.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseIndirectCount(): IndirectCount {
+  return { reason: "", operations: 0 };
+}
+
+export const IndirectCount: MessageFns<IndirectCount> = {
+  encode(message: IndirectCount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reason !== "") {
+      writer.uint32(10).string(message.reason);
+    }
+    if (message.operations !== 0) {
+      writer.uint32(17).double(message.operations);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): IndirectCount {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseIndirectCount() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.operations = reader.double();
             continue;
           }
         }

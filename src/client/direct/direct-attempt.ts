@@ -1,0 +1,386 @@
+import type { DirectPart, Fallback, IndirectReason } from '../../core/direct.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import {
+  isWrite,
+  resultValueBytes,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
+import { compareVersions } from '../../core/version/version.js';
+import type { Timer } from '../../env/clock.js';
+import { filled } from '../../stdx/filled.js';
+import { transientBytes } from '../../stdx/transient-bytes.js';
+import type { OperationContext } from '../operations/operation-context.js';
+import { isResponsive, type Attempt, type AttemptOwner } from '../operations/stall-detector.js';
+import { takesTurn } from '../policies/route-policy.js';
+import type { DirectPlan, DirectQuorums } from './direct-quorums.js';
+
+type Read = Extract<ClientResult, { readonly kind: 'read' }>;
+
+/**
+ * What a replica has done with its part. A `late` one still counts if it replies, but is not relied
+ * on. A `superseded` one has a newer version, so it needs no hint.
+ */
+type PartState = 'unsent' | 'pending' | 'late' | 'served' | 'superseded' | 'failed';
+
+export interface DirectCall {
+  readonly request: ClientRequest;
+  readonly plan: DirectPlan;
+  /** Rotates the replicas. */
+  readonly start: number;
+  readonly timeoutMs: number;
+}
+
+/** The operation that a direct attempt belongs to. Agreement may still follow a fallback, until `release`. */
+export interface DirectOwner {
+  onAgreement(result: ClientResult): void;
+  onFallback(fallback: Fallback): void;
+}
+
+/**
+ * Asks a key's replicas for one operation, and counts their replies.
+ *
+ * A write goes to all replicas, and succeeds once enough have stored it. A replica that misses it
+ * gets a hint from one that has it. A read asks one replica for the value and others for digests,
+ * and succeeds only if no two replies differ. Everything else falls back to a coordinator.
+ */
+export class DirectAttempt implements AttemptOwner {
+  readonly #context: OperationContext;
+  readonly #quorums: DirectQuorums;
+  readonly #call: DirectCall;
+  readonly #states: PartState[];
+  readonly #sentMs: number;
+  /** The same in all parts of a put, so that they store one expiry. */
+  readonly #nodeMs: number;
+  /** The requests that were sent, by replica. */
+  readonly #requests: ClientRequest[] = [];
+  #owner: DirectOwner | undefined;
+  #timer: Timer | undefined;
+  /** The replica that counts the operation, and whether it has. */
+  #first = 0;
+  #isCounted = false;
+  /** The replies so far agree with this one. It has the value, if any has. */
+  #read: Read | undefined;
+  #reason: IndirectReason | undefined;
+  /** The shortest time that a part and its reply spent outside their node. */
+  #transitMs = Infinity;
+  #isApplied = false;
+  #hasFallenBack = false;
+  /** The parts and hints that an acknowledged write still waits for. */
+  #followed = 0;
+
+  constructor(context: OperationContext, quorums: DirectQuorums, call: DirectCall) {
+    this.#context = context;
+    this.#quorums = quorums;
+    this.#call = call;
+    this.#states = filled<PartState>(call.plan.nodes.length, 'unsent');
+    this.#sentMs = context.clock.monotonicMs();
+    this.#nodeMs = call.request.kind === 'put' ? quorums.nodeTime.at(this.#sentMs) : 0;
+  }
+
+  /** Whether some replica has stored the write, or may still store it. */
+  get mayHaveApplied(): boolean {
+    return isWrite(this.#call.request) && (this.#isApplied || this.#open() > 0);
+  }
+
+  start(owner: DirectOwner): void {
+    const { request, plan } = this.#call;
+    const count = isWrite(request) ? plan.nodes.length : plan.needed;
+    this.#first = this.#nextReplica();
+    const attempt = this.#send(this.#first, 'counted', request.kind);
+    for (let sent = 1; sent < count; sent++)
+      this.#send(this.#nextReplica(), 'plain', request.kind === 'get' ? 'exists' : request.kind);
+    // A broken connection fails its part at once, so the owner is set only now.
+    this.#owner = owner;
+    const { lateMs, slowMs } = attempt.replyTime;
+    const giveUpMs = Math.min(Math.max(LIMITS.stallFailoverMs, lateMs), this.#call.timeoutMs / 2);
+    this.#wait(count < plan.nodes.length ? Math.min(slowMs, giveUpMs) : giveUpMs, giveUpMs);
+    this.#evaluate();
+  }
+
+  /** Ends the attempt without telling its owner, whose caller may now change its buffers. */
+  release(): void {
+    if (this.#owner === undefined) return;
+    this.#owner = undefined;
+    this.#timer?.cancel();
+    this.#states.forEach((state, replica) => {
+      if (isOpen(state) && this.#call.plan.connections[replica]!.hasUnsent?.() !== false)
+        detach(this.#requests[replica]!);
+    });
+  }
+
+  /** A silent replica is no overload, so its spare costs no token. */
+  onStall({ connection }: Attempt): boolean {
+    const replica = this.#call.plan.connections.indexOf(connection);
+    if (this.#states[replica] === 'pending') this.#giveUpOn(replica);
+    this.#evaluate();
+    return false;
+  }
+
+  /** Returns the next replica to ask: the first in turn that is neither late nor cold, if there is one. */
+  #nextReplica(): number {
+    const { connections } = this.#call.plan;
+    let late = -1;
+    for (let i = 0; i < connections.length; i++) {
+      const replica = (this.#call.start + i) % connections.length;
+      if (this.#states[replica] !== 'unsent') continue;
+      const connection = connections[replica]!;
+      if (
+        !this.#quorums.isLate(connection, this.#sentMs) &&
+        takesTurn(connection, this.#call.start)
+      )
+        return replica;
+      if (late === -1) late = replica;
+    }
+    return late;
+  }
+
+  #send(replica: number, role: DirectPart['role'], kind: ClientRequest['kind']): Attempt {
+    const { clock, stalls, window } = this.#context;
+    const { request, plan, timeoutMs } = this.#call;
+    const waitedMs =
+      role === 'counted' ? this.#quorums.waitsOf(request).take(this.#sentMs) : undefined;
+    const part = partOf(request, kind, this.#mark(role, waitedMs, undefined));
+    const connection = plan.connections[replica]!;
+    const attempt = stalls.watch(connection, request, this);
+    this.#states[replica] = 'pending';
+    this.#requests[replica] = part;
+    const leftMs = Math.min(this.#sentMs + timeoutMs - attempt.sentMs, LIMITS.requestMs);
+    connection.operate(part, Math.max(1, leftMs), (result) => {
+      const nowMs = clock.monotonicMs();
+      stalls.ended(attempt);
+      if (isResponsive(result)) attempt.health.recordReply(nowMs);
+      else attempt.health.stalled(attempt.sentMs);
+      if (!(result instanceof KvError)) {
+        this.#transitMs = Math.min(this.#transitMs, nowMs - attempt.sentMs - result.tookMs);
+        // The window sizes itself by the values that reads return.
+        if (role === 'counted') window.recordReply(resultValueBytes(result));
+      }
+      this.#states[replica] = this.#record(replica, result);
+      const nodeMs = result instanceof KvError ? 0 : (result.direct?.nowMs ?? 0);
+      if (nodeMs > 0) this.#quorums.nodeTime.record(nodeMs, attempt.sentMs);
+      if (this.#states[replica] === 'served' && role === 'counted')
+        attempt.replyTime.add(nowMs - attempt.sentMs);
+      if (this.#followed > 0) this.#settle(replica);
+      else this.#evaluate();
+    });
+    return attempt;
+  }
+
+  #mark(role: DirectPart['role'], waitedMs?: number, missed?: string): DirectPart {
+    const { map, fingerprint: replicas, needed } = this.#call.plan;
+    return { role, epoch: map.epoch, replicas, needed, waitedMs, nowMs: this.#nodeMs, missed };
+  }
+
+  #record(replica: number, result: ClientResult | KvError): PartState {
+    const { plan, request } = this.#call;
+    const direct = result instanceof KvError ? undefined : result.direct;
+    if (direct?.declined !== undefined) {
+      this.#reason ??= direct.declined;
+      this.#quorums.learn(plan, request, direct);
+      if (direct.declined === 'down') this.#quorums.avoid(plan.connections[replica]!);
+      return direct.declined === 'differ' ? 'superseded' : 'failed';
+    }
+    this.#isApplied ||= !(result instanceof KvError) || result.outcome === 'unknown';
+    // Two addresses may lead to one node, whose replies must not count twice.
+    if (result instanceof KvError || !direct || result.coordinator !== plan.nodes[replica]!.name) {
+      this.#reason ??= 'down';
+      this.#quorums.avoid(plan.connections[replica]!);
+      return 'failed';
+    }
+    if (replica === this.#first) this.#isCounted = true;
+    if (result.isHot === true && this.#owner !== undefined) this.#quorums.markHot(request);
+    if (result.kind !== 'read') return 'served';
+    if (this.#read !== undefined && !isSame(this.#read, result)) {
+      this.#reason = 'differ';
+      return 'failed';
+    }
+    if (this.#read?.value === undefined) this.#read = result;
+    return 'served';
+  }
+
+  #evaluate(): void {
+    if (this.#owner === undefined) return;
+    const { request, plan } = this.#call;
+    const served = this.#count('served');
+    if (!isWrite(request)) {
+      if (this.#reason !== undefined) this.#fallBack(this.#reason);
+      else if (served >= plan.needed && !this.#lacksValue()) this.#agree();
+    } else if (served >= plan.needed) this.#agree();
+    else if (this.#reason !== undefined) {
+      // A write that no replica has stored waits for all replies, which may prove that none will.
+      const pending = this.#count('pending');
+      if (pending === 0 || (served > 0 && served + pending < plan.needed))
+        this.#fallBack(this.#reason);
+    }
+  }
+
+  #lacksValue(): boolean {
+    const read = this.#read;
+    return this.#call.request.kind === 'get' && read?.found !== false && read?.value === undefined;
+  }
+
+  /** After `delayMs`, turns from late replicas to spare ones. Falls back after `giveUpMs`. */
+  #wait(delayMs: number, giveUpMs: number): void {
+    const { clock } = this.#context;
+    this.#timer = clock.after(Math.ceil(delayMs), () => {
+      // Timers run before socket reads, and this process may have been the late one.
+      if (clock.afterReads === undefined) this.#onLate(giveUpMs - delayMs);
+      else clock.afterReads(() => this.#onLate(giveUpMs - delayMs));
+    });
+  }
+
+  #onLate(leftMs: number): void {
+    if (this.#owner === undefined || this.#hasFallenBack) return;
+    const { connections } = this.#call.plan;
+    const pending = this.#replicasIn('pending');
+    if (leftMs <= 0) {
+      for (const replica of [...pending, ...this.#replicasIn('late')])
+        this.#quorums.avoid(connections[replica]!);
+      this.#fallBack('late');
+      return;
+    }
+    const nowMs = this.#context.clock.monotonicMs();
+    this.#wait(leftMs, leftMs);
+    for (const replica of pending) this.#quorums.markLate(connections[replica]!, nowMs);
+    if (this.#quorums.spares.take(nowMs)) for (const replica of pending) this.#giveUpOn(replica);
+  }
+
+  /** Stops relying on a replica. A read asks a spare one, for the value if it has none yet. */
+  #giveUpOn(replica: number): void {
+    this.#states[replica] = 'late';
+    const spare = this.#owner === undefined || this.#hasFallenBack ? -1 : this.#nextReplica();
+    if (spare !== -1) this.#send(spare, 'plain', this.#lacksValue() ? 'get' : 'exists');
+  }
+
+  #agree(): void {
+    const { request, plan } = this.#call;
+    const owner = this.#owner;
+    const tookMs = this.#waitedMs();
+    const coordinator = plan.nodes[this.#first]!.name;
+    this.release();
+    if (!this.#hasFallenBack) this.#quorums.count();
+    this.#quorums.spares.refill();
+    this.#quorums.waitsOf(request).add(tookMs, this.#sentMs + tookMs);
+    if (this.#read !== undefined) {
+      const { found, value, version, expiresAtMs } = this.#read;
+      const kind = 'read';
+      const trace = undefined;
+      owner?.onAgreement({ kind, found, value, version, expiresAtMs, coordinator, tookMs, trace });
+    } else if (isWrite(request) && request.version !== undefined) {
+      const acks = this.#replicasIn('served').map((replica) => plan.nodes[replica]!.name);
+      if (acks.length < plan.nodes.length) this.#follow();
+      const { version } = request;
+      const [kind, warnings, trace] = ['written', [], undefined] as const;
+      owner?.onAgreement({ kind, version, acks, coordinator, tookMs, warnings, trace });
+    }
+  }
+
+  #fallBack(reason: IndirectReason): void {
+    if (this.#hasFallenBack) return;
+    this.#hasFallenBack = true;
+    this.#timer?.cancel();
+    this.#quorums.count(reason);
+    this.#owner?.onFallback({ reason, lostMs: this.#waitedMs(), isCounted: this.#isCounted });
+  }
+
+  /** Leaves out the way to the cluster and back, as a coordinator's time does. */
+  #waitedMs(): number {
+    const transitMs = this.#transitMs === Infinity ? 0 : Math.max(0, this.#transitMs);
+    return Math.max(0, this.#context.clock.monotonicMs() - this.#sentMs - transitMs);
+  }
+
+  /** Waits for the replicas that an acknowledged write did not need. */
+  #follow(): void {
+    const request = this.#requests[this.#first]!;
+    Object.assign(request, { key: copyOf(request.key) });
+    this.#quorums.follow();
+    this.#followed = this.#states.length - this.#count('served');
+    this.#states.forEach((state, replica) => {
+      if (state === 'failed' || state === 'superseded') this.#settle(replica);
+    });
+  }
+
+  /** Asks the replicas that have the write, in turn, to keep a hint for one that missed it. */
+  #settle(missed: number, holders = this.#replicasIn('served')): void {
+    const { nodes, connections } = this.#call.plan;
+    const [holder] = holders;
+    if (this.#states[missed] !== 'failed' || holder === undefined || this.#context.isClosed()) {
+      if (--this.#followed === 0) this.#quorums.unfollow();
+      return;
+    }
+    const mark = this.#mark('hint', undefined, nodes[missed]!.nodeId);
+    const request = partOf(this.#requests[this.#first]!, 'exists', mark);
+    connections[holder]!.operate(request, LIMITS.requestMs, (result) => {
+      const isKept = !(result instanceof KvError) && result.direct?.declined === undefined;
+      this.#settle(missed, isKept ? [] : holders.slice(1));
+    });
+  }
+
+  #replicasIn(wanted: PartState): number[] {
+    const replicas: number[] = [];
+    for (let replica = 0; replica < this.#states.length; replica++)
+      if (this.#states[replica] === wanted) replicas.push(replica);
+    return replicas;
+  }
+
+  #count(wanted: PartState): number {
+    let count = 0;
+    for (const state of this.#states) if (state === wanted) count += 1;
+    return count;
+  }
+
+  #open(): number {
+    return this.#count('pending') + this.#count('late');
+  }
+}
+
+function isOpen(state: PartState): boolean {
+  return state === 'pending' || state === 'late';
+}
+
+function isSame(a: Read, b: Read): boolean {
+  if (a.version === undefined || b.version === undefined) return a.version === b.version;
+  return compareVersions(a.version, b.version) === 0 && a.direct?.checksum === b.direct?.checksum;
+}
+
+/** Lists each field, because object spread is slow on this hot path. */
+function partOf(
+  request: ClientRequest,
+  kind: ClientRequest['kind'],
+  direct: DirectPart,
+): ClientRequest {
+  const { namespace, key, level, trace, caller } = request;
+  if (kind === 'put' && request.kind === 'put') {
+    const { value, ttlMs, expiresAtMs, version } = request;
+    return {
+      kind,
+      namespace,
+      key,
+      value,
+      ttlMs,
+      expiresAtMs,
+      level,
+      trace,
+      version,
+      caller,
+      direct,
+    };
+  }
+  if (kind === 'delete' && request.kind === 'delete')
+    return { kind, namespace, key, level, trace, version: request.version, caller, direct };
+  return { kind: kind === 'get' ? kind : 'exists', namespace, key, level, trace, caller, direct };
+}
+
+/** Gives a write that may not have left yet its own bytes. */
+function detach(part: ClientRequest): void {
+  if (part.kind === 'put') Object.assign(part, { value: copyOf(part.value) });
+  if (isWrite(part)) Object.assign(part, { key: copyOf(part.key) });
+}
+
+function copyOf(bytes: Uint8Array): Uint8Array {
+  const copy = transientBytes(bytes.length);
+  copy.set(bytes);
+  return copy;
+}

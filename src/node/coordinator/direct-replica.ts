@@ -1,0 +1,292 @@
+import {
+  fingerprintOf,
+  isDirectLevel,
+  type DirectPart,
+  type DirectReply,
+} from '../../core/direct.js';
+import { KvError } from '../../core/errors.js';
+import type { DataReply, DataRequest, RecordDigest } from '../../core/messages.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import {
+  declinedResult,
+  isWrite,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import { expiredFormerly } from '../../core/version/expiry.js';
+import { digestOf } from '../../core/version/record-codec.js';
+import { expiryOf, expiryOfPut } from '../../core/version/time-to-live.js';
+import type { Version } from '../../core/version/version.js';
+import { memoize } from '../../stdx/memoize.js';
+import { verifyReply } from './read.js';
+import type { WriteClientRequest } from './write-task.js';
+import { recordOf } from './write.js';
+import type { OperationContext } from '../routing/operation-context.js';
+import { isRefusal } from '../routing/replica-outcome.js';
+import type { ReplicaPlan } from '../routing/replica-plan.js';
+import type { HintSink, ReplicaService } from '../services.js';
+
+/** A valid request with a direct part. */
+export interface DirectTask {
+  readonly request: ClientRequest;
+  readonly token: number;
+  /** Monotonic times. */
+  readonly startMs: number;
+  readonly deadlineMs: number;
+}
+
+interface PlannedPart {
+  readonly task: DirectTask;
+  readonly namespace: Namespace;
+  readonly plan: ReplicaPlan;
+  readonly done: (result: ClientResult | KvError) => void;
+}
+
+/**
+ * All replicas must store one expiry, so a TTL counts from the client's estimate of their time. A
+ * replica agrees only if its own clock gives nearly the same expiry.
+ */
+const TTL_TOLERANCE = { ms: 100, share: 0.01 };
+
+const fingerprintOfPlan = memoize((plan: ReplicaPlan) => fingerprintOf(plan.replicas));
+
+/**
+ * Serves this node's part of a direct operation.
+ *
+ * It serves a part only if, as a coordinator, it would have made the client's plan: the same epoch,
+ * replicas and number of replies. The local replica then fences the part like a coordinator's
+ * request. A quorum of served parts is therefore one that a coordinator could have counted.
+ */
+export class DirectReplica {
+  readonly #context: OperationContext;
+  readonly #replica: ReplicaService;
+  readonly #hints: HintSink;
+
+  constructor(context: OperationContext, replica: ReplicaService, hints: HintSink) {
+    this.#context = context;
+    this.#replica = replica;
+    this.#hints = hints;
+  }
+
+  /** Calls `done` exactly once, possibly before it returns. */
+  serve(task: DirectTask, part: DirectPart, done: PlannedPart['done']): void {
+    const { request, token } = task;
+    const plans = this.#context.plans();
+    const namespace = plans?.namespace(request.namespace);
+    if (plans === undefined || namespace === undefined || namespace instanceof KvError) {
+      done(declinedResult('ring'));
+      return;
+    }
+    const planned = { task, namespace, plan: plans.planFor(namespace, token), done };
+    if (namespace.mode !== 'lww') done(declinedResult('ring'));
+    else if (part.role === 'hint') this.#keepHint(planned, part.missed);
+    else {
+      const declined = this.#check(planned, part);
+      if (declined !== undefined) done(declined);
+      else if (request.kind === 'put' || request.kind === 'delete') this.#write(planned, request);
+      else this.#read(planned);
+    }
+  }
+
+  #check({ task, namespace, plan }: PlannedPart, part: DirectPart): ClientResult | undefined {
+    const plans = this.#context.plans();
+    // A newer ring would not help the client here.
+    if (plan.epoch < part.epoch) return declinedResult('down');
+    if (plan.epoch > part.epoch || plans?.view.metadata.opened !== true)
+      return declinedResult('ring');
+    if (plan.move !== undefined || fingerprintOfPlan(plan) !== part.replicas)
+      return declinedResult('moving');
+    if ((namespace.limit ?? namespace.keyLimit) !== undefined) return declinedResult('limit');
+    const { level } = task.request;
+    const planned = plans.request(namespace, { operation: 'read', token: task.token, level });
+    // Only a coordinator explains a wrong level, or warns of missing replicas.
+    if (planned instanceof KvError || plans.shortfall(namespace) !== undefined)
+      return declinedResult('level');
+    const { groups, level: counted } = planned.requirement;
+    const { members, needed } = groups[0]!;
+    if (!isDirectLevel(counted) || needed < 2 || members.length < plan.replicas.length)
+      return declinedResult('level');
+    return needed === part.needed ? undefined : declinedResult('level', { needed });
+  }
+
+  #write(planned: PlannedPart, request: WriteClientRequest): void {
+    const { task, namespace, plan, done } = planned;
+    const { key, version } = request;
+    const expiresAtMs = version && this.#commonExpiry(request, version, namespace);
+    if (version === undefined || expiresAtMs === 'none') {
+      done(declinedResult(version === undefined ? 'request' : 'expiry', { nowMs: this.#nowMs() }));
+      return;
+    }
+    const write = {
+      kind: 'write',
+      epoch: plan.epoch,
+      namespace: namespace.id,
+      key,
+      record: recordOf(namespace, { request, token: task.token, version, expiresAtMs }),
+      repair: false,
+      background: undefined,
+      reportsNew: undefined,
+    } as const;
+    this.#send(task, write, (reply) => {
+      // A recovering replica may have lost a newer version, so it does not count towards a quorum.
+      if (reply.kind === 'written' && reply.isRecovering !== true)
+        done({
+          kind: 'written',
+          version,
+          acks: [],
+          coordinator: this.#ownName(),
+          tookMs: this.#tookMs(task),
+          warnings: [],
+          trace: undefined,
+          direct: this.#served(task, 0),
+        });
+      else if (reply.kind === 'superseded') done(declinedResult('differ'));
+      else this.#fail(planned, reply);
+    });
+  }
+
+  /** Returns the expiry that every replica computes, or `none` if this node's clock disagrees. */
+  #commonExpiry(
+    request: WriteClientRequest,
+    version: Version,
+    { defaultTtlMs }: Namespace,
+  ): number | 'none' | undefined {
+    if (request.kind !== 'put') return undefined;
+    const ownMs = expiryOfPut(request, defaultTtlMs, this.#context);
+    if (ownMs === undefined) return undefined;
+    const { expiresAtMs, ttlMs = defaultTtlMs ?? 0 } = request;
+    if (expiresAtMs !== undefined) return ownMs === expiresAtMs ? ownMs : 'none';
+    if (!request.direct?.nowMs) return 'none';
+    const commonMs = expiryOf(ttlMs, Math.max(version.ms, request.direct?.nowMs ?? 0)) ?? ownMs;
+    const toleranceMs = Math.min(TTL_TOLERANCE.ms, TTL_TOLERANCE.share * ttlMs);
+    return Math.abs(commonMs - ownMs) <= toleranceMs ? commonMs : 'none';
+  }
+
+  #read(planned: PlannedPart): void {
+    const { task, done } = planned;
+    this.#readOwn(planned, task.request.kind === 'get' ? 'value' : 'digest', (digest, value) => {
+      const found = digest !== undefined && !digest.tombstone;
+      if (found && this.#mayHaveExpired(digest)) done(declinedResult('expiry'));
+      else
+        done({
+          kind: 'read',
+          found,
+          value: found ? value?.value : undefined,
+          version: digest?.version,
+          expiresAtMs: digest?.expiresAtMs,
+          coordinator: this.#ownName(),
+          tookMs: this.#tookMs(task),
+          trace: undefined,
+          direct: this.#served(task, digest?.checksum ?? 0),
+        });
+    });
+  }
+
+  /**
+   * Only a coordinator reports an expiry, because it must first raise the watermarks of a quorum.
+   * Any later quorum has one of those replicas, which declines here.
+   */
+  #mayHaveExpired({ version, expiresAtMs }: RecordDigest): boolean {
+    if (expiresAtMs === undefined) return false;
+    const { expiry } = this.#context;
+    if (expiry.isUnconfirmed() || expiredFormerly(version, expiresAtMs, expiry.formerMs()))
+      return true;
+    return expiresAtMs <= Math.max(expiry.latestMs(), expiry.highestMs());
+  }
+
+  /** The hint holds what this replica has stored, so a client can neither forge nor revive a write. */
+  #keepHint(planned: PlannedPart, missed = ''): void {
+    const { task, namespace, plan, done } = planned;
+    const { ownId } = this.#context.router;
+    if (missed === ownId || !plan.replicas.some(({ nodeId }) => nodeId === missed)) {
+      done(declinedResult('moving'));
+      return;
+    }
+    this.#readOwn(planned, 'value', (_, stored) => {
+      const { token, request } = task;
+      const answer = (isKept: boolean): void => {
+        done({ ...declinedResult('refused'), ...(isKept && { direct: this.#served(task, 0) }) });
+      };
+      if (stored === undefined) answer(false);
+      else {
+        const write = { namespace: namespace.id, token, key: request.key, record: stored.encoded };
+        this.#hints.keep({ targets: [missed], ...write }, answer);
+      }
+    });
+  }
+
+  /** Reads the local record. If that fails, it ends the part instead of calling `onRead`. */
+  #readOwn(
+    planned: PlannedPart,
+    mode: 'value' | 'digest',
+    onRead: (
+      digest: RecordDigest | undefined,
+      record?: ReturnType<typeof verifyReply>['record'],
+    ) => void,
+  ): void {
+    const { task, plan } = planned;
+    const { epoch, namespace } = plan;
+    const { key } = task.request;
+    const read = {
+      kind: 'read',
+      epoch,
+      namespace,
+      key,
+      mode,
+      stamp: this.#context.hlc.read(),
+      skipsCache: undefined,
+      expiredMs: undefined,
+      needsOne: undefined,
+    } as const;
+    this.#send(task, read, (given) => {
+      if (given.kind === 'digest') {
+        onRead(given.digest);
+        return;
+      }
+      const dataKey = encodeDataKey({ namespace, token: task.token, key });
+      const { reply, record } = verifyReply(dataKey, given);
+      if (reply.kind === 'value') onRead(record && digestOf(record), record);
+      else this.#fail(planned, reply);
+    });
+  }
+
+  /** Times the counted part, so that the slow log and `kv latency` know where it waited. */
+  #send(task: DirectTask, request: DataRequest, done: (reply: DataReply) => void): void {
+    const { router } = this.#context;
+    const remainingMs = task.deadlineMs - task.startMs;
+    const timed =
+      task.request.direct?.role === 'counted'
+        ? router.timed(router.ownId, { request, remainingMs, nowMs: task.startMs }, done)
+        : done;
+    this.#replica.handle(request, remainingMs, timed);
+  }
+
+  #fail({ task: { request }, namespace, done }: PlannedPart, reply: DataReply): void {
+    const { ownId: nodeId } = this.#context.router;
+    if (reply.kind === 'corrupt')
+      this.#context.reportCorrupt({ namespace: namespace.name, key: request.key, nodeId });
+    const name = this.#ownName();
+    if (!isWrite(request) || isRefusal(reply))
+      done(declinedResult(reply.kind === 'fenced' ? 'ring' : 'down'));
+    else done(new KvError('KV_UNAVAILABLE', `${name} did not confirm it`, { outcome: 'unknown' }));
+  }
+
+  #served({ request }: DirectTask, checksum: number): DirectReply {
+    const nowMs = request.direct?.role === 'counted' ? this.#nowMs() : 0;
+    return { declined: undefined, checksum, needed: 0, nowMs };
+  }
+
+  #nowMs(): number {
+    return Math.floor(this.#context.expiry.latestMs());
+  }
+
+  #ownName(): string {
+    const { router } = this.#context;
+    return router.nameOf(router.ownId);
+  }
+
+  #tookMs({ startMs }: DirectTask): number {
+    return this.#context.clock.monotonicMs() - startMs;
+  }
+}
