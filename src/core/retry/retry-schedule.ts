@@ -175,6 +175,8 @@ function causeOf({ code, replicas }: KvError, patience: Patience): Cause | undef
   // The quorum may have been lost only a moment ago, however long one replica has been down.
   const mayReturn = (one: ReplicaReport): boolean =>
     one.state === 'unreachable' ||
+    // It may be starting.
+    (one.state === 'failed' && code === 'KV_DISK_FULL' && patience === 'patient') ||
     (one.state === 'down' && (patience === 'patient' || !isLongDown(one)));
   // A replica that returns can stand in for a full or corrupt one.
   return cause === 'one node' && replicas.some(mayReturn) ? 'timeout' : cause;

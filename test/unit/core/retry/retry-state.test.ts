@@ -119,6 +119,12 @@ it.each([
   },
 );
 
+it('a call that finds a full disk waits for a replica that is starting', () => {
+  const fail = failing();
+  const full = new KvError('KV_DISK_FULL', '', { replicas: [{ node: 'n2', state: 'failed' }] });
+  expect([full, full, full].map((error) => fail(error).kind)).not.toContain('give-up');
+});
+
 it('a listener does not ask its own node twice about a full disk', () => {
   expect(failing({ hasOneRoute: true })(new KvError('KV_DISK_FULL', '')).kind).toBe('give-up');
 });
