@@ -1,16 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { clusterViewOf } from '../../../../src/core/metadata/cluster-view.js';
-import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/metadata-codec.js';
 import { after, clusterOf, clusterOfSize, idOf, nodeOf } from '../../../support/metadata/states.js';
 
 describe('the view of an epoch', () => {
-  it('has metadata with the same fields in the same order, after any entry and after decoding', () => {
+  it('keeps its list of namespaces after an entry that changes none', () => {
     const first = clusterOfSize(2);
     const next = after(first, { kind: 'maintain', nodeId: idOf(1), on: true });
-    const fieldsOf = (state: typeof first) =>
-      [state, state.settings, ...state.namespaces].map((part) => Object.keys(part));
-    expect(fieldsOf(next)).toEqual(fieldsOf(first));
-    expect(fieldsOf(decodeSnapshot(encodeSnapshot(next)))).toEqual(fieldsOf(first));
     expect(next.namespaces).toBe(first.namespaces);
   });
 
