@@ -8,6 +8,7 @@ import {
 } from '../../src/core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../src/core/metadata/cluster-view.js';
 import { applyEntry } from '../../src/core/metadata/transformations.js';
+import { targetVoters } from '../../src/core/metadata/voters.js';
 import type { PlanReport } from '../../src/core/rebalance/plan-views.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
 import { DEFAULT_SETTINGS } from '../../src/core/settings.js';
@@ -281,7 +282,7 @@ function metadataOf({
   const cluster = { clusterId: 'c'.repeat(16), clusterName: 'large', settings: DEFAULT_SETTINGS };
   const change = { kind: 'init', ...cluster, member, tokens } as const;
   const first = applyEntry(undefined, { epoch: 1, id: 'e'.repeat(16), change });
-  const voters = members.slice(0, 5).map(({ nodeId }) => nodeId);
+  const voters = targetVoters(members);
   return { ...first, epoch: count, opened: true, members, voters };
 }
 
