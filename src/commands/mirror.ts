@@ -5,7 +5,7 @@ import type { ClusterOptions } from '../cli/connect.js';
 import { ProgressLine } from '../cli/data/progress-line.js';
 import { chooseEndpoints } from '../cli/endpoints.js';
 import { EXIT } from '../cli/errors/exit-codes.js';
-import { CursorFile } from '../cli/feed/cursor-file.js';
+import { CursorFile, type Advice } from '../cli/feed/cursor-file.js';
 import { FEED_FLAGS, feedOptions } from '../cli/feed/feed-flags.js';
 import type { MirrorPair } from '../cli/feed/loop-guard.js';
 import { loadCursor } from '../cli/feed/mirror-cursor.js';
@@ -164,13 +164,12 @@ The cursor file is saved only after the target has stored the changes before it.
   }
 
   /** Says that the target may be ahead, with the command that copies it back into the source. */
-  #wayBack(flags: MirrorFlags, { source, target }: MirrorPair): string {
+  #wayBack(flags: MirrorFlags, { source, target }: MirrorPair): Advice {
     const { to, 'to-context': context, prefix, 'key-encoding': encoding } = flags;
     const given = {
       '-n': target.view.name,
       '-e': to,
       '--context': context,
-      '--to': this.#sourceAddress(),
       '--to-context': this.contextName,
       '--to-namespace': source.view.name,
       '--prefix': prefix,
@@ -179,7 +178,11 @@ The cursor file is saved only after the target has stored the changes before it.
     const words = Object.entries(given).flatMap(([flag, value]) =>
       value ? [flag, shellQuote(value)] : [],
     );
-    return `the copy in ${target.title} may be ahead of it. To bring that data back, check \`kv mirror ${words.join(' ')} --verify\`, and run it again with --mend. Only then repeat this command with --mend`;
+    const command = `kv mirror --to ${shellQuote(this.#sourceAddress())}`;
+    return {
+      text: `the copy in ${target.title} may be ahead of it. To bring that data back, check it with the command below, and run that again with --mend. Only then repeat this command with --mend`,
+      hints: [[command, ...words, '--verify'].join(' ')],
+    };
   }
 
   /** @throws KvError KV_NOT_CONFIRMED */
@@ -243,8 +246,8 @@ The cursor file is saved only after the target has stored the changes before it.
     };
     const changes = await mirror({ feed, cursorFile, onCaughtUp, ...pair }).catch(
       (error: unknown) => {
-        const advice = `if the source has lost data, ${wayBack}. If it has not, add --mend at once, which also deletes the keys that the source lacks`;
-        throw cursorFile.explain(error, advice);
+        const text = `if the source has lost data, ${wayBack.text}. If it has not, add --mend at once, which also deletes the keys that the source lacks`;
+        throw cursorFile.explain(error, { text, hints: wayBack.hints });
       },
     );
     await cursorFile.save();

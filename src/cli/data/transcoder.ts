@@ -5,7 +5,7 @@ import { quoted } from '../../stdx/nearest.js';
 import { invalidInput } from './file-errors.js';
 import { bytesAsText } from './raw-bytes.js';
 
-export const BINARY_ADVICE = '`kv import --encoding binary` keeps the bytes of binary values';
+export const BINARY_ADVICE = 'an import with --encoding binary keeps the bytes of binary values';
 
 const NOTHING = Buffer.alloc(0);
 

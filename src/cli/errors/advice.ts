@@ -85,7 +85,8 @@ export function adviseWith(commands: () => readonly KnownCommand[], given: Given
     if (!/^(?:npx )?kv /.test(command)) return command;
     if (!isHarmless(command)) return undefined;
     const words = shellWords(command);
-    if (words === undefined) return command;
+    // A mirror names both of its clusters, and the user's flags may belong to the other one.
+    if (words === undefined || words[1] === 'mirror') return command;
     const end = words.indexOf('--');
     const head = end === -1 ? words : words.slice(0, end);
     const flags = flagsOf(head, commands());

@@ -10,6 +10,12 @@ import { fileError } from '../data/file-errors.js';
 const SAVE_EVERY_MS = 200;
 const UNVERIFIED = 'unverified';
 
+/** What to do about a gap, and the commands that the text refers to. */
+export interface Advice {
+  readonly text: string;
+  readonly hints: readonly string[];
+}
+
 /** Keeps a feed's cursor between runs. A mirror names its target in a second line. */
 export class CursorFile {
   /** The target had keys before the first copy, and has not compared equal since. A third line says so. */
@@ -75,13 +81,13 @@ export class CursorFile {
   }
 
   /** Adds the way out of a gap to its error. A mirror replaces the advice for other consumers. */
-  explain(error: unknown, advice?: string): unknown {
+  explain(error: unknown, advice?: Advice): unknown {
     if (!(error instanceof KvError) || error.code !== 'KV_CHANGES_GAP' || this.#path === undefined)
       return error;
     const message =
       advice === undefined
         ? `${error.message}: move ${this.#path} aside, and fill a new copy, because the old one may hold data that the cluster has lost`
-        : `${error.message.replace(/; [^;]*$/, '')}; ${advice}`;
-    return new KvError(error.code, message, { cause: error });
+        : `${error.message.replace(/; [^;]*$/, '')}; ${advice.text}`;
+    return new KvError(error.code, message, { hints: advice?.hints ?? [], cause: error });
   }
 }

@@ -1,6 +1,6 @@
 import { badUsage, KvError } from '../../core/errors.js';
 import { decodeFeedCursor, feedIdentity, type FeedCursor } from '../../core/feed/feed-cursor.js';
-import type { CursorFile } from './cursor-file.js';
+import type { Advice, CursorFile } from './cursor-file.js';
 import type { MirrorPair } from './loop-guard.js';
 import type { CursorState } from './ownership.js';
 
@@ -10,7 +10,7 @@ interface MirrorStart {
   /** With --mend, the cursor that will replace the file's. */
   readonly fresh: string | undefined;
   /** Says how to get the target's data back into the source. */
-  readonly wayBack: string;
+  readonly wayBack: Advice;
 }
 
 /**
@@ -38,13 +38,16 @@ export async function loadCursor(
   if (saved.scope !== own.scope) {
     const { namespaces } = await source.options.client.namespaces();
     const meant = namespaces.find((one) => identityOf(one.name).scope === saved.scope);
-    const notOwn = (other: string, advice: string): KvError =>
-      badUsage(`${path} belongs to a mirror from ${other}, not from ${source.title}: ${advice}`);
+    const notOwn = (other: string, advice: string, hints: readonly string[] = []): KvError =>
+      badUsage(`${path} belongs to a mirror from ${other}, not from ${source.title}: ${advice}`, {
+        hints,
+      });
     if (meant !== undefined) throw notOwn(`namespace ${meant.name}`, `add -n ${meant.name}`);
     if (restore === undefined)
       throw notOwn(
         'another namespace or cluster',
-        `check -n and the endpoints. If this namespace replaces a lost one, ${wayBack}`,
+        `check -n and the endpoints. If this namespace replaces a lost one, ${wayBack.text}`,
+        wayBack.hints,
       );
   }
   // Both are epochs, so the cursor is older than the namespace.
@@ -53,7 +56,8 @@ export async function loadCursor(
     const what = restore ? `restored from backup ${restore.backup}` : 'dropped and created again';
     throw new KvError(
       'KV_CHANGES_GAP',
-      `the change feed has a gap: the source, ${source.title}, was ${what}, so ${wayBack}`,
+      `the change feed has a gap: the source, ${source.title}, was ${what}, so ${wayBack.text}`,
+      { hints: wayBack.hints },
     );
   }
   const change =

@@ -101,7 +101,7 @@ it('a mirror loses nothing when either side goes back in time', { timeout: 360_0
   expect(gap).toMatchObject({ code: 65, ...says('ahead') });
   expect(await mirror('--mend')).toMatchObject({ code: 2, ...says('--confirm shop') });
   expect(await mirror('-q', `${file}2`)).toMatchObject({ code: 7 });
-  const back = /`kv ([^`]*)--verify`/.exec(gap.stderr.replaceAll(/\s+/g, ' '))?.[1];
+  const back = / kv (mirror .*)--verify$/m.exec(gap.stderr)?.[1];
   expect(await source.stage.command(`${back}--mend`.split(' '))).toMatchObject({ code: 0 });
   expect(await source.must('get -n shop k')).toBe('new');
   expect(await mirror('--mend')).toMatchObject({ code: 0 });

@@ -273,7 +273,7 @@ describe('a mend', () => {
     const path = join(temporaryDir(), 'cursor');
     const file = new CursorFile(path, pair.target.id);
     await file.advance(encodeFeedCursor({ ...now, members }));
-    return (await loadCursor(file, pair, { path, fresh, wayBack: '' })).state;
+    return (await loadCursor(file, pair, { path, fresh, wayBack: { text: '', hints: [] } })).state;
   }
 
   it.each(NAMESPACE_MODES)(
