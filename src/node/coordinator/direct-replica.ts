@@ -158,7 +158,7 @@ export class DirectReplica {
     const { expiresAtMs, ttlMs = defaultTtlMs ?? 0 } = request;
     if (expiresAtMs !== undefined) return ownMs === expiresAtMs ? ownMs : 'none';
     if (!request.direct?.nowMs) return 'none';
-    const commonMs = expiryOf(ttlMs, Math.max(version.ms, request.direct?.nowMs ?? 0)) ?? ownMs;
+    const commonMs = expiryOf(ttlMs, Math.max(version.ms, request.direct.nowMs)) ?? ownMs;
     const toleranceMs = Math.min(TTL_TOLERANCE.ms, TTL_TOLERANCE.share * ttlMs);
     return Math.abs(commonMs - ownMs) <= toleranceMs ? commonMs : 'none';
   }
