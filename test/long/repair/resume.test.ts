@@ -150,6 +150,8 @@ describe('a repair whose driver is stopped', () => {
     await held.cluster.until(() => held.waiting.length > 0);
     held.letGo();
     await held.cluster.until(() => held.ended.length === 2);
+    // A group ends with its purge, and the next one then begins.
+    await held.cluster.until(() => held.waiting.length > 0);
     // Only the shutdown persists the progress of the second group.
     const drained = held.cluster.drain('n1');
     held.letGo();
