@@ -76,7 +76,8 @@ function shareByName(file: string): number {
 
 /** A feature has the same name in every layer and suite. */
 function featuresOf(path: string): readonly string[] {
-  if (/^(?:docs\/[\w-]+|README)\.md$/.test(path)) return ['manual'];
+  if (/^(?:docs\/(?!internals\/).+|docs\/internals\/scenarios|README)\.md$/.test(path))
+    return ['manual'];
   if (/^(?:deploy|examples)\//.test(path)) return ['deploy'];
   if (/^(?:package|bin\/)/.test(path)) return ['install'];
   if (!/^(?:src|test\/support)\//.test(path)) return [];

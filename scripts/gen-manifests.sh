@@ -12,7 +12,7 @@ render() {
   # Our own names need no quotes, and users' scripts replace `image: kv`.
   text=$(helm template kv deploy/helm --namespace storage --set router.enabled=true,shrinkGuard=cluster \
     "${@/#/--show-only=templates/}" | sed '/^# Source: /d; /^$/d; s/"\(kv[a-z.-]*\)"/\1/g')
-  printf '%s\n' "# $summary See docs/kubernetes.md." \
+  printf '%s\n' "# $summary See docs/operating/kubernetes.md." \
     '# Generated from deploy/helm by `npm run gen:manifests`.' "$text" >"$out/$file"
 }
 

@@ -1,7 +1,7 @@
 import { count, duration, number, paragraphs, rounded, table } from './markdown.js';
 import { finished, rowsWith, rowWith, type Results } from './results.js';
 
-/** The worked example of docs/capacity.md, counted over all replicas. That page gives the rules. */
+/** The worked example of docs/operating/capacity.md, counted over all replicas. */
 const EXAMPLE = { bytes: 3e15, records: 3e11, writes: 300_000, reads: 1_000_000 };
 /** One of the 300 machines of the design. */
 const MACHINE = { bytes: 1e13, records: 1e9 };
@@ -57,7 +57,7 @@ function times(results: Results): string {
   ];
   const byNode = (task: string, field: string) => {
     const secondsPerGB = number(rowWith(restore, 'way', 'by node')[field]);
-    const rate = `[${secondsPerGB} CPU seconds a GB](benchmarks.md#backup-and-restore)`;
+    const rate = `[${secondsPerGB} CPU seconds a GB](../benchmarks.md#backup-and-restore)`;
     return row(task, rate, (secondsPerGB * MACHINE.bytes) / 1e9);
   };
   const removal = REMOVAL_BYTES.map((bytes) => duration(bytes / moved)).join(' to ');
@@ -65,19 +65,19 @@ function times(results: Results): string {
     table('Task | Rate of a node (M) | One node a machine | Four nodes a machine', [
       row(
         'Join or replace a machine',
-        `[${rounded(moved / 1e6)} MB/s](benchmarks.md#filling-an-empty-node)`,
+        `[${rounded(moved / 1e6)} MB/s](../benchmarks.md#filling-an-empty-node)`,
         MACHINE.bytes / moved,
       ),
       byNode('Restore by node, on one core', 'load s/GB'),
       byNode('The same, if only the main thread limits it', 'main thread s/GB'),
       row(
         '`kv restore` from a directory',
-        `[${count(restored)} records a second](benchmarks.md#backup-and-restore)`,
+        `[${count(restored)} records a second](../benchmarks.md#backup-and-restore)`,
         MACHINE.records / restored,
       ),
       row(
         'Rebuild a whole index',
-        `[${count(rebuilt)} records a second](benchmarks.md#millions-of-records)`,
+        `[${count(rebuilt)} records a second](../benchmarks.md#millions-of-records)`,
         MACHINE.records / rebuilt,
       ),
     ]),

@@ -193,7 +193,7 @@ function availability(results: Results): string {
     ),
     ...notRun.map((name) => `**The run had no \`${name}\`.**`),
     apart.length > 0 && table(`calls that do not count | ${columns}`, apart),
-    `Of ${count(total.keys)} keys, ${count(total.wrongKeys)} broke a [consistency rule](scenarios.md#rules), and ${count(total.undecidedKeys)} had too many concurrent calls to be checked.
+    `Of ${count(total.keys)} keys, ${count(total.wrongKeys)} broke a [consistency rule](internals/scenarios.md#rules), and ${count(total.undecidedKeys)} had too many concurrent calls to be checked.
 The consumers received ${sum('changes')} changes. At the end, their copies differed from the cluster in ${sum('wrongKeys')} keys.
 The run kept ${text(total.busyCores)} cores busy.`,
   );
@@ -230,7 +230,7 @@ ${source(run)}`,
     rising.length > 0 &&
       table('series that rose | third quarter: | last quarter: | limit:', rising),
     `**This load ${Math.max(...p99s) < GOAL_P99_MS ? 'meets' : 'misses'} the latency target.** Over the second half, the p99 was ${rounded(p99s[0])} ms for writes and ${rounded(p99s[1])} ms for reads.
-For that half, [\`kv latency\`](latency.md) gave this explanation, from the nodes' own measurements:`,
+For that half, [\`kv latency\`](operating/latency.md) gave this explanation, from the nodes' own measurements:`,
     `\`\`\`text\n${explanation.replaceAll(/ +$/gm, '').trimEnd()}\n\`\`\``,
   );
 }

@@ -7,7 +7,7 @@ import { peersPlot, TABLES } from './tables.js';
 type Passage = (results: Results) => string;
 
 const PLOT = 'docs/images/latency.svg';
-export const PAGES = ['README.md', 'docs/benchmarks.md', 'docs/capacity.md', PLOT];
+export const PAGES = ['README.md', 'docs/benchmarks.md', 'docs/operating/capacity.md', PLOT];
 
 export const PASSAGES: Readonly<Record<string, Passage>> = {
   ...HEADLINES,

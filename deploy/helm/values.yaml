@@ -1,4 +1,4 @@
-# docs/kubernetes.md has the procedures. Every name starts with the release's, which is `kv` here.
+# docs/operating/kubernetes.md has the procedures. Every name starts with the release's, which is `kv` here.
 
 # Build it with deploy/Dockerfile. Running nodes keep their image and settings until you restart them.
 image: kv
@@ -43,7 +43,7 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ''
 podAnnotations: {}
-# Node settings from docs/configuration.md. For an image of 0.3.0, set `rejoin: null`.
+# Node settings from docs/reference/configuration.md. For an image of 0.3.0, set `rejoin: null`.
 settings:
   rejoin: true
 # More environment variables, as in a container.
@@ -83,7 +83,7 @@ router:
   tolerations: []
   priorityClassName: ''
   podAnnotations: {}
-  # Router settings from docs/router.md. Use one worker for each requested CPU.
+  # Router settings from docs/operating/router.md. Use one worker for each requested CPU.
   settings:
     workers: 2
   service:

@@ -1,4 +1,4 @@
-# Three nodes with TLS. In your copy, set `image`, `replicas` and the one `namespace`. See docs/kubernetes.md.
+# Three nodes with TLS. In your copy, set `image`, `replicas` and the one `namespace`. See docs/operating/kubernetes.md.
 # Generated from deploy/helm by `npm run gen:manifests`.
 ---
 # Lowering `replicas` stops all surplus pods at once, whatever the disruption budget says. This

@@ -1,4 +1,4 @@
-# Two routers for the nodes of kv.yaml. In your copy, set `image`. See docs/kubernetes.md.
+# Two routers for the nodes of kv.yaml. In your copy, set `image`. See docs/operating/kubernetes.md.
 # Generated from deploy/helm by `npm run gen:manifests`.
 ---
 apiVersion: policy/v1

@@ -145,7 +145,7 @@ tests:
             exp_annotations:
               summary: Nodes of c are down
               description: 'KV_NODE_DOWN: node n3; see kv status.'
-              runbook_url: docs/incidents.md#a-node-is-down
+              runbook_url: docs/reference/incidents.md#a-node-is-down
 
   - name: the link between two data centres is cut, and then a node dies too
     interval: 1m
@@ -344,7 +344,7 @@ tests:
             exp_annotations:
               summary: Operations fail in c
               description: 'Failed operations by namespace: a 100%; b 0.6623%; see kv status.'
-              runbook_url: docs/incidents.md#operations-fail
+              runbook_url: docs/reference/incidents.md#operations-fail
 
   - name: a node is not scraped, until it is in maintenance
     interval: 1m
@@ -369,7 +369,7 @@ tests:
             exp_annotations:
               summary: Prometheus cannot scrape nodes of c that are not down
               description: 'No metrics from: n2; see the targets in Prometheus.'
-              runbook_url: docs/incidents.md#prometheus-cannot-scrape-a-node
+              runbook_url: docs/reference/incidents.md#prometheus-cannot-scrape-a-node
 
   - name: a node is removed from the targets
     interval: 1m
@@ -558,7 +558,7 @@ tests:
             exp_annotations:
               summary: A certificate of c expires soon or cannot be loaded
               description: 'KV_CERT_EXPIRING: node n1; node n2; see kv status.'
-              runbook_url: docs/incidents.md#certificates-expire-or-are-refused
+              runbook_url: docs/reference/incidents.md#certificates-expire-or-are-refused
 
   - name: one router is refused, and then the other dies
     interval: 1m
@@ -586,7 +586,7 @@ tests:
             exp_annotations:
               summary: A router of c is not ready
               description: 'Not ready or not scraped: r1; see /readyz there.'
-              runbook_url: docs/incidents.md#a-router-is-not-ready
+              runbook_url: docs/reference/incidents.md#a-router-is-not-ready
 
   - name: the workers of a router keep ending
     interval: 1m

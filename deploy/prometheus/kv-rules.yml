@@ -90,7 +90,7 @@ groups:
         annotations:
           summary: Prometheus knows no kv node
           description: No target exports kv_node_info, so no other kv alert can fire.
-          runbook_url: docs/incidents.md#prometheus-cannot-scrape-a-node
+          runbook_url: docs/reference/incidents.md#prometheus-cannot-scrape-a-node
 
       - alert: KvClusterUnreachable
         expr: count by (cluster) (instance:kv_node_info:last) unless on (cluster) kv_node_info
@@ -99,7 +99,7 @@ groups:
         annotations:
           summary: No node of {{ $labels.cluster }} responds
           description: Prometheus gets no metrics from any of its {{ $value }} nodes.
-          runbook_url: docs/incidents.md#prometheus-cannot-scrape-a-node
+          runbook_url: docs/reference/incidents.md#prometheus-cannot-scrape-a-node
 
       - alert: KvNoRouterReady
         expr: |
@@ -110,7 +110,7 @@ groups:
         annotations:
           summary: No router of {{ $labels.cluster }} is ready
           description: Programs that connect through a router cannot reach the cluster.
-          runbook_url: docs/incidents.md#a-router-is-not-ready
+          runbook_url: docs/reference/incidents.md#a-router-is-not-ready
 
       - alert: KvDataCentreUnreachable
         expr: sum by (cluster, code) (cluster:kv_alerts:agreed{code="KV_NODE_DOWN", scope="dc"})
@@ -122,7 +122,7 @@ groups:
             {{ $labels.code }}:
             {{- range query (printf "topk(10, cluster:kv_alerts:agreed{cluster=%q,code=%q})" $labels.cluster $labels.code) | sortByLabel "subject" }}
             {{ .Labels.scope }}{{ with .Labels.subject }} {{ . }}{{ end }};{{ end }} see kv status.
-          runbook_url: docs/incidents.md#a-data-centre-or-rack-is-unreachable
+          runbook_url: docs/reference/incidents.md#a-data-centre-or-rack-is-unreachable
 
       # A lost data centre explains the missing quorums, until something else fails too.
       - alert: KvRangesWithoutQuorum
@@ -141,7 +141,7 @@ groups:
             Operations at a quorum level fail in {{ $value | printf "%.0f" }} ranges. The nodes report:
             {{- range query (printf "topk(10, cluster:kv_alerts:agreed{cluster=%q,severity='bad'})" $labels.cluster) | sortByLabel "subject" }}
             {{ .Labels.code }}{{ with .Labels.subject }} {{ . }}{{ end }};{{ end }} see kv status.
-          runbook_url: docs/incidents.md#ranges-have-no-quorum
+          runbook_url: docs/reference/incidents.md#ranges-have-no-quorum
 
       - alert: KvWritesRefused
         expr: |
@@ -153,7 +153,7 @@ groups:
         annotations:
           summary: Full disks make {{ $labels.cluster }} refuse writes
           description: Writes at a quorum level fail in {{ $value | printf "%.0f" }} ranges.
-          runbook_url: docs/incidents.md#the-disk-is-nearly-full
+          runbook_url: docs/reference/incidents.md#the-disk-is-nearly-full
 
       - alert: KvNoVoterMajority
         expr: |
@@ -164,7 +164,7 @@ groups:
         annotations:
           summary: Most voters of {{ $labels.cluster }} are down
           description: Nodes cannot join or be replaced, and namespaces cannot change.
-          runbook_url: docs/incidents.md#most-voters-are-lost
+          runbook_url: docs/reference/incidents.md#most-voters-are-lost
 
       - alert: KvOperationsFailing
         expr: |
@@ -179,7 +179,7 @@ groups:
             Failed operations by namespace:
             {{- range query (printf "topk(10, namespace:kv_namespace_operations_failed:ratio_rate2m{cluster=%q} > 0)" $labels.cluster) }}
             {{ .Labels.namespace }} {{ .Value | humanizePercentage }};{{ end }} see kv status.
-          runbook_url: docs/incidents.md#operations-fail
+          runbook_url: docs/reference/incidents.md#operations-fail
 
       # 2 % of the budget of 30 days in an hour, or 5 % in six. The short windows end the alert. An
       # outage that has paged under its own name does not page again while it leaves those windows.
@@ -199,7 +199,7 @@ groups:
         annotations:
           summary: Failures quickly spend the error budget of {{ $labels.cluster }}
           description: &burn Attempts fail {{ $value | printf "%.1f" }} times as often as 99.999 % allows.
-          runbook_url: docs/incidents.md#the-error-budget-is-burning
+          runbook_url: docs/reference/incidents.md#the-error-budget-is-burning
 
       - alert: KvTwoClusters
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_CLUSTER_MISMATCH"})
@@ -211,7 +211,7 @@ groups:
             {{ $labels.code }}:
             {{- range query (printf "topk(10, cluster:kv_alerts:any{cluster=%q,code=%q})" $labels.cluster $labels.code) | sortByLabel "subject" }}
             {{ .Labels.scope }}{{ with .Labels.subject }} {{ . }}{{ end }};{{ end }} see kv status.
-          runbook_url: docs/incidents.md#there-are-two-clusters
+          runbook_url: docs/reference/incidents.md#there-are-two-clusters
 
       # The nodes scale the notice to each certificate's lifetime, so it may be only minutes.
       - alert: KvCertificateExpiring
@@ -221,7 +221,7 @@ groups:
         annotations:
           summary: A certificate of {{ $labels.cluster }} has expired or is about to
           description: *any
-          runbook_url: docs/incidents.md#certificates-expire-or-are-refused
+          runbook_url: docs/reference/incidents.md#certificates-expire-or-are-refused
 
       # Warnings: the cluster serves its clients, but needs attention.
 
@@ -232,7 +232,7 @@ groups:
         annotations:
           summary: Nodes of {{ $labels.cluster }} are down
           description: *agreed
-          runbook_url: docs/incidents.md#a-node-is-down
+          runbook_url: docs/reference/incidents.md#a-node-is-down
 
       # 10 % of the budget of 30 days in three days.
       - alert: KvErrorBudgetShrinking
@@ -246,7 +246,7 @@ groups:
         annotations:
           summary: Failures slowly spend the error budget of {{ $labels.cluster }}
           description: *burn
-          runbook_url: docs/incidents.md#the-error-budget-is-burning
+          runbook_url: docs/reference/incidents.md#the-error-budget-is-burning
 
       - alert: KvRackUnreachable
         expr: sum by (cluster, code) (cluster:kv_alerts:agreed{code="KV_NODE_DOWN", scope="rack"})
@@ -255,7 +255,7 @@ groups:
         annotations:
           summary: A rack of {{ $labels.cluster }} is unreachable
           description: *agreed
-          runbook_url: docs/incidents.md#a-data-centre-or-rack-is-unreachable
+          runbook_url: docs/reference/incidents.md#a-data-centre-or-rack-is-unreachable
 
       - alert: KvLinkBroken
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_LINK_BROKEN"})
@@ -264,7 +264,7 @@ groups:
         annotations:
           summary: Nodes of {{ $labels.cluster }} are up, but some peers cannot dial them
           description: *any
-          runbook_url: docs/incidents.md#nodes-cannot-dial-each-other
+          runbook_url: docs/reference/incidents.md#nodes-cannot-dial-each-other
 
       - alert: KvLinkRefused
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_LINK_REFUSED"})
@@ -273,7 +273,7 @@ groups:
         annotations:
           summary: Nodes of {{ $labels.cluster }} refuse each other
           description: *any
-          runbook_url: docs/incidents.md#nodes-refuse-each-other
+          runbook_url: docs/reference/incidents.md#nodes-refuse-each-other
 
       - alert: KvNodeNotScraped
         expr: |
@@ -290,7 +290,7 @@ groups:
             No metrics from:
             {{- range query (printf "topk(10, instance:kv_node_info:last{cluster=%q} unless on (job, instance) kv_node_info)" $labels.cluster) | sortByLabel "node" }}
             {{ .Labels.node }};{{ end }} see the targets in Prometheus.
-          runbook_url: docs/incidents.md#prometheus-cannot-scrape-a-node
+          runbook_url: docs/reference/incidents.md#prometheus-cannot-scrape-a-node
 
       - alert: KvAwaitingNodes
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_AWAITING_NODES"})
@@ -299,7 +299,7 @@ groups:
         annotations:
           summary: The new cluster {{ $labels.cluster }} refuses writes until more nodes join
           description: *any
-          runbook_url: docs/incidents.md#a-new-cluster-waits-for-nodes
+          runbook_url: docs/reference/incidents.md#a-new-cluster-waits-for-nodes
 
       - alert: KvStoreFailed
         expr: |
@@ -310,7 +310,7 @@ groups:
         annotations:
           summary: Nodes of {{ $labels.cluster }} do not serve all of their data
           description: *any
-          runbook_url: docs/incidents.md#the-store-has-failed
+          runbook_url: docs/reference/incidents.md#the-store-has-failed
 
       - alert: KvDiskStalled
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_DISK_STALLED"})
@@ -318,7 +318,7 @@ groups:
         annotations:
           summary: Disks of {{ $labels.cluster }} have stalled
           description: *any
-          runbook_url: docs/incidents.md#the-disk-has-stalled
+          runbook_url: docs/reference/incidents.md#the-disk-has-stalled
 
       - alert: KvIndexDamaged
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_STORE_UNREADABLE"})
@@ -327,7 +327,7 @@ groups:
         annotations:
           summary: Nodes of {{ $labels.cluster }} cannot read their store
           description: *any
-          runbook_url: docs/incidents.md#the-index-is-damaged
+          runbook_url: docs/reference/incidents.md#the-index-is-damaged
 
       - alert: KvRecordsCorrupt
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code=~"KV_ROTTEN_COPIES|KV_SEGMENTS_STUCK"})
@@ -336,7 +336,7 @@ groups:
         annotations:
           summary: Nodes of {{ $labels.cluster }} have found corrupt records
           description: *any
-          runbook_url: docs/incidents.md#records-are-corrupt
+          runbook_url: docs/reference/incidents.md#records-are-corrupt
 
       - alert: KvDiskFilling
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code=~"KV_DISK_FULL|KV_DISK_LOW|KV_DISK_PINNED"})
@@ -345,7 +345,7 @@ groups:
         annotations:
           summary: Disks of {{ $labels.cluster }} are full or nearly full
           description: *any
-          runbook_url: docs/incidents.md#the-disk-is-nearly-full
+          runbook_url: docs/reference/incidents.md#the-disk-is-nearly-full
 
       - alert: KvClockWrong
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_CLOCK_SKEW"})
@@ -354,7 +354,7 @@ groups:
         annotations:
           summary: Clocks of {{ $labels.cluster }} are wrong
           description: *any
-          runbook_url: docs/incidents.md#a-clock-is-wrong
+          runbook_url: docs/reference/incidents.md#a-clock-is-wrong
 
       - alert: KvHealingBlocked
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_HEAL_BLOCKED"})
@@ -363,7 +363,7 @@ groups:
         annotations:
           summary: A dead node of {{ $labels.cluster }} needs an operator
           description: *any
-          runbook_url: docs/incidents.md#a-node-is-permanently-lost
+          runbook_url: docs/reference/incidents.md#a-node-is-permanently-lost
 
       - alert: KvPlanStuck
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code=~"KV_PLAN_STALLED|KV_PLAN_PAUSED"})
@@ -372,7 +372,7 @@ groups:
         annotations:
           summary: The plan of {{ $labels.cluster }} moves no data
           description: *any
-          runbook_url: docs/incidents.md#a-plan-is-stuck-or-slow
+          runbook_url: docs/reference/incidents.md#a-plan-is-stuck-or-slow
 
       - alert: KvHintsNotDelivered
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code=~"KV_HINTS_PAUSED|KV_REPAIR_MARKED"})
@@ -381,7 +381,7 @@ groups:
         annotations:
           summary: Replicas of {{ $labels.cluster }} lack writes
           description: *any
-          runbook_url: docs/incidents.md#hints-are-not-delivered
+          runbook_url: docs/reference/incidents.md#hints-are-not-delivered
 
       - alert: KvRepairLate
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_REPAIR_LATE"})
@@ -390,7 +390,7 @@ groups:
         annotations:
           summary: Repair is late in {{ $labels.cluster }}
           description: *any
-          runbook_url: docs/incidents.md#repair-is-late
+          runbook_url: docs/reference/incidents.md#repair-is-late
 
       - alert: KvScrubLate
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_SCRUB_LATE"})
@@ -399,7 +399,7 @@ groups:
         annotations:
           summary: The scrub is late in {{ $labels.cluster }}
           description: *any
-          runbook_url: docs/incidents.md#the-scrub-is-late
+          runbook_url: docs/reference/incidents.md#the-scrub-is-late
 
       - alert: KvClientLimit
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_CLIENT_LIMIT"})
@@ -408,7 +408,7 @@ groups:
         annotations:
           summary: A node of {{ $labels.cluster }} is near its limit on clients
           description: *any
-          runbook_url: docs/incidents.md#a-node-has-too-many-clients
+          runbook_url: docs/reference/incidents.md#a-node-has-too-many-clients
 
       - alert: KvNodeSlowerThanPeers
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_NODE_SLOW"})
@@ -417,7 +417,7 @@ groups:
         annotations:
           summary: A node of {{ $labels.cluster }} stays much slower than its peers
           description: kv latency names the cause.
-          runbook_url: docs/incidents.md#a-node-is-slow
+          runbook_url: docs/reference/incidents.md#a-node-is-slow
 
       - alert: KvLatencyAboveTarget
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_LATENCY_HIGH"})
@@ -426,7 +426,7 @@ groups:
         annotations:
           summary: The p99 of {{ $labels.cluster }} stays above its target
           description: kv latency names the cause.
-          runbook_url: docs/incidents.md#latency-is-high
+          runbook_url: docs/reference/incidents.md#latency-is-high
 
       - alert: KvHotKey
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_HOT_KEY"})
@@ -435,7 +435,7 @@ groups:
         annotations:
           summary: A key is hot in {{ $labels.cluster }}
           description: *any
-          runbook_url: docs/incidents.md#a-key-is-hot
+          runbook_url: docs/reference/incidents.md#a-key-is-hot
 
       - alert: KvBackupFailing
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code=~"KV_BACKUP_FAILED|KV_BACKUP_OVERDUE"})
@@ -444,7 +444,7 @@ groups:
         annotations:
           summary: The scheduled backup of {{ $labels.cluster }} fails or is overdue
           description: *any
-          runbook_url: docs/incidents.md#backups-fail
+          runbook_url: docs/reference/incidents.md#backups-fail
 
       - alert: KvCertificateNeedsRenewal
         expr: |
@@ -456,7 +456,7 @@ groups:
         annotations:
           summary: A certificate of {{ $labels.cluster }} expires soon or cannot be loaded
           description: *any
-          runbook_url: docs/incidents.md#certificates-expire-or-are-refused
+          runbook_url: docs/reference/incidents.md#certificates-expire-or-are-refused
 
       - alert: KvCertificateInvalid
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_CERT_INVALID"})
@@ -465,7 +465,7 @@ groups:
         annotations:
           summary: A certificate of {{ $labels.cluster }} is revoked or not valid yet
           description: *any
-          runbook_url: docs/incidents.md#certificates-expire-or-are-refused
+          runbook_url: docs/reference/incidents.md#certificates-expire-or-are-refused
 
       - alert: KvNodeSlow
         expr: |
@@ -482,7 +482,7 @@ groups:
           description: >-
             Coordinators work around {{ $value }} of its nodes;
             kv latency names them.
-          runbook_url: docs/incidents.md#a-node-is-slow
+          runbook_url: docs/reference/incidents.md#a-node-is-slow
 
       - alert: KvForwardingFails
         expr: |
@@ -499,7 +499,7 @@ groups:
           summary: Writes of {{ $labels.cluster }} cross between data centres more than once
           description: >-
             {{ $value | humanize }} extra copies are sent each second, because forwarders fail or are slow.
-          runbook_url: docs/incidents.md#a-node-is-slow
+          runbook_url: docs/reference/incidents.md#a-node-is-slow
 
       - alert: KvRouterNotReady
         expr: |
@@ -513,7 +513,7 @@ groups:
             Not ready or not scraped:
             {{- range query (printf "topk(10, instance:kv_router_ready:last{cluster=%q} == 0)" $labels.cluster) | sortByLabel "instance" }}
             {{ .Labels.instance }};{{ end }} see /readyz there.
-          runbook_url: docs/incidents.md#a-router-is-not-ready
+          runbook_url: docs/reference/incidents.md#a-router-is-not-ready
 
       - alert: KvRouterWorkersFail
         expr: sum by (cluster) (increase(kv_router_worker_restarts_total[15m])) > 2
@@ -521,7 +521,7 @@ groups:
         annotations:
           summary: Workers of the routers of {{ $labels.cluster }} keep ending
           description: Routers replaced {{ $value | printf "%.0f" }} workers in 15 minutes; see their logs.
-          runbook_url: docs/incidents.md#a-router-is-not-ready
+          runbook_url: docs/reference/incidents.md#a-router-is-not-ready
 
       - alert: KvLogLinesDropped
         expr: |
@@ -533,7 +533,7 @@ groups:
         annotations:
           summary: Nodes or routers of {{ $labels.cluster }} drop log lines
           description: Their output is blocked, full or closed; kv_output_dropped_lines_total names them.
-          runbook_url: docs/incidents.md#log-lines-are-dropped
+          runbook_url: docs/reference/incidents.md#log-lines-are-dropped
 
       # Set the limit to your own target. Operations across data centres take a round trip or more.
       - alert: KvOperationsSlow
@@ -547,7 +547,7 @@ groups:
         annotations:
           summary: Operations are slow in {{ $labels.cluster }}
           description: The 99th percentile is {{ $value | humanizeDuration }}.
-          runbook_url: docs/incidents.md#latency-is-high
+          runbook_url: docs/reference/incidents.md#latency-is-high
 
       # Any other alert of `kv status` that lasts, such as a node that was left in maintenance.
       - alert: KvOtherAlert
@@ -560,4 +560,4 @@ groups:
         annotations:
           summary: '{{ $labels.cluster }} has had the alert {{ $labels.code }} for an hour'
           description: *any
-          runbook_url: docs/incidents.md#incidents
+          runbook_url: docs/reference/incidents.md#incidents

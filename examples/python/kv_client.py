@@ -1,6 +1,6 @@
 """A small kv client over gRPC: TLS, a login, failover, and errors that say what happened.
 
-docs/protocol.md shows how to generate the `kv.v1` package that it imports.
+docs/reference/protocol.md shows how to generate the `kv.v1` package that it imports.
 """
 
 import base64
@@ -37,7 +37,7 @@ OF_ONE_NODE = ("KV_CLOCK_SKEW", "KV_STORE_FAILED", "KV_CORRUPT")
 
 
 class KvError(Exception):
-    """A failed operation. `code` is one of docs/errors.md; never match on the message."""
+    """A failed operation. `code` is one of docs/reference/errors.md; never match on the message."""
 
     def __init__(self, code, message):
         super().__init__(f"{code}: {message}")

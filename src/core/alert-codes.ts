@@ -8,7 +8,7 @@ export interface AlertRow {
 
 /**
  * The alert and warning codes that are not also error codes. None of them means that a request
- * failed. `docs/errors.md` is tested against this table.
+ * failed. `docs/reference/errors.md` is tested against this table.
  */
 export const ALERTS = {
   KV_NODE_DOWN: {

@@ -43,7 +43,7 @@ function row([exit, grpc, retryable]: Facts, means: string, next: string): Error
   return { exit, grpc, retryable, means, next };
 }
 
-/** Every coded error of `kv`; `docs/errors.md` is tested against this table. */
+/** Every coded error of `kv`; `docs/reference/errors.md` is tested against this table. */
 export const ERRORS = {
   KV_USAGE: row(
     [2, 'INVALID_ARGUMENT', false],

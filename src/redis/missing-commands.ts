@@ -12,7 +12,7 @@ const ADVICE: readonly (readonly [names: RegExp, advice: string])[] = [
   ],
   [
     /^(?:restore(?:-asking)?|dump|migrate|replicaof|slaveof|replconf|p?sync)$/,
-    'this server does not use the snapshot format of Redis: see "Moving in from Redis" in docs/redis.md',
+    'this server does not use the snapshot format of Redis: see "Moving in from Redis" in docs/coding/redis.md',
   ],
   [/^sentinel$/, "there is no Sentinel: for failover, use your client's cluster mode"],
 ];

@@ -43,7 +43,10 @@ export class Machine {
 
   /** Follows the manual for one node, whose certificates must be in the operator's home. */
   async install(name: string): Promise<Member> {
-    const commands = commandsOf('docs/deployment.md#systemd').replace(/(?<!systemd\/)n1/g, name);
+    const commands = commandsOf('docs/operating/deployment.md#systemd').replace(
+      /(?<!systemd\/)n1/g,
+      name,
+    );
     await this.shell(`systemctl() { :; }\n${commands}`);
     const address = this.#site.network.publish(`${name}.example.com`);
     const file = join(this.#etc, `kv/${name}.toml`);
@@ -59,7 +62,7 @@ export class Machine {
   /** Follows the manual for the router, whose certificates must be in the operator's home. */
   async installRouter(host: string): Promise<StagedProcess> {
     await this.shell(
-      `systemctl() { :; }\n${commandsOf('docs/deployment.md#routers-with-systemd')}`,
+      `systemctl() { :; }\n${commandsOf('docs/operating/deployment.md#routers-with-systemd')}`,
     );
     const file = join(this.#etc, 'kv/router.toml');
     const address = this.#site.network.publish(host);

@@ -13,10 +13,10 @@ afterAll(async () => {
   await stage.clear();
 });
 
-it('redis-cli prints what the transcripts of docs/redis.md show', async () => {
+it('redis-cli prints what the transcripts of docs/coding/redis.md show', async () => {
   const cluster = await RealCluster.start(stage, 1, ['--redis-listen', '127.0.0.1:0']);
   const { port } = endpointOf(cluster.node('n1').ready.redis ?? '');
-  const steps = examplesOf('docs/redis.md').flatMap(stepsOf);
+  const steps = examplesOf('docs/coding/redis.md').flatMap(stepsOf);
   expect(steps).not.toEqual([]);
   for (const { command, shown } of steps) {
     // On a terminal, `--no-raw` is the default.

@@ -44,7 +44,7 @@ export async function openSource(input: Input, options: SourceOptions): Promise<
   if (entries && /^\s*\[\s*\{/.test(head))
     input.warn(
       'entries',
-      'the members of all objects in the array are imported; a dump of Redis in this form has no expiries, its hashes, lists and sets become JSON text, and its tool may have changed bytes that are not ASCII; to keep them, see "Moving in from Redis" in docs/redis.md',
+      'the members of all objects in the array are imported; a dump of Redis in this form has no expiries, its hashes, lists and sets become JSON text, and its tool may have changed bytes that are not ASCII; to keep them, see "Moving in from Redis" in docs/coding/redis.md',
     );
   const detected = entries && /^\s*\{/.test(head) ? 'json' : detectFormat(input, head);
   const table = await openTable(input, options.format ?? detected, options);

@@ -104,7 +104,7 @@ export function checkBytes(row: Fields, isEntries: boolean, warn: Warn): void {
   if (CHANGED_BYTES.test(key) || CHANGED_BYTES.test(value))
     warn(
       'bytes',
-      `${quoted(key)} seems to have binary data that the dump's tool turned into text, so the stored bytes may differ from those in Redis; to keep them, see "Moving in from Redis" in docs/redis.md`,
+      `${quoted(key)} seems to have binary data that the dump's tool turned into text, so the stored bytes may differ from those in Redis; to keep them, see "Moving in from Redis" in docs/coding/redis.md`,
     );
 }
 
@@ -121,7 +121,7 @@ export function redisLossCheck(
     if (type !== 'string')
       input.warn(
         'type',
-        `Redis values that are not strings, such as a ${quoted(type)}, are stored as JSON text, which Redis clients read only with GET; to keep hashes, see "Moving in from Redis" in docs/redis.md`,
+        `Redis values that are not strings, such as a ${quoted(type)}, are stored as JSON text, which Redis clients read only with GET; to keep hashes, see "Moving in from Redis" in docs/coding/redis.md`,
         line,
       );
     firstDb ??= db;

@@ -10,7 +10,7 @@ export const BINARY_ADVICE = 'an import with --encoding binary keeps the bytes o
 const NOTHING = Buffer.alloc(0);
 
 const FROM_REDIS =
-  'load it into Redis or Valkey, and copy the keys to kv\'s Redis port with RedisShake; see "Moving in from Redis" in docs/redis.md';
+  'load it into Redis or Valkey, and copy the keys to kv\'s Redis port with RedisShake; see "Moving in from Redis" in docs/coding/redis.md';
 
 /** Signatures of files that are mistaken for text. They match bytes read as Latin-1. */
 const NOT_TEXT = [

@@ -97,7 +97,7 @@ export function errorEnvelope(command: string, { error, exit }: Failure, nowMs: 
 }
 
 function docsOf(error: KvError): string {
-  return `docs/errors.md#${error.code.toLowerCase()}`;
+  return `docs/reference/errors.md#${error.code.toLowerCase()}`;
 }
 
 function conditionItem({ key, found, value, version }: FailedCondition): object {

@@ -48,7 +48,7 @@ The same seed reproduces the same run event by event, with the same trace hash.
 After the run, every rule is checked: no acknowledged write is lost, reads never go back in time, reads return only written values,
 replicas converge, there is one metadata log, and no node is falsely marked down. Keys that should be linearizable are checked too.
 
-Exits with 0 if all rules hold and 1 otherwise. With --seeds, -o ndjson prints one document per seed, in order. See docs/scenarios.md
+Exits with 0 if all rules hold and 1 otherwise. With --seeds, -o ndjson prints one document per seed, in order. See docs/internals/scenarios.md
 for the rules and the scenario file syntax.`);
 
   static override readonly examples = [

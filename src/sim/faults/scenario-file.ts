@@ -25,7 +25,7 @@ const LINE_START =
   'a setting (name, about, nodes, hosts, racks, dcs, minutes, clients, grace), or at, or every';
 
 /**
- * Parses a scenario file: settings, then one fault per line. See `docs/scenarios.md` for the
+ * Parses a scenario file: settings, then one fault per line. See `docs/internals/scenarios.md` for the
  * format.
  * @throws KvError KV_USAGE with the line number, the invalid word and the expected input
  */

@@ -89,7 +89,7 @@ export interface HistoryVersion {
 
 /** A rule violation in a history or a cluster. */
 export interface Violation {
-  /** The rule's name, as listed in `docs/scenarios.md`. */
+  /** The rule's name, as listed in `docs/internals/scenarios.md`. */
   readonly rule: RuleName;
   /** One sentence on what happened and why it is wrong. */
   readonly message: string;

@@ -7,7 +7,9 @@ import { Stage } from '../../support/processes/stage.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 
 const stage = new Stage();
-const unrun = new Set(shellBlocksOf('docs/data-centres.md').filter(({ isScript }) => isScript));
+const unrun = new Set(
+  shellBlocksOf('docs/operating/data-centres.md').filter(({ isScript }) => isScript),
+);
 /** The node that the commands go to. */
 let endpoint = '';
 

@@ -5,7 +5,10 @@ import { Stage } from '../../support/processes/stage.js';
 it('the documented commands for starting a cluster by hand work', async () => {
   const stage = new Stage();
   onTestFinished(() => stage.clear());
-  const end = await runScript(stage, await commandsOf('docs/deployment.md', 'a-cluster-by-hand'));
+  const end = await runScript(
+    stage,
+    await commandsOf('docs/operating/deployment.md', 'a-cluster-by-hand'),
+  );
   expect(end.stdout).toMatch(/^kv {2}HEALTHY {3}3 nodes: 3 up[^]*^hello written by [^]*^world/m);
   expect(end).toMatchObject({ code: 0, signal: null, stderr: '' });
 });

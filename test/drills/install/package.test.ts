@@ -35,7 +35,7 @@ it('the package contains every page, and every other file but source code, that 
         join(dirname(page), path),
       ),
     );
-  expect(linked).toContain('docs/redis.md');
+  expect(linked).toContain('docs/coding/redis.md');
   expect(linked.filter((path) => !path.endsWith('.ts') && !existsSync(join(target, path)))).toEqual(
     [],
   );

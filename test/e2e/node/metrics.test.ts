@@ -19,12 +19,12 @@ function rowsOf(exposition: string): readonly string[] {
   });
 }
 
-it('a node exports its metrics with the types, labels and help texts of docs/metrics.md', async () => {
+it('a node exports its metrics with the types, labels and help texts of docs/reference/metrics.md', async () => {
   const { ready } = await startNode(stage, 'n1', ['--init']);
   await stage.command(['put', 'k', 'v', '-e', ready.listen]);
   const response = await fetch(`http://${ready.http}/metrics`);
   const rows = rowsOf(await response.text());
-  const page = textOf('docs/metrics.md').replace(/ +/g, ' ');
+  const page = textOf('docs/reference/metrics.md').replace(/ +/g, ' ');
   expect(rows.length).toBeGreaterThan(100);
   expect(rows.filter((row) => !page.includes(row))).toEqual([]);
 });

@@ -4,10 +4,10 @@ import { kvCommandsIn, proseOf, shellBlocksOf, USER_PAGES } from '../../support/
 
 /** Operators paste from the sentences of these pages, so their commands must be complete. */
 const RUNBOOKS = [
-  'docs/incidents.md',
-  'docs/operations.md',
-  'docs/deployment.md',
-  'docs/upgrading.md',
+  'docs/reference/incidents.md',
+  'docs/operating/operations.md',
+  'docs/operating/deployment.md',
+  'docs/operating/upgrading.md',
 ];
 
 /** Sample values for the placeholders that a flag would reject. */

@@ -88,6 +88,8 @@ describe('the operations of a namespace', () => {
         for (const outcome of ['ok', 'KV_USAGE', 'KV_SUPERSEDED', 'KV_UNAVAILABLE'] as const)
           operations.count(kind, { namespace: 'default', level }, outcome);
     const { length } = Object.keys(metrics.series(METRIC));
-    expect(textOf('docs/metrics.md')).toContain(`at most ${length} series for each namespace`);
+    expect(textOf('docs/reference/metrics.md')).toContain(
+      `at most ${length} series for each namespace`,
+    );
   });
 });

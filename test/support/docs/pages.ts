@@ -18,7 +18,10 @@ export const PATHS: readonly string[] = [
 ];
 
 export const PAGES = PATHS.filter((path) => path.endsWith('.md'));
-export const USER_PAGES = PAGES.filter((page) => /^(?:README|docs\/[\w-]+)\.md$/.test(page));
+/** The pages whose examples run. Of the internals, only the simulator's page is for users too. */
+export const USER_PAGES = PAGES.filter((page) =>
+  /^(?:README\.md|docs\/(?!internals\/)|docs\/internals\/scenarios\.md)/.test(page),
+);
 
 export function textOf(path: string): string {
   return readFileSync(join(root, path), 'utf8');

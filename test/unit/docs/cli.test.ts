@@ -4,9 +4,9 @@ import { renderCliDocs } from '../../../scripts/gen-cli-docs.mjs';
 
 const read = (path: string): string =>
   readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
-const page = read('docs/cli.md');
+const page = read('docs/reference/cli.md');
 
-describe('docs/cli.md', () => {
+describe('docs/reference/cli.md', () => {
   it('matches the manifest', async () => {
     const rendered = await renderCliDocs(JSON.parse(read('oclif.manifest.json')));
     expect(page, 'the page is stale; run `npm run gen:docs`').toBe(rendered);

@@ -3,7 +3,10 @@ import { describe, expect, it } from 'vitest';
 import { CLI_VARIABLES } from '../../../src/cli/variables.js';
 import { NODE_SETTINGS } from '../../../src/server/settings/node-settings.js';
 
-const page = readFileSync(new URL('../../../docs/configuration.md', import.meta.url), 'utf8');
+const page = readFileSync(
+  new URL('../../../docs/reference/configuration.md', import.meta.url),
+  'utf8',
+);
 
 /** The cells of every table row whose first cell is code that matches `begin`. */
 function rowsOf(begin: RegExp): readonly (readonly string[])[] {
@@ -36,7 +39,7 @@ function flagsWithVariable(): readonly Flag[] {
   return flags.filter(({ env }) => env !== undefined && !env.endsWith('_CONFIG'));
 }
 
-describe('docs/configuration.md', () => {
+describe('docs/reference/configuration.md', () => {
   it('lists every node setting', () => {
     const table = /^\| Purpose .*?\n\n/ms.exec(page)?.[0] ?? '';
     const listed = table.match(/(?<=`)[a-z\d-]+(?=`)/g);

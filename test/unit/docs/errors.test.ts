@@ -6,7 +6,7 @@ import { ALERTS, type AlertCode, type AlertRow } from '../../../src/core/alert-c
 import { CONSISTENCY_LEVELS } from '../../../src/core/consistency-level.js';
 import { ERRORS, type ErrorCode, type ErrorRow } from '../../../src/core/errors.js';
 
-const page = readFileSync(new URL('../../../docs/errors.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../../docs/reference/errors.md', import.meta.url), 'utf8');
 const rows = Object.entries(ERRORS) as [ErrorCode, ErrorRow][]; // Object.entries loses the key type
 
 /** The suggested commands for a code, formatted as on the page. */
@@ -24,7 +24,7 @@ function sectionOf(code: string): readonly string[] {
     .filter((paragraph) => paragraph !== '');
 }
 
-describe('docs/errors.md', () => {
+describe('docs/reference/errors.md', () => {
   it('has exactly one section per error code, in table order', () => {
     const titles = [...page.matchAll(/^### (.*)$/gm)].map((match) => match[1]);
 

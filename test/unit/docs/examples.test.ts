@@ -11,10 +11,11 @@ import { isShown } from '../../support/docs/transcript.js';
 
 /** Pages that readers do not come to for a task, with what they start with instead. */
 const WITHOUT_OPENING_EXAMPLE: Readonly<Record<string, string>> = {
+  'docs/README.md': 'an index',
   'docs/benchmarks.md': 'results',
-  'docs/cli.md': 'an index',
+  'docs/reference/cli.md': 'an index',
   'docs/concepts.md': 'pictures',
-  'docs/dashboard.md': 'a recording',
+  'docs/operating/dashboard.md': 'a recording',
 };
 
 const COMMAND = /^(?:\$ |(?:kv|npm|npx|redis-cli|grpcurl|curl|docker|helm|kubectl) [a-z-])/m;

@@ -7,6 +7,7 @@ import {
   proseOf,
   SOURCE_FOLDERS,
   textOf,
+  USER_PAGES,
 } from '../../support/docs/pages.js';
 
 const paths = new Set(PATHS);
@@ -16,14 +17,22 @@ const ROOT_PATH = new RegExp(
   String.raw`(?<![\w./-])(?:${SOURCE_FOLDERS.join('|')})/(?:[\w.@-]+(?![\w.@*{<-])/?)*`,
   'g',
 );
+/** The text files, other than pages and tests, that may send a reader to a page. */
+const SOURCES = PATHS.filter((path) =>
+  /^(?:bench|bin|deploy|examples|proto|scripts|src)\/.*(?:Dockerfile|\.(?:tsx?|m?js|proto|ya?ml|toml|conf|json|txt|tpl|sh|service|py|go|java))$/.test(
+    path,
+  ),
+);
 
 const exists = (path: string): boolean => paths.has(path.replace(/[./]+$/, ''));
 const matchesOf = (text: string, pattern: RegExp): readonly string[] => text.match(pattern) ?? [];
 
+const anchors = new Map(PAGES.map((page) => [page, anchorsOf(proseOf(page))]));
+
 function leadsSomewhere(page: string, link: string): boolean {
   const [path = '', anchor] = link.split('#');
   const target = path === '' ? page : posix.join(posix.dirname(page), path);
-  return exists(target) && (anchor === undefined || anchorsOf(proseOf(target)).includes(anchor));
+  return exists(target) && (anchor === undefined || anchors.get(target)?.includes(anchor) === true);
 }
 
 describe('the documentation', () => {
@@ -46,15 +55,30 @@ describe('the documentation', () => {
     expect(missing).toEqual([]);
   });
 
-  it('has every page that the sources and the .proto files name', () => {
-    const missing = PATHS.filter((path) =>
-      /^(?:src|proto)\/.*\.(?:tsx?|proto)$/.test(path),
-    ).flatMap((file) =>
-      matchesOf(textOf(file), /(?<![\w/])docs\/[\w/.-]+/g)
-        .filter((path) => !exists(path))
-        .map((path) => `${file}: ${path}`),
+  it('has every page and heading that messages, alert rules, the chart and other files name', () => {
+    const missing = SOURCES.flatMap((file) =>
+      matchesOf(textOf(file), /(?<![\w/])docs\/[\w/.-]+(?:#[\w-]+)?/g)
+        .filter((link) => !leadsSomewhere('README.md', link))
+        .map((link) => `${file}: ${link}`),
     );
     expect(missing).toEqual([]);
+  });
+
+  it('has every section that a message names by its title', () => {
+    const missing = SOURCES.flatMap((file) =>
+      [...textOf(file).matchAll(/"([^"\n]+)" in (docs\/[\w/-]+\.md)/g)]
+        .filter(([, title = '', page = '']) => !proseOf(page).includes(`# ${title}\n`))
+        .map(([mention]) => `${file}: ${mention}`),
+    );
+    expect(missing).toEqual([]);
+  });
+
+  it('links to every page of the manual from its index', () => {
+    const index = textOf('docs/README.md');
+    const pages = USER_PAGES.filter((page) => !page.endsWith('README.md'));
+    expect(pages.filter((page) => !index.includes(`](${posix.relative('docs', page)})`))).toEqual(
+      [],
+    );
   });
 
   it('describes every folder of the core, the store, the server, the node and the CLI', () => {

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { renderMetricsDocs } from '../../../scripts/gen-metrics-docs.mjs';
 import { PAGES, textOf } from '../../support/docs/pages.js';
 
-const page = textOf('docs/metrics.md');
+const page = textOf('docs/reference/metrics.md');
 
-describe('docs/metrics.md', () => {
+describe('docs/reference/metrics.md', () => {
   it('matches the sources', async () => {
     expect(page, 'the page is stale; run `npm run gen:docs`').toBe(await renderMetricsDocs(page));
   });

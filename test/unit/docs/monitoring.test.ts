@@ -12,7 +12,7 @@ const rules = text
 
 describe('the alert rules', () => {
   it('each link to a heading of the incidents page', () => {
-    const page = 'docs/incidents.md';
+    const page = 'docs/reference/incidents.md';
     const links = anchorsOf(proseOf(page)).map((anchor) => `${page}#${anchor}`);
     expect(rules).not.toEqual([]);
     expect(rules.filter(({ link = '' }) => !links.includes(link))).toEqual([]);

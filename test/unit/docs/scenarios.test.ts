@@ -5,7 +5,7 @@ import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
 import { blocksOf } from '../../support/docs/pages.js';
 
 const ROOT = new URL('../../../', import.meta.url);
-const PAGE = readFileSync(new URL('docs/scenarios.md', ROOT), 'utf8');
+const PAGE = readFileSync(new URL('docs/internals/scenarios.md', ROOT), 'utf8');
 
 /**
  * For each row of the table under `heading`, the code spans in its first column and its last
@@ -33,8 +33,8 @@ function lineOf(form: string): string {
     .replace(/\bD\b/, '20s');
 }
 
-describe('docs/scenarios.md', () => {
-  const [example = '', refusal = ''] = blocksOf('docs/scenarios.md')
+describe('docs/internals/scenarios.md', () => {
+  const [example = '', refusal = ''] = blocksOf('docs/internals/scenarios.md')
     .filter(({ section }) => section.endsWith('#scenario-files'))
     .map(({ code }) => code);
 

@@ -422,7 +422,7 @@ export interface Levels {
 
 /** Why one node cannot dial another. */
 export interface LinkFailure {
-  /** One of the causes in docs/incidents.md. Later releases may add causes. */
+  /** One of the causes in docs/reference/incidents.md. Later releases may add causes. */
   readonly cause: string;
   /** The error of the latest attempt. */
   readonly detail: string;

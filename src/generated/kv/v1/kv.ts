@@ -313,7 +313,7 @@ export interface WriteResponse {
   readonly overwrittenBy?:
     | Uint8Array
     | undefined;
-  /** The code of each warning, from docs/errors.md. Empty before 0.5.0. */
+  /** The code of each warning, from docs/reference/errors.md. Empty before 0.5.0. */
   readonly warningCodes: readonly string[];
 }
 
@@ -496,7 +496,7 @@ export interface OpResult {
   readonly direct?: DirectReply | undefined;
 }
 
-/** An error from docs/errors.md, with the details of this occurrence. */
+/** An error from docs/reference/errors.md, with the details of this occurrence. */
 export interface Error {
   readonly code: string;
   readonly message: string;
@@ -528,7 +528,7 @@ export interface Error {
     | string
     | undefined;
   /**
-   * Tells apart the errors of one code; see docs/protocol.md. Empty if the code says it all, and
+   * Tells apart the errors of one code; see docs/reference/protocol.md. Empty if the code says it all, and
    * absent before 0.5.0.
    */
   readonly reason?:

@@ -39,7 +39,7 @@ export const DataOpKind = {
   DATA_OP_KIND_HINT: 5,
   /** DATA_OP_KIND_ASSIGN - A client's write to a sibling set, encoded in `record`. The reply is the whole set, as a value. */
   DATA_OP_KIND_ASSIGN: 6,
-  /** DATA_OP_KIND_SERIAL - A Paxos request. `key` is the partition, and `record` the encoded question (docs/protocol.md). */
+  /** DATA_OP_KIND_SERIAL - A Paxos request. `key` is the partition, and `record` the encoded question (docs/reference/protocol.md). */
   DATA_OP_KIND_SERIAL: 7,
   UNRECOGNIZED: -1,
 } as const;
