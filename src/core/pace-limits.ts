@@ -34,6 +34,8 @@ export const BUDGET = {
   waitShare: 1 / 4,
   /** The least share of a class at full urgency. */
   urgentShare: 0.5,
+  /** From this urgency of a backlog, a replica spaces clients' writes, at full urgency by `maxGapMs`. */
+  slowWrites: { from: 0.75, maxGapMs: 10 },
   /** The budget's bounds by the setting `favour`. `max` is a share of the time that clients leave. */
   favour: {
     clients: { min: 0.02, max: 0.1, leastFactor: 0.5 },

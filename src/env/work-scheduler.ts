@@ -1,6 +1,7 @@
 import { BUDGET, WORK, type WorkClass } from '../core/pace-limits.js';
 import type { ThrottledWork } from '../core/views/node-views.js';
 import { onAbort } from '../stdx/on-abort.js';
+import { Backlogs } from './backlogs.js';
 import type { Clock, Timer } from './clock.js';
 import { meterOf } from './latency-meter.js';
 import type { ProcessFacts } from './process-facts.js';
@@ -73,6 +74,7 @@ const ROUNDING_MS = 1e-6;
  * each round of the event loop, after the requests that have arrived. Without clients, nobody waits.
  */
 export class WorkScheduler {
+  readonly backlogs: Backlogs;
   readonly #parts: WorkSchedulerParts;
   /** In the order of their last turns. */
   readonly #accounts = new Map<WorkClass, Account>();
@@ -83,6 +85,7 @@ export class WorkScheduler {
 
   constructor(parts: WorkSchedulerParts) {
     this.#parts = parts;
+    this.backlogs = new Backlogs(parts.clock);
   }
 
   /** Whether the node has clients, so that a step should take about a millisecond. */
@@ -125,7 +128,8 @@ export class WorkScheduler {
 
   urgencyOf(work: WorkClass): number {
     const { urgency, urgentUntilMs } = this.#accountOf(work);
-    return this.#parts.clock.monotonicMs() < urgentUntilMs ? urgency : 0;
+    const asked = this.#parts.clock.monotonicMs() < urgentUntilMs ? urgency : 0;
+    return Math.max(asked, this.backlogs.urgencyOf(work));
   }
 
   /** The classes that have lately had to ask for turns, or undefined if there are none. */

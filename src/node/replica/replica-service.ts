@@ -19,6 +19,7 @@ import { highestOf, type HlcService } from '../../core/version/hlc.js';
 import { digestOf, versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
+import type { NodeEnv } from '../../env/env.js';
 import type {
   ApplyOutcome,
   ExpiryClock,
@@ -40,7 +41,8 @@ interface RecordStore extends AssigningStore {
   readHead(query: RecordQuery, done: (outcome: ReadOutcome<RecordHead>) => void): void;
 }
 
-export interface ReplicaParts extends ContextParts<'ownId' | 'clock' | 'metadata'> {
+export interface ReplicaParts
+  extends ContextParts<'ownId' | 'clock' | 'metadata'>, Pick<NodeEnv, 'background'> {
   readonly store: RecordStore;
   readonly hlc: HlcService;
   readonly expiry: ExpiryClock;
@@ -61,6 +63,12 @@ const SET_REFUSED: DataReply = {
   kind: 'failed',
   code: 'KV_UNAVAILABLE',
   message: 'the set has a value from before the purge watermark; repair the key',
+};
+
+const UPKEEP_BEHIND: DataReply = {
+  kind: 'failed',
+  code: 'KV_OVERLOADED',
+  message: "overloaded: the replica's upkeep is behind its writes; slow down and retry",
 };
 
 type Done = (reply: DataReply) => void;
@@ -105,6 +113,18 @@ export class Replica implements ReplicaService {
   }
 
   handle(request: DataRequest, remainingMs: number, done: Done): void {
+    const { clock, background } = this.#parts;
+    const backlogs = isClientWrite(request) ? background?.backlogs : undefined;
+    const waitMs = backlogs === undefined ? 0 : backlogs.admitWrite(Math.max(0, remainingMs / 2));
+    if (waitMs === 0) this.#admit(request, remainingMs, done);
+    else if (waitMs === undefined) done(UPKEEP_BEHIND);
+    else {
+      const deadlineMs = clock.monotonicMs() + remainingMs;
+      clock.after(waitMs, () => this.#admit(request, deadlineMs - clock.monotonicMs(), done));
+    }
+  }
+
+  #admit(request: DataRequest, remainingMs: number, done: Done): void {
     if (remainingMs <= 0) {
       done({
         kind: 'failed',
@@ -151,7 +171,7 @@ export class Replica implements ReplicaService {
         const retired = refuseRetired(state, memberOf(state, this.#parts.ownId));
         if (retired !== undefined) done(failure(retired));
         // Repeat all checks, because the new epoch may have moved the key.
-        else this.handle(request, deadlineMs - clock.monotonicMs(), done);
+        else this.#admit(request, deadlineMs - clock.monotonicMs(), done);
       },
       (error: unknown) => {
         done(failure(expected(error)));
@@ -421,4 +441,9 @@ function overloaded(what: string): DataReply {
     code: 'KV_OVERLOADED',
     message: `too many ${what} are waiting for the store`,
   };
+}
+
+function isClientWrite(request: DataRequest): boolean {
+  if (request.kind === 'write') return request.background !== true && !request.repair;
+  return request.kind === 'serial' ? request.body.kind === 'accept' : request.kind === 'assign';
 }

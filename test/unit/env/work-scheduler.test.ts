@@ -91,3 +91,19 @@ it('a wait ends at its limit, at an abort, and when the clients leave', async ()
   );
   expect(await time.settle(Promise.all(ends), 1_000)).toEqual([10, 20, 500]);
 });
+
+it("a backlog's urgency raises its class's least share, and from a threshold spaces writes", async () => {
+  const { time, background } = start(0);
+  const { backlogs } = background;
+  const { from, maxGapMs } = BUDGET.slowWrites;
+  let urgency: number = from;
+  backlogs.add({ work: 'expiry', urgency: () => urgency });
+  backlogs.add({ work: 'expiry', urgency: () => 0 });
+  const waits = () => [1, 2, 3, 4].map(() => backlogs.admitWrite(2 * maxGapMs));
+  expect(background.shareOf('expiry')).toBe(from * BUDGET.urgentShare);
+  expect(waits()).toEqual([0, 0, 0, 0]);
+  urgency = 7;
+  await time.advance(1_000);
+  expect(background.shareOf('expiry')).toBe(BUDGET.urgentShare);
+  expect(waits()).toEqual([0, maxGapMs, 2 * maxGapMs, undefined]);
+});
