@@ -29,30 +29,43 @@ const SHORT: Options = {
 /** These run in virtual time, so their real time says nothing about the product. */
 const COMPUTING: Options = { testTimeout: 1_200_000, hookTimeout: 1_200_000 };
 
-const IN_PROCESS = '{unit,property,scenarios,size,conformance,integration}';
-/** Files that exceed the CPU budget of `npm test`. Every run of CI includes them. */
-const COSTLY = '**/*.costly.test.{ts,tsx}';
-const filesIn = (folders: string): string => `test/${folders}/**/*.test.{ts,tsx}`;
+/** The suites whose tests wait only for virtual time. */
+const VIRTUAL = 'unit,property,scenarios,size';
+const IN_PROCESS = `{${VIRTUAL},conformance,integration}`;
+const filesIn = (folders: string, suffix = ''): string =>
+  `test/${folders}/**/*${suffix}.test.{ts,tsx}`;
+const SUFFIXED = filesIn('*', '.{costly,long,timed}');
 
 /**
- * The folder under `test/` decides the project, and a project's name starts with its tier: `npm test`
- * runs `main`, and the others have their own scripts. `.ci/run` names each `full` project.
+ * A file's folder says what it needs, and its suffix says when it runs. A project's name starts with
+ * its tier: `npm test` runs `main`, and the others have their own scripts. `.ci/run` names each
+ * `full` project.
  */
 const PROJECTS: readonly (readonly [name: string, options: Options, ...include: string[]])[] = [
   // Each project starts new workers, which load and compile the same code again.
-  ['main', { ...SHORT, exclude: [COSTLY] }, filesIn(IN_PROCESS)],
-  ['main-e2e', { ...PROCESSES, exclude: [COSTLY] }, filesIn('e2e')],
-  ['full-costly', SHORT, `test/${IN_PROCESS}/${COSTLY}`],
+  ['main', { ...SHORT, exclude: [SUFFIXED] }, filesIn(IN_PROCESS)],
+  ['main-e2e', { ...PROCESSES, exclude: [SUFFIXED] }, filesIn('e2e')],
+  ['full-costly', SHORT, filesIn(IN_PROCESS, '.costly')],
   // Planted bugs replace modules, so each file needs its own.
-  ['full-planted', { ...COMPUTING, execArgv: SHORT_RUN_FLAGS }, filesIn('planted')],
-  ['full-seeds', { ...SHARED, ...COMPUTING }, filesIn('{sim,long}')],
-  ['full-drills', PROCESSES, filesIn('drills/!(dev|timed)'), `test/e2e/${COSTLY}`],
-  ['full-dev', EXCLUSIVE, filesIn('drills/dev')],
-  ['full-timed', EXCLUSIVE, filesIn('drills/timed')],
+  ['full-planted', { ...COMPUTING, execArgv: SHORT_RUN_FLAGS }, filesIn('planted', '.long')],
+  [
+    'full-seeds',
+    { ...SHARED, ...COMPUTING },
+    filesIn(`{${VIRTUAL},sim}`, '.long'),
+    filesIn('sim', '.costly'),
+  ],
+  [
+    'full-drills',
+    { ...PROCESSES, exclude: [filesIn('e2e/dev', '.long')] },
+    filesIn('{conformance,integration,e2e}', '.long'),
+    filesIn('e2e', '.costly'),
+  ],
+  ['full-dev', EXCLUSIVE, filesIn('e2e/dev', '.long')],
+  ['full-timed', EXCLUSIVE, filesIn('e2e', '.timed')],
   ['deploy', { ...SHARED, ...EXCLUSIVE }, filesIn('deploy')],
   ['redis', { ...SHARED, ...EXCLUSIVE }, filesIn('redis')],
   ['s3', { ...SHARED, ...EXCLUSIVE, testTimeout: 300_000, hookTimeout: 300_000 }, filesIn('s3')],
-  ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, filesIn('slow')],
+  ['soak', { ...EXCLUSIVE, testTimeout: 600_000 }, filesIn('soak')],
 ];
 
 const built = builtModules();

@@ -2,17 +2,18 @@ import { createHash } from 'node:crypto';
 
 export const SHARES = 3;
 
-/** `npm test` with its costly files, the regressions, and the seeds of the default mode. */
-const ALWAYS =
-  /^test\/(?:unit|property|scenarios|size|conformance|integration|e2e|sim\/regressions)\/|^test\/sim\/seeds\/lww/;
+/** Each of these files belongs to one share. The others run every time. */
+const IN_TURNS = /\.(?:long|timed)\.test\.tsx?$|^test\/(?:deploy|redis|s3)\//;
 /** The soak tests take hours, and have their own command. */
-const SOAK = /^test\/slow\//;
+const SOAK = /^test\/soak\//;
 /** These run beside the checks of earlier releases, so each share needs an equal part of them. */
-const BESIDE = /^test\/(?:drills\/dev|redis|s3|deploy)\//;
+const BESIDE = /^test\/(?:e2e\/dev|redis|s3|deploy)\//;
 /** The time that a run spends on tests of the changed features outside its share. */
 export const CHANGES_SECONDS = 60;
 /** The estimate for a file that `.ci/seconds.tsv` does not list yet. */
 export const UNKNOWN_SECONDS = 15;
+/** Any number works, but another one moves the unlisted files between shares. */
+const SHARE_SALT = 64_435;
 
 interface Run {
   readonly files: readonly string[];
@@ -31,7 +32,7 @@ export function planRun({ files, seconds, share, changed }: Run): {
 } {
   const shares = assignShares(seconds);
   const isDue = (file: string): boolean =>
-    ALWAYS.test(file) || (shares.get(file) ?? shareByName(file)) === share;
+    !IN_TURNS.test(file) || (shares.get(file) ?? shareByName(file)) === share;
   const candidates = files.filter((file) => !SOAK.test(file));
   const chosen = candidates.filter(isDue);
 
@@ -61,7 +62,7 @@ function assignShares(seconds: Run['seconds']): ReadonlyMap<string, number> {
   const [beside, others] = [noTime(), noTime()];
   const shares = new Map<string, number>();
   for (const [file, cost] of [...seconds].sort((a, b) => b[1] - a[1])) {
-    if (ALWAYS.test(file) || SOAK.test(file)) continue;
+    if (!IN_TURNS.test(file)) continue;
     const totals = BESIDE.test(file) ? beside : others;
     const shortest = totals.indexOf(Math.min(...totals));
     totals[shortest]! += cost;
@@ -70,8 +71,10 @@ function assignShares(seconds: Run['seconds']): ReadonlyMap<string, number> {
   return shares;
 }
 
+/** Ignores the folder and the suffix, so a file that moves keeps its share. */
 function shareByName(file: string): number {
-  return 1 + (createHash('sha256').update(file).digest().readUInt32BE() % SHARES);
+  const name = `${SHARE_SALT} ${namesIn(file).at(-1)}`;
+  return 1 + (createHash('sha256').update(name).digest().readUInt32BE() % SHARES);
 }
 
 /** A feature has the same name in every layer and suite. */

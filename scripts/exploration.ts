@@ -66,7 +66,7 @@ export class Exploration {
           this.#filesLeft = this.#random.shuffle(this.#propertyFiles);
         return `${vitest} ${this.#filesLeft.splice(0, FILES_OF_A_ROUND).join(' ')}`;
       case 'crash points':
-        return `${vitest} test/long/rebalance/crashed-plans.test.ts`;
+        return `${vitest} test/scenarios/rebalance/crashed-plans.long.test.ts`;
     }
   }
 }

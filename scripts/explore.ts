@@ -23,7 +23,7 @@ if (durationMs === 0 || !/^[1-9]\d{0,2}$/.test(jobs) || extra.length > 0) {
 
 const propertyFiles = testFiles().filter(
   (file) =>
-    /^test\/(unit|property|long|integration)\//.test(file) &&
+    /^test\/(unit|property|integration)\//.test(file) &&
     readFileSync(file, 'utf8').includes("from 'fast-check'"),
 );
 const exploration = new Exploration(randomInt(2 ** 32), propertyFiles);

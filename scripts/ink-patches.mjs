@@ -44,7 +44,7 @@ const PATCHED = new RegExp(
 
 /**
  * An esbuild plugin that bounds Ink's caches and makes painting a frame cheaper.
- * `test/drills/tui/ink-patches.test.ts` fails if it changes what Ink draws, or if a new Ink makes
+ * `test/e2e/tui/ink-patches.long.test.ts` fails if it changes what Ink draws, or if a new Ink makes
  * the bounds needless or ineffective.
  */
 export const inkPatches = {

@@ -39,5 +39,5 @@ jobs:
           timeout 120 sh -c 'until npx kv put hello world; do sleep 1; done'
           test "$(npx kv get hello)" = world
       - run: npm test
-      - run: npx vitest run .costly.test
+      - run: npx vitest run --project full-costly --project full-drills .costly.test
       - run: npm run check

@@ -27,7 +27,7 @@ const INTERNALS = [
   },
 ];
 
-/** These use a stream's `_handle`. `test/drills/node/blocked-output.test.ts` shows that it works. */
+/** These use a stream's `_handle`. `test/e2e/node/blocked-output.long.test.ts` shows that it works. */
 const OF_NODE_JS = ['host/bounded-output.ts'];
 
 /** A member that starts with an underscore, a field that the types hide, or a path into a build. */

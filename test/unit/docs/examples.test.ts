@@ -20,7 +20,7 @@ const WITHOUT_OPENING_EXAMPLE: Readonly<Record<string, string>> = {
 
 const COMMAND = /^(?:\$ |(?:kv|npm|npx|redis-cli|grpcurl|curl|docker|helm|kubectl) [a-z-])/m;
 
-/** `test/drills/dev/manual.test.ts` runs the examples. These tests let none escape it. */
+/** `test/e2e/dev/manual.long.test.ts` runs the examples. These tests let none escape it. */
 describe.each(USER_PAGES)('%s', (page) => {
   it('has commands only in blocks that count as examples', () => {
     const others = blocksOf(page).filter(({ language }) => !EXAMPLE_LANGUAGES.includes(language));

@@ -14,7 +14,7 @@ const addedBy = (changed: readonly string[]): readonly string[] =>
 
 describe('the shares', () => {
   it('together hold every test but the soak tests', () => {
-    const expected = files.filter((file) => !file.startsWith('test/slow/'));
+    const expected = files.filter((file) => !file.startsWith('test/soak/'));
     expect([...new Set(shares.flat())].sort()).toEqual(expected);
   });
 
@@ -25,10 +25,10 @@ describe('the shares', () => {
 
   it('take the same time, both beside the checks of earlier releases and after them', () => {
     const costs = [9, 5, 4, 3, 3, 3];
-    const named = (suite: string): [string, number][] =>
-      costs.map((cost, i) => [`test/${suite}/${i}.test.ts`, cost]);
-    const few = new Map([...named('redis'), ...named('long')]);
-    for (const suite of ['redis', 'long']) {
+    const named = (suite: string, suffix = ''): [string, number][] =>
+      costs.map((cost, i) => [`test/${suite}/${i}${suffix}.test.ts`, cost]);
+    const few = new Map([...named('redis'), ...named('scenarios', '.long')]);
+    for (const suite of ['redis', 'scenarios']) {
       const totals = [1, 2, 3].map((share) =>
         planRun({ ...run, files: [...few.keys()], seconds: few, share })
           .chosen.filter((file) => file.includes(suite))
@@ -39,7 +39,7 @@ describe('the shares', () => {
   });
 
   it('keep their files when a fix adds a test', () => {
-    const { chosen } = planRun({ ...run, files: ['test/drills/a/new.test.ts', ...files] });
+    const { chosen } = planRun({ ...run, files: ['test/e2e/a/new.long.test.ts', ...files] });
     expect(chosen.filter((file) => files.includes(file))).toEqual(shares[0]);
   });
 });

@@ -1,0 +1,128 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, it } from 'vitest';
+import config from '../../../vitest.config.js';
+import { ROOT } from '../../support/processes/staged-process.js';
+import { temporaryDir } from '../../support/temporary-dir.js';
+
+/** Stands in for npm and the installers. It prints its arguments, and fails if they equal `$FAILS`. */
+const TOOL = '#!/bin/sh\n[ "$1" != tsx ] || cat >/dev/null\necho "$*"\n[ "$*" != "$FAILS" ]\n';
+
+type Run = (args?: readonly string[], fails?: string) => { status: number | null; stdout: string };
+
+/** An empty project. `run` runs CI on a new commit, and `rerun` on the same one. */
+function project(): {
+  run: Run;
+  rerun: Run;
+  write: (path: string, text: string) => void;
+  home: string;
+} {
+  const home = temporaryDir();
+  const cwd = join(home, 'kv');
+  const write = (path: string, text: string): void => {
+    mkdirSync(dirname(join(cwd, path)), { recursive: true });
+    writeFileSync(join(cwd, path), text, { mode: 0o755 });
+  };
+  write('.ci/run', readFileSync(join(ROOT, '.ci/run'), 'utf8'));
+  write('.gitignore', '/.cache/\n');
+  write('../shared/compat/all.mjs', '');
+  for (const path of ['../bin/npm', '../bin/npx', '../bin/node', '.cache/node24/bin/node'])
+    write(path, TOOL);
+  for (const name of ['deploy', 'redis', 's3']) write(`scripts/install-${name}-tools.sh`, TOOL);
+  const env = { HOME: home, PATH: `${home}/bin:${process.env['PATH'] ?? ''}` };
+  const git = (line: string) => execFileSync('git', line.split(' '), { cwd, env, stdio: 'pipe' });
+  git('init');
+  const rerun: Run = (args = [], FAILS = 'nothing') =>
+    spawnSync(join(cwd, '.ci/run'), args, { cwd, env: { FAILS, ...env }, encoding: 'utf8' });
+  const run: Run = (args, fails) => {
+    git('add --all');
+    git('-c user.name=test -c user.email=test commit --allow-empty -m next');
+    return rerun(args, fails);
+  };
+  return { run, rerun, write, home };
+}
+
+/** The steps that a run has carried out, without the installers. */
+const stepsOf = ({ stdout }: { stdout: string }): string[] =>
+  [...new Set(stdout.match(/(?<=^\[)[\w-]+(?<!-tools)(?=\] took)/gm))].sort();
+
+const firstLine = ({ stdout }: { stdout: string }): string => stdout.split('\n')[0]!;
+
+it('three passes run the three shares, and one of them Node.js 24', () => {
+  const { run } = project();
+  const runs = [run(), run(), run()];
+  expect(runs.map((one) => firstLine(one).at(-1)).sort((a, b) => Number(a) - Number(b))).toEqual([
+    '1',
+    '2',
+    '3',
+  ]);
+  expect(runs.filter(({ stdout }) => stdout.includes('[node-24]'))).toHaveLength(1);
+});
+
+it('a share that failed runs again until it passes', () => {
+  const { run } = project();
+  const runs = [run([], 'test'), run([], 'run check'), run()];
+  expect(runs.map(({ status }) => status)).toEqual([1, 1, 0]);
+  expect(new Set(runs.map(firstLine)).size).toBe(1);
+  expect(firstLine(run())).not.toBe(firstLine(runs[0]!));
+});
+
+it('all runs every project, with a seed that follows from the commit', () => {
+  const { run } = project();
+  const all = run(['all']);
+  const names = (config.test?.projects as { test: { name: string } }[]).map(
+    ({ test }) => test.name,
+  );
+  expect(all.stdout.match(/(?<=--project=)\S+/g)?.sort()).toEqual(
+    names.filter((name) => !/^(?:main|soak)/.test(name)).sort(),
+  );
+  expect(firstLine(run(['all']))).not.toBe(firstLine(all));
+});
+
+it('all resumes on the same commit with the steps that have not passed', () => {
+  const { run, rerun, write, home } = project();
+  write('../bin/npx', `${TOOL}echo '2 passed, 0 failed'\necho "1\t1\tp\t$4" >>"$KV_TEST_COSTS"\n`);
+  const costs = (): string[] =>
+    readFileSync(join(home, 'kv/.cache/test-costs.tsv'), 'utf8').split('\n').sort();
+  const lastLine = ({ stdout }: { stdout: string }) => stdout.trimEnd().split('\n').at(-1);
+  const failed = run(['all'], 'run check');
+  const firstCosts = costs();
+  expect(failed.status).toBe(1);
+  expect(failed.stdout).toMatch(/yet to pass on commit \w+: check\n/);
+
+  const resumed = rerun(['all']);
+  expect([resumed.status, stepsOf(resumed)]).toEqual([0, ['check']]);
+  expect(resumed.stdout).toContain('every step has passed on commit');
+  expect(resumed.stdout).toContain('[s3-tools] took');
+  expect([lastLine(resumed), costs()]).toEqual([lastLine(failed), firstCosts]);
+  expect(stepsOf(run(['all']))).toEqual(stepsOf(failed));
+});
+
+it('only all skips steps', () => {
+  const { run, rerun } = project();
+  const all = stepsOf(run(['all']));
+  expect(stepsOf(rerun(['3']))).toEqual(all);
+  expect(stepsOf(rerun())).toEqual(expect.arrayContaining(all.filter((one) => one !== 'node-24')));
+  expect(stepsOf(rerun(['check']))).toEqual(['check']);
+});
+
+it('all neither skips nor records steps while the files differ from the commit', () => {
+  const { run, rerun, write, home } = project();
+  const all = stepsOf(run(['all'], 'test'));
+  write('new.ts', '');
+  const edited = rerun(['all']);
+  expect([edited.status, stepsOf(edited)]).toEqual([0, all]);
+  expect(edited.stdout).not.toContain('every step has passed');
+  rmSync(join(home, 'kv/new.ts'));
+  write('../bin/npm', `${TOOL}[ "$1" != test ] || touch new.ts\n`);
+  expect(rerun(['all']).stdout).toMatch(/yet to pass on commit \w+: test\n/);
+});
+
+it('without the checks of earlier releases, only all fails', () => {
+  const { run, home } = project();
+  rmSync(join(home, 'shared'), { recursive: true });
+  expect(run().status).toBe(0);
+  const { status, stdout } = run(['all']);
+  expect([status, stdout.match(/^FAILED: .*/gm)]).toEqual([1, ['FAILED: compatibility']]);
+});
