@@ -230,7 +230,7 @@ ${source(run)}`,
     rising.length > 0 &&
       table('series that rose | third quarter: | last quarter: | limit:', rising),
     `**This load ${Math.max(...p99s) < GOAL_P99_MS ? 'meets' : 'misses'} the latency target.** Over the second half, the p99 was ${rounded(p99s[0])} ms for writes and ${rounded(p99s[1])} ms for reads.
-For that half, [\`kv latency\`](operating/latency.md) gave this explanation, from the nodes' own measurements:`,
+For that half, [\`kv latency\`](operating/monitoring.md#latency) gave this explanation, from the nodes' own measurements:`,
     `\`\`\`text\n${explanation.replaceAll(/ +$/gm, '').trimEnd()}\n\`\`\``,
   );
 }

@@ -1,5 +1,5 @@
 // Puts, gets, compares and sets, and scans through one node or router, without retries.
-// docs/reference/protocol.md shows how to run it, and when a call may be retried.
+// docs/coding/grpc.md shows how to run it, and when a call may be retried.
 package main
 
 import (

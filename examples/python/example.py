@@ -1,4 +1,4 @@
-"""Puts, gets, compares and sets, and scans. docs/reference/protocol.md shows how to run it."""
+"""Puts, gets, compares and sets, and scans. docs/coding/grpc.md shows how to run it."""
 
 import argparse
 import os

@@ -1,6 +1,6 @@
 """A small kv client over gRPC: TLS, a login, failover, and errors that say what happened.
 
-docs/reference/protocol.md shows how to generate the `kv.v1` package that it imports.
+docs/coding/grpc.md shows how to generate the `kv.v1` package that it imports.
 """
 
 import base64

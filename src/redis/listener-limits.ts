@@ -1,6 +1,6 @@
 const MIB = 1024 * 1024;
 
-/** The limits of a Redis listener and its connections. `docs/coding/redis.md` lists them for users. */
+/** The limits of a Redis listener and its connections. `docs/reference/redis.md` lists them for users. */
 export const LISTENER_LIMITS = {
   connections: 10_000,
   databases: 16,

@@ -14,8 +14,7 @@ import { tool, VENV_BIN } from './tools.js';
 const NODES = '127.0.0.1:7401 127.0.0.1:7402 127.0.0.1:7403';
 const EXAMPLE = 'python examples/python/example.py';
 const APP = '--ca app/ca.crt --cert app/app.crt';
-const OUTPUT =
-  /^```text\n(.*?)^```$/ms.exec(textOf('docs/reference/protocol.md'))?.[1] ?? 'no output';
+const OUTPUT = /^```text\n(.*?)^```$/ms.exec(textOf('docs/coding/grpc.md'))?.[1] ?? 'no output';
 
 const stage = new Stage();
 let network: Network | undefined;
@@ -46,7 +45,7 @@ beforeAll(async () => {
   for (const path of ['proto', 'examples'])
     cpSync(join(ROOT, path), join(stage.dir, path), { recursive: true });
   cpSync(join(ROOT, 'test/deploy/client_cases.py'), join(stage.dir, 'client_cases.py'));
-  quickStart = await outputOf(shell(commandsOf('docs/reference/protocol.md#quick-start')));
+  quickStart = await outputOf(shell(commandsOf('docs/coding/grpc.md#quick-start')));
 });
 
 afterAll(async () => {
@@ -86,9 +85,7 @@ describe('the Python example', () => {
 });
 
 it.each(['go', 'java'])('the %s example prints the same', { timeout: 400_000 }, async (name) => {
-  const block = new RegExp(`cd examples/${name}\n[^\`]+`).exec(
-    textOf('docs/reference/protocol.md'),
-  );
+  const block = new RegExp(`cd examples/${name}\n[^\`]+`).exec(textOf('docs/coding/grpc.md'));
   const [enter, ...build] = defined(block?.[0]).trim().split('\n');
   const run = `${enter}\n${build.pop()}`;
   // Only the build needs the package registries, and this user's settings for them.

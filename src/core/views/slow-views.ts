@@ -23,7 +23,7 @@ export const SLOW_ENTRIES_MAX =
 /** A profile must end within the longest deadline of a call, even if another node forwards it. */
 export const PROFILE_MS = { min: 100, byDefault: 10_000, max: 45_000 } as const;
 
-/** What a request can wait for. docs/operating/latency.md explains each kind. */
+/** What a request can wait for. docs/reference/latency.md explains each kind. */
 export type WaitKind =
   | 'read'
   | 'write'

@@ -31,11 +31,12 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'docs/reference/incidents.md#most-owners-of-a-range-are-lost (2)': 'needs dead nodes',
   'docs/reference/incidents.md#nodes-were-restored-from-snapshots': 'needs dead nodes',
   'docs/operating/kubernetes.md': 'needs Kubernetes; test/deploy runs its procedures',
-  'docs/operating/load-testing.md#choosing-a-load': 'takes minutes; bench.test.ts runs short loads',
-  'docs/coding/modes.md#locks': 'needs jq',
-  'docs/reference/protocol.md#quick-start': 'test/deploy runs it',
-  'docs/reference/protocol.md#go': 'test/deploy runs it',
-  'docs/reference/protocol.md#java': 'test/deploy runs it',
+  'docs/operating/monitoring.md#choosing-a-load': 'takes minutes; bench.test.ts runs short loads',
+  'docs/coding/consistency.md#locks': 'needs jq',
+  'docs/coding/grpc.md#quick-start': 'test/deploy runs it',
+  'docs/coding/grpc.md#go': 'test/deploy runs it',
+  'docs/coding/grpc.md#java': 'test/deploy runs it',
+  'docs/reference/installation.md': 'install.test.ts installs kv in these ways',
   'docs/reference/protocol.md#listeners': 'needs grpcurl',
   'docs/reference/protocol.md#listeners (2)': 'needs grpcurl',
   'docs/coding/redis.md#the-redis-protocol': 'test/redis runs it',
@@ -74,9 +75,10 @@ const SET_UP: Readonly<Record<string, string>> = {
   'docs/coding/client.md#tls-and-logins': `(umask 077; echo ${PASSWORD} > password) &&
     kv user enable app && kv user passwd app --new-password-file password && kv cert user app --out .`,
   'docs/coding/data.md#scan': 'kv namespace create orders',
-  'docs/operating/hot-keys.md#finding':
+  'docs/operating/monitoring.md#find-a-hot-key':
     'kv put post:9 Hello && yes post:9 | head -2000 | kv get --batch',
-  'docs/operating/hot-keys.md#limits': 'kv namespace create imports; kv namespace create carts',
+  'docs/operating/monitoring.md#limit-the-rate':
+    'kv namespace create imports; kv namespace create carts',
   'docs/reference/incidents.md#the-disk-is-nearly-full': 'echo hello > keys.txt',
   'docs/operating/operations.md#adding-nodes': 'kv put hello world',
   'docs/operating/data-centres.md#data-centres': 'kv put hello world',
@@ -87,8 +89,8 @@ const FIGURES_VARY = [
   'docs/operating/backup.md#make-a-backup',
   'docs/operating/capacity.md#capacity',
   'docs/operating/data-centres.md#data-centres',
-  'docs/operating/hot-keys.md#finding',
-  'docs/operating/load-testing.md#load-testing',
+  'docs/operating/monitoring.md#find-a-hot-key',
+  'docs/operating/monitoring.md#load-testing',
   'docs/operating/operations.md#compaction',
   'docs/operating/tls.md#tls',
 ];
@@ -108,7 +110,7 @@ function take(...names: readonly string[]): readonly Example[] {
 const tutorial = take('docs/tutorial.md');
 const withNodeDown = take(
   'docs/reference/incidents.md#incidents',
-  'docs/coding/consistency.md#consistency',
+  'docs/coding/consistency.md#consistency-and-modes',
   'docs/reference/errors.md#error-format',
 );
 const secure = take(

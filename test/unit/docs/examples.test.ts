@@ -15,7 +15,14 @@ const WITHOUT_OPENING_EXAMPLE: Readonly<Record<string, string>> = {
   'docs/benchmarks.md': 'results',
   'docs/reference/cli.md': 'an index',
   'docs/concepts.md': 'pictures',
-  'docs/operating/dashboard.md': 'a recording',
+  'docs/reference/client.md': 'a link to its guide',
+  'docs/reference/consistency.md': 'a link to its guide',
+  'docs/reference/dashboard.md': 'a link to its guide',
+  'docs/reference/data.md': 'a link to its guide',
+  'docs/reference/hot-keys.md': 'a link to its guide',
+  'docs/reference/latency.md': 'a link to its guide',
+  'docs/reference/load-testing.md': 'a link to its guide',
+  'docs/reference/redis.md': 'a link to its guide',
 };
 
 const COMMAND = /^(?:\$ |(?:kv|npm|npx|redis-cli|grpcurl|curl|docker|helm|kubectl) [a-z-])/m;

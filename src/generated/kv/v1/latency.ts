@@ -173,7 +173,7 @@ export interface LatencyFigures {
 }
 
 export interface IndirectCount {
-  /** One of the reasons in docs/coding/client.md. */
+  /** One of the reasons in docs/reference/client.md. */
   readonly reason: string;
   readonly operations: number;
 }

@@ -69,7 +69,7 @@ export interface SlowRequest {
 }
 
 export interface RequestWait {
-  /** One of the kinds in docs/operating/latency.md. Later releases may add kinds. */
+  /** One of the kinds in docs/reference/latency.md. Later releases may add kinds. */
   readonly kind: string;
   /** The node that it waited for. Empty for a wait in the server that measured it. */
   readonly node: string;

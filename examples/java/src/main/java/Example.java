@@ -16,7 +16,7 @@ import kv.v1.KvOuterClass.Error;
 
 /**
  * Puts, gets, compares and sets, and scans through one node or router, without retries.
- * docs/reference/protocol.md shows how to run it, and when a call may be retried.
+ * docs/coding/grpc.md shows how to run it, and when a call may be retried.
  */
 public record Example(KvGrpc.KvBlockingStub stub) {
   private static final String NAMESPACE = "accounts";
