@@ -354,8 +354,10 @@ describe('a restore by node', () => {
     it('keeps clients away if the only intact copy is older', async () => {
       const restored = await damaged(false);
       await restored.bringUp();
-      const { log } = restored.machine('n3');
-      const advises = () => log.lines.some(({ message }) => message.includes('another backup'));
+      // The range's driver reports it, and the random ids decide which owner that is.
+      const events = () =>
+        restored.running().flatMap(({ node }) => node.admin.events({ limit: 5 }));
+      const advises = () => events().some(({ message }) => message.includes('another backup'));
       await restored.until(() => restored.serves() || advises(), 300_000);
       expect(restored.serves()).toBe(false);
     });
