@@ -28,8 +28,9 @@ export function wayBackNotice(
     // A node that changes the metadata has already converted its data from format 1.
     (one) => from <= one[kind] && one[kind] < to && (kind === 'data' || one.data > 1),
   );
-  if (lost.length === 0) return undefined;
-  const releases = lost.map(({ release }) => release).join(' and ');
+  const [newest] = lost;
+  if (newest === undefined) return undefined;
+  const releases = lost.length === 1 ? newest.release : `${newest.release} or earlier`;
   return `after this change, you cannot downgrade to kv ${releases}, which cannot read ${kind} format ${to}`;
 }
 

@@ -11,7 +11,8 @@ it('lists every release of the changelog but the current one', () => {
 
 it.each([
   ['metadata', 7, 8, '0.3.0'],
-  ['metadata', 2, 8, '0.3.0 and 0.2.0'],
+  ['metadata', 2, 8, '0.3.0 or earlier'],
+  ['metadata', 2, 10, '0.5.0 or earlier'],
   ['metadata', 6, 7, '0.2.0'],
   ['metadata', 7, 7, undefined],
   ['metadata', 2, 6, undefined],
