@@ -5,7 +5,17 @@ import { finished, rowsWith, rowWith, type Results } from './results.js';
 const EXAMPLE = { bytes: 3e15, records: 3e11, writes: 300_000, reads: 1_000_000 };
 /** One of the 300 machines of the design. */
 const MACHINE = { bytes: 1e13, records: 1e9 };
-const MACHINES = Math.ceil(EXAMPLE.bytes / 0.65 / MACHINE.bytes);
+/** The part of a disk that live data should fill. */
+const DISK_SHARE = 0.65;
+const MACHINES = Math.ceil(EXAMPLE.bytes / DISK_SHARE / MACHINE.bytes);
+const VALUE_BYTES = 1e4;
+/** The rows of the table of common sizes. */
+const SIZES = [
+  { data: '100 GB', bytes: 1e11, disk: '200 GB', diskBytes: 2e11 },
+  { data: '1 TB', bytes: 1e12, disk: '2 TB', diskBytes: 2e12 },
+  { data: '10 TB', bytes: 1e13, disk: '4 TB', diskBytes: 4e12 },
+  { data: '100 TB', bytes: 1e14, disk: '8 TB', diskBytes: 8e12 },
+];
 const NODES_CHECKED = 1_200;
 const NODES_MAX = 4_096;
 /** A node sizes its tables so that a full volume has about this many. */
@@ -15,18 +25,46 @@ const SEGMENT_BYTES = 256 * 2 ** 20;
 const REMOVAL_BYTES = [182e9, 420e9];
 
 /** The passages that are computed from the figures. */
-export const CAPACITY = { machines: () => count(MACHINES), nodes, times };
+export const CAPACITY = { machines: () => count(MACHINES), sizes, nodes, times };
+
+/** The writes and reads a second that one node served as a replica. */
+function ratesOf(results: Results): readonly [writes: number, reads: number] {
+  const held = rowWith(finished(results, 'core'), 'store', 'kv');
+  return [number(held.writes), number(held.reads)];
+}
+
+/** Half of a machine's memory is left to the page cache. */
+function memoryGBFor(records: number): number {
+  return Math.ceil((2 * (2 ** 30 + 8 * records)) / 1e9);
+}
+
+function sizes(results: Results): string {
+  const [writes, reads] = ratesOf(results);
+  const rows = SIZES.map(({ data, bytes, disk, diskBytes }) => {
+    const machines = Math.max(3, Math.ceil((3 * bytes) / DISK_SHARE / diskBytes));
+    const memoryGB = memoryGBFor((3 * bytes) / VALUE_BYTES / machines);
+    // A write reaches three replicas, and a quorum read two.
+    const load = [(machines * writes) / 3, (machines * reads) / 2];
+    const shown = load.map((rate) =>
+      rate === 0 ? 'not known' : count(Number(rate.toPrecision(2))),
+    );
+    return [data, count(machines), disk, `${memoryGB} GB`, ...shown];
+  });
+  return table(
+    'Data: | Machines: | Disk of each: | Memory of each: | Writes a second: | Reads a second:',
+    rows,
+  );
+}
 
 function nodes(results: Results): string {
-  const held = rowWith(finished(results, 'core'), 'store', 'kv');
-  const [writes, reads] = [number(held.writes), number(held.reads)];
+  const [writes, reads] = ratesOf(results);
   if (writes === 0)
     return 'The measured node held no rate with a p99 below 10 ms, so the number of nodes for this load is not known.';
   const needed = Math.ceil(Math.max(EXAMPLE.writes / writes, EXAMPLE.reads / reads));
   const perMachine = Math.ceil(needed / MACHINES);
   const members = perMachine * MACHINES;
   const records = EXAMPLE.records / members;
-  const memoryGB = Math.ceil((2 * (2 ** 30 + 8 * records)) / 1e9);
+  const memoryGB = memoryGBFor(records);
   const files = EXAMPLE.bytes / members / SEGMENT_BYTES + TABLES;
   const descriptors = 1_000 * Math.ceil((files + 8 * members) / 1_000);
   return paragraphs(
@@ -64,7 +102,7 @@ function times(results: Results): string {
   return paragraphs(
     table('Task | Rate of a node (M) | One node a machine | Four nodes a machine', [
       row(
-        'Join or replace a machine',
+        'Join or replace a machine, without clients',
         `[${rounded(moved / 1e6)} MB/s](../benchmarks.md#filling-an-empty-node)`,
         MACHINE.bytes / moved,
       ),
@@ -81,6 +119,6 @@ function times(results: Results): string {
         MACHINE.records / rebuilt,
       ),
     ]),
-    `Removing a dead machine with four nodes takes ${removal}, if [the busiest node](#racks-and-vnodes) of three racks receives at the rate of a join.`,
+    `Removing a dead machine with four nodes takes ${removal}, if [the busiest node](../reference/capacity.md#racks-and-vnodes) of three racks receives at the rate of such a join.`,
   );
 }

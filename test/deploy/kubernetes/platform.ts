@@ -68,10 +68,10 @@ export class Platform {
   }
 }
 
-/** Returns the commands of a section of the manual. One that names a release is about upgrading. */
+/** Returns the commands of a section of the manual. One that names a release is about that release. */
 export function linesOf(section: string): string[] {
-  const page = /\d$/.test(section) ? 'upgrading' : 'kubernetes';
-  return commandsOf(`docs/operating/${page}.md#${section}`).split('\n');
+  const page = /\d$/.test(section) ? 'reference/older-releases' : 'operating/kubernetes';
+  return commandsOf(`docs/${page}.md#${section}`).split('\n');
 }
 
 /** Links to a program of the checkout, as sandboxes see it. */

@@ -8,6 +8,8 @@ const RUNBOOKS = [
   'docs/operating/operations.md',
   'docs/operating/deployment.md',
   'docs/operating/upgrading.md',
+  'docs/reference/deployment.md',
+  'docs/reference/older-releases.md',
 ];
 
 /** Sample values for the placeholders that a flag would reject. */

@@ -63,6 +63,13 @@ describe('the figures of a release', () => {
     expect([after, problems.length]).toEqual([marked('nodes'), 1]);
   });
 
+  it('give the machines and the load of common sizes', () => {
+    const core = runOf([{ rows: [{ store: 'kv', writes: 300, reads: 1_000 }] }]);
+    const table = written('sizes', { core }).after.replaceAll(' ', '');
+    expect(table).toContain('|1TB|3|2TB|4GB|300|1,500|');
+    expect(table).toContain('|10TB|12|4TB|7GB|1,200|6,000|');
+  });
+
   it('size the cluster by the rate that one node held', () => {
     const nodesFor = (writes: number, reads: number): string =>
       written('nodes', { core: runOf([{ rows: [{ store: 'kv', writes, reads }] }]) }).after;

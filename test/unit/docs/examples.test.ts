@@ -23,6 +23,15 @@ const WITHOUT_OPENING_EXAMPLE: Readonly<Record<string, string>> = {
   'docs/reference/latency.md': 'a link to its guide',
   'docs/reference/load-testing.md': 'a link to its guide',
   'docs/reference/redis.md': 'a link to its guide',
+  'docs/reference/access.md': 'a link to its guide',
+  'docs/reference/backup.md': 'a link to its guide',
+  'docs/reference/capacity.md': 'a link to its guide',
+  'docs/reference/certificates.md': 'a link to its guide',
+  'docs/reference/data-centres.md': 'a link to its guide',
+  'docs/reference/deployment.md': 'a link to its guide',
+  'docs/reference/kubernetes.md': 'a link to its guide',
+  'docs/reference/older-releases.md': 'a link to its guide',
+  'docs/reference/router.md': 'a link to its guide',
 };
 
 const COMMAND = /^(?:\$ |(?:kv|npm|npx|redis-cli|grpcurl|curl|docker|helm|kubectl) [a-z-])/m;
