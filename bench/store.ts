@@ -7,6 +7,7 @@ import { Tally } from '../src/cli/bench/tally.js';
 import { encodeDataKey } from '../src/core/version/data-key.js';
 import { encodeRecord } from '../src/core/version/record-codec.js';
 import type { NodeEnv } from '../src/env/env.js';
+import { LatencyMeter } from '../src/env/latency-meter.js';
 import { LogRecorder, MetricsRecorder } from '../src/sim/recorders.js';
 import { SeededRandom } from '../src/sim/seeded-random.js';
 import { medianOf } from '../src/stdx/median.js';
@@ -136,7 +137,7 @@ function keyOf(index: number): { namespace: number; token: number; key: Uint8Arr
 
 type StoreEnv = Pick<
   NodeEnv,
-  'clock' | 'random' | 'disk' | 'records' | 'metrics' | 'log' | 'buggify'
+  'clock' | 'random' | 'disk' | 'records' | 'meter' | 'metrics' | 'log' | 'buggify'
 >;
 
 export function benchEnv(disk: LevelDisk): StoreEnv {
@@ -150,7 +151,7 @@ export function benchEnv(disk: LevelDisk): StoreEnv {
   };
   const log = new LogRecorder().logger('bench');
   const [metrics, random] = [new MetricsRecorder(), new SeededRandom(1)];
-  const base = { clock: timers, random, disk, log };
+  const base = { clock: timers, meter: new LatencyMeter(timers), random, disk, log };
   return { ...base, records: new LogDisk(base), metrics, buggify: () => false };
 }
 

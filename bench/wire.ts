@@ -2,6 +2,7 @@ import { fork } from 'node:child_process';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { DataRequest, Hello } from '../src/core/messages.js';
+import { createMeasures } from '../src/env/thread-sampler.js';
 import type { PeerHandler, PeerLink } from '../src/env/transport.js';
 import { SystemClock } from '../src/host/system-clock.js';
 import { GrpcTransport } from '../src/node/io/grpc/grpc-transport.js';
@@ -129,8 +130,10 @@ function requestOf({ kind, valueBytes }: Load): DataRequest {
 }
 
 async function openTransport(): Promise<{ transport: GrpcTransport; port: number }> {
+  const clock = new SystemClock();
   const transport = new GrpcTransport({
-    clock: new SystemClock(),
+    clock,
+    ...createMeasures(clock),
     random: new SystemRandom(),
     log: new LogRecorder().logger('bench'),
     metrics: new MetricsRecorder(),

@@ -7,12 +7,13 @@ import type { ProcessFacts } from './process-facts.js';
 import type { Random } from './random.js';
 import type { Disk, RecordDisk } from './storage.js';
 import type { ThreadProbe } from './thread-probe.js';
+import type { Measures } from './thread-sampler.js';
 import type { NodeTls } from './tls.js';
 import type { Transport } from './transport.js';
 import type { WorkScheduler } from './work-scheduler.js';
 
 /** All of a node's external dependencies. A node can be constructed from these alone. */
-export interface NodeEnv {
+export interface NodeEnv extends Measures {
   readonly clock: Clock;
   readonly random: Random;
   readonly disk: Disk;

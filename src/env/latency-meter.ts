@@ -8,7 +8,6 @@ import {
   type StallCause,
   type WorkKind,
 } from '../core/latency/latency-views.js';
-import { memoize } from '../stdx/memoize.js';
 import { Rate } from '../stdx/rate.js';
 import { RingBuffer } from '../stdx/ring-buffer.js';
 import type { Clock } from './clock.js';
@@ -70,8 +69,6 @@ export class LatencyMeter {
   /** Totals since startup. `blockedMs` is the time of the reads that held the main thread. */
   readonly lifetime = { operations: 0, operationMs: 0, syncs: 0, syncMs: 0, blockedMs: 0 };
   readonly stalls = new RingBuffer<Stall>(STALLS_KEPT);
-  /** When the next check for a stall is due. Input may be handled before a late check runs. */
-  checkDueMs = Infinity;
   #latestStall: Stall | undefined = undefined;
   /** Requests since the thread watch last took the count. */
   requests = 0;
@@ -185,11 +182,10 @@ export class LatencyMeter {
     return result;
   }
 
-  /** Returns the length of a stall through which the input that is handled now may have waited, or 0. */
-  unreadMs(nowMs: number): number {
+  /** Returns the length of a stall that has only just ended, so that its input is still read, or 0. */
+  endedStallMs(nowMs: number): number {
     const stall = this.#latestStall;
-    const endedMs = stall !== undefined && nowMs - stall.endMs < BACKLOG_MS ? stall.lengthMs : 0;
-    return Math.max(endedMs, nowMs - this.checkDueMs);
+    return stall !== undefined && nowMs - stall.endMs < BACKLOG_MS ? stall.lengthMs : 0;
   }
 
   stalled(stall: Stall): void {
@@ -198,6 +194,3 @@ export class LatencyMeter {
     if (stall.lengthMs > (this.longestStall?.lengthMs ?? 0)) this.longestStall = stall;
   }
 }
-
-/** Each process, real or simulated, has one clock, and so one meter. */
-export const meterOf = memoize((clock: Pick<Clock, 'monotonicMs'>) => new LatencyMeter(clock));

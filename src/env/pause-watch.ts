@@ -1,17 +1,18 @@
 import { KvError } from '../core/errors.js';
 import { formatDuration } from '../stdx/duration.js';
-import { BEAT_MS, type Clock, type Timer } from './clock.js';
-import { meterOf } from './latency-meter.js';
+import { BEAT_MS, type Clock } from './clock.js';
 
-/** A longer time between two beats is a pause. */
+/** A longer time between two samples is a pause. */
 const PAUSE_MS = 2 * BEAT_MS;
+/** Timers count whole milliseconds, so they may seem this early or late. */
+const ROUNDING_MS = 2;
 /** A backlog is read within this time after a pause, or after it began. Without a bound, a busy one would stay old. */
 const BACKLOG_MS = 3_000;
 /** The turns of the event loop in which input gets from its socket through TLS and HTTP/2. */
 const READ_TURNS = 3;
 const PAUSES_MAX = 16;
 /** A process is starved if its beats are this late on average. One late beat counts for at most `PAUSE_MS`. */
-export const STARVED_MS = 30;
+const STARVED_MS = 30;
 const LATENESS_WEIGHT = 1 / 8;
 /** A beat that the process's own work delays, such as a garbage collection, counts for at most this. */
 const BUSY_LATE_MS = 4 * STARVED_MS;
@@ -27,37 +28,51 @@ interface Pause {
  * have given up, repeated it elsewhere and gone on. Running it would undo the sender's later writes.
  *
  * Only single pauses count, never their sum. A process that is merely slow must not refuse its work.
+ *
+ * Starvation is judged at the beats alone: one sample in every `BEAT_MS`, however many others there are.
  */
 export class PauseWatch {
   /** What arrived before this time has been handled, on every socket that is being read. */
   readMs = Infinity;
+  /** When the next beat is due. */
+  dueMs = Infinity;
   readonly clock: Clock;
+  readonly #stalledMs: (nowMs: number) => number;
   /** Each is later and shorter than the one before it. */
   #pauses: readonly Pause[] = [];
-  #beatMs = Infinity;
-  #delayMs = BEAT_MS;
+  #sampledMs = Infinity;
   #lateMs = 0;
   #beatCpuMs = 0;
-  #timer: Timer | undefined;
 
-  constructor(clock: Clock) {
+  /** @param stalledMs returns the shorter stall through which the input may have waited, or 0 */
+  constructor(clock: Clock, stalledMs: (nowMs: number) => number) {
     this.clock = clock;
+    this.#stalledMs = stalledMs;
   }
 
-  start(): void {
-    this.stop();
-    this.readMs = this.clock.monotonicMs();
-    this.#beat();
+  /** The sampler calls `begin`, `sampled` and `end`. */
+  begin(nowMs: number): void {
+    this.readMs = this.#sampledMs = nowMs;
+    this.#beat(nowMs, 0);
   }
 
-  stop(): void {
-    this.#timer?.cancel();
-    this.#beatMs = Infinity;
+  sampled(nowMs: number): void {
+    const lengthMs = nowMs - this.#sampledMs;
+    this.#sampledMs = nowMs;
+    if (lengthMs > PAUSE_MS) {
+      const longer = this.#pauses.filter((one) => one.lengthMs > lengthMs);
+      this.#pauses = [...longer.slice(0, PAUSES_MAX - 1), { endMs: nowMs, lengthMs }];
+    }
+    if (nowMs > this.dueMs - ROUNDING_MS) this.#beat(nowMs, Math.max(0, nowMs - this.dueMs));
+  }
+
+  end(): void {
+    this.#sampledMs = this.dueMs = Infinity;
   }
 
   /** Whether the process has lately had far less processor time than it needs. */
   get isStarved(): boolean {
-    const overdueMs = this.clock.monotonicMs() - this.#beatMs - this.#delayMs;
+    const overdueMs = this.clock.monotonicMs() - this.dueMs;
     return this.#lateMs > STARVED_MS || (overdueMs > BUSY_LATE_MS && !this.#wasBusy(overdueMs));
   }
 
@@ -68,7 +83,7 @@ export class PauseWatch {
 
   /** Returns the length of the longest pause that ended after a monotonic time, or 0. */
   longestSince(sinceMs: number): number {
-    const gapMs = this.clock.monotonicMs() - this.#beatMs;
+    const gapMs = this.clock.monotonicMs() - this.#sampledMs;
     const unnoticedMs = gapMs > PAUSE_MS ? gapMs : 0;
     for (const { endMs, lengthMs } of this.#pauses)
       if (endMs > sinceMs) return Math.max(lengthMs, unnoticedMs);
@@ -77,8 +92,7 @@ export class PauseWatch {
 
   /** The longest pause or stall through which the input that is read now may have waited, or 0. */
   get unreadMs(): number {
-    const stalledMs = meterOf(this.clock).unreadMs(this.clock.monotonicMs());
-    return Math.max(stalledMs, this.longestSince(this.readMs));
+    return Math.max(this.#stalledMs(this.clock.monotonicMs()), this.longestSince(this.readMs));
   }
 
   /** Calls `run` once the input that has arrived is handled, which includes a client's close. */
@@ -89,24 +103,18 @@ export class PauseWatch {
     else clock.afterReads(next);
   }
 
-  readonly #beat = (): void => {
-    const nowMs = this.clock.monotonicMs();
-    const lengthMs = nowMs - this.#beatMs;
-    if (lengthMs > PAUSE_MS) {
-      const longer = this.#pauses.filter((one) => one.lengthMs > lengthMs);
-      this.#pauses = [...longer.slice(0, PAUSES_MAX - 1), { endMs: nowMs, lengthMs }];
-    }
-    const lateMs = Math.max(0, lengthMs - this.#delayMs);
+  #beat(nowMs: number, lateMs: number): void {
+    const { clock } = this;
     const maxMs = lateMs > BUSY_LATE_MS && this.#wasBusy(lateMs) ? BUSY_LATE_MS : PAUSE_MS;
     this.#lateMs += (Math.min(lateMs, maxMs) - this.#lateMs) * LATENESS_WEIGHT;
-    this.#beatCpuMs = this.clock.cpuMs?.() ?? 0;
-    this.#beatMs = nowMs;
-    this.afterInput(() => (this.readMs = nowMs));
+    this.#beatCpuMs = clock.cpuMs?.() ?? 0;
+    // Where messages and timers run in the order of their times, a punctual timer overtakes none.
+    if (clock.afterReads === undefined && lateMs < ROUNDING_MS) this.readMs = nowMs;
+    else this.afterInput(() => (this.readMs = nowMs));
     // A late beat may have waited for a quota. A whole period from then on meets the same wait again.
-    this.#delayMs =
-      lateMs > STARVED_MS ? BEAT_MS : (this.clock.sharedDelayMs?.(BEAT_MS) ?? BEAT_MS);
-    this.#timer = this.clock.after(this.#delayMs, this.#beat);
-  };
+    const sharedMs = lateMs > STARVED_MS ? undefined : clock.sharedDelayMs?.(BEAT_MS);
+    this.dueMs = nowMs + (sharedMs ?? BEAT_MS);
+  }
 }
 
 /** The unread input of one socket or accept queue, which may be older than that of the others. */

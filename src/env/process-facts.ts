@@ -9,8 +9,6 @@ export interface ProcessFacts {
   heapBytes(): number;
   /** The p99 event-loop delay in ms. A call resets the window once it is a minute old. */
   eventLoopDelayP99Ms(): number;
-  /** The p90 event-loop delay since the last call, in ms. */
-  recentLoopDelayMs(): number;
   /** The total time that the event loop has spent working instead of waiting. */
   loopBusyMs(): number;
 }

@@ -3,7 +3,7 @@ import type { ThrottledWork } from '../core/views/node-views.js';
 import { onAbort } from '../stdx/on-abort.js';
 import { Backlogs } from './backlogs.js';
 import type { Clock, Timer } from './clock.js';
-import { meterOf } from './latency-meter.js';
+import type { LatencyMeter } from './latency-meter.js';
 import type { ProcessFacts } from './process-facts.js';
 
 /** What a node's clients leave to background work. Shares are of the main thread's time. */
@@ -22,6 +22,7 @@ export interface Budget {
 
 export interface WorkSchedulerParts {
   readonly clock: Clock;
+  readonly meter: Pick<LatencyMeter, 'worked'>;
   readonly facts: Pick<ProcessFacts, 'loopBusyMs'>;
   /** Returns undefined while the node has no clients. */
   readonly budget: () => Budget | undefined;
@@ -198,7 +199,7 @@ export class WorkScheduler {
     const account = this.#accountOf(work);
     this.#earn();
     const workedMs = start.awaitsOthers === true ? Math.min(costMs, BUDGET.debtMs) : tookMs;
-    meterOf(this.#parts.clock).worked(work === 'admin' ? 'upkeep' : work, end.atMs - workedMs);
+    this.#parts.meter.worked(work === 'admin' ? 'upkeep' : work, end.atMs - workedMs);
     this.#totalMs += costMs;
     account.spentMs += costMs;
     this.#owe(account, usesDisk ? tookMs : costMs * onCore);

@@ -4,8 +4,8 @@ import type { LogIn } from '../env/caller-access.js';
 import type { Clock } from '../env/clock.js';
 import type { Logger } from '../env/log.js';
 import type { Metrics } from '../env/metrics.js';
-import { PauseWatch } from '../env/pause-watch.js';
 import type { Random } from '../env/random.js';
+import type { ThreadSampler } from '../env/thread-sampler.js';
 import { within } from '../env/within.js';
 import { toHex } from '../stdx/bytes.js';
 import { Deferred } from '../stdx/deferred.js';
@@ -31,6 +31,7 @@ export interface RedisServerParts
   extends Pick<DataOptions, 'prepareScript'>, Pick<Listener, 'peers' | 'rssBytes' | 'slow'> {
   readonly settings: RedisSettings;
   readonly clock: Clock;
+  readonly sampler: ThreadSampler;
   readonly random: Random;
   readonly log: Logger;
   readonly metrics: Metrics;
@@ -48,7 +49,7 @@ const LAST_READS_MS = 2_000;
 
 /** Serves the Redis protocol on the sockets of one listener. */
 export class RedisServer {
-  readonly pauses: PauseWatch;
+  readonly #releaseSampler: () => void;
   readonly #context: ConnectionContext;
   /** They stay here until their sockets have closed. */
   readonly #connections = new Set<Connection>();
@@ -77,17 +78,17 @@ export class RedisServer {
       clients: new Set(),
       cursors: new LruCache(REMEMBERED_CURSORS),
     };
-    this.pauses = new PauseWatch(clock);
-    this.pauses.start();
+    const { pauses } = parts.sampler;
+    this.#releaseSampler = parts.sampler.hold();
     this.#context = {
       listener,
       log,
-      pauses: this.pauses,
+      pauses,
       commands: new CommandLookup(parts.commands ?? []),
       data: new DataCommands({
         ...parts,
         ...settings,
-        pauses: this.pauses,
+        pauses,
         isDraining: () => this.#drained !== undefined,
       }),
       metrics: new ListenerMetrics(parts.metrics, listener),
@@ -141,7 +142,7 @@ export class RedisServer {
 
   /** Closes all connections at once. */
   close(): void {
-    this.pauses.stop();
+    this.#releaseSampler();
     for (const connection of this.#connections) connection.destroy();
   }
 

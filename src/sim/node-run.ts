@@ -1,3 +1,4 @@
+import { createMeasures, type Measures } from '../env/thread-sampler.js';
 import type { KvNode } from '../node/node.js';
 import { assert } from '../stdx/assert.js';
 import type { MetricsRecorder } from './recorders.js';
@@ -15,6 +16,7 @@ export class NodeRun {
   readonly machine: SimMachine;
   readonly process: SimProcess;
   readonly metrics: MetricsRecorder;
+  readonly measures: Measures;
   #node: KvNode | undefined;
   #error: Error | undefined;
   #listeners: (() => void)[] = [];
@@ -23,6 +25,7 @@ export class NodeRun {
     this.machine = machine;
     this.process = process;
     this.metrics = metrics;
+    this.measures = createMeasures(process);
   }
 
   /** The node, once it is up. */

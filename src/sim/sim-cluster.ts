@@ -371,17 +371,14 @@ export class SimCluster {
     const records = new LogDisk(logEnv, this.logLimits);
     const env: NodeEnv = {
       clock: process,
+      ...run.measures,
       random,
       disk,
       records: followedLog(machine.disk, records),
       transport: this.network.transportOf(process, { host, port }),
       log,
       metrics,
-      facts: {
-        loopBusyMs: () => process.loopBusyMs(),
-        recentLoopDelayMs: () => process.recentLoopDelayMs(),
-        ...SIM_FACTS,
-      },
+      facts: { loopBusyMs: () => process.loopBusyMs(), ...SIM_FACTS },
       buggify,
       fatal,
     };

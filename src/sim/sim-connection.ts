@@ -7,6 +7,7 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
+import type { Measures } from '../env/thread-sampler.js';
 import { StarvationGate } from '../node/admission/starvation-gate.js';
 import { describeNode, nodeAdminCalls } from '../node/node-admin-calls.js';
 import type { KvNode } from '../node/node.js';
@@ -19,7 +20,7 @@ import { SMALL_BYTES, type Connection } from './wire.js';
 
 /** The running node or router behind a client connection. */
 export type SimTarget =
-  | { readonly process: SimProcess; readonly node: KvNode }
+  | { readonly process: SimProcess; readonly node: KvNode; readonly measures: Measures }
   | { readonly process: SimProcess; readonly router: Router };
 
 /** Called before each request is sent. It may return `lost`, or a listener for the result. */
@@ -82,12 +83,13 @@ const gates = new WeakMap<KvNode, StarvationGate>();
 /** As on a real port, the operations of a node's clients pass one gate. */
 function gateOf(target: SimTarget): Pick<StarvationGate, 'execute'> {
   if (!('node' in target)) return target.router;
-  const { node, process } = target;
+  const { node, process, measures } = target;
   const gate =
     gates.get(node) ??
     new StarvationGate({
       clock: process,
-      isStarved: () => process.isStarved(),
+      meter: measures.meter,
+      isStarved: () => measures.sampler.pauses.isStarved,
       execute: (request, remainingMs, done) => node.execute(request, remainingMs, done),
     });
   gates.set(node, gate);

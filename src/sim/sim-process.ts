@@ -1,5 +1,4 @@
 import type { Clock, Timer } from '../env/clock.js';
-import { STARVED_MS } from '../env/pause-watch.js';
 import { MachineClock } from './machine-clock.js';
 import type { Scheduler } from './scheduler.js';
 
@@ -20,10 +19,9 @@ export class SimProcess implements Clock {
   #deferred: (() => void)[] = [];
   /** With a cost, events wait for the one thread in order of arrival. */
   cpu: CpuCost | undefined;
-  readonly #ready: { work: () => void; costMs: number; sinceMs: number }[] = [];
+  readonly #ready: { work: () => void; costMs: number }[] = [];
   #isWorking = false;
   #busyMs = 0;
-  #delayMs = 0;
   #alive = true;
   #paused = false;
 
@@ -70,7 +68,7 @@ export class SimProcess implements Clock {
     if (!this.#alive) return;
     if (this.cpu !== undefined) {
       const costMs = this.cpu.eventMs + bytes / this.cpu.bytesPerMs;
-      this.#ready.push({ work, costMs, sinceMs: this.#scheduler.nowMs() });
+      this.#ready.push({ work, costMs });
       this.#workOn();
     } else if (this.#paused) this.#deferred.push(work);
     else work();
@@ -81,23 +79,14 @@ export class SimProcess implements Clock {
     return this.cpu === undefined ? this.monotonicMs() : this.#busyMs;
   }
 
-  /** Whether the next event has waited long for the thread. */
-  isStarved(): boolean {
-    return this.#scheduler.nowMs() - (this.#ready[0]?.sinceMs ?? Infinity) > STARVED_MS;
-  }
-
-  /** The longest wait of an event since the last call. */
-  recentLoopDelayMs(): number {
-    const delayMs = this.#delayMs;
-    this.#delayMs = 0;
-    return delayMs;
+  cpuMs(): number {
+    return this.#busyMs;
   }
 
   #workOn(): void {
     const [next] = this.#ready;
     if (next === undefined || this.#isWorking || this.#paused || !this.#alive) return;
     this.#isWorking = true;
-    this.#delayMs = Math.max(this.#delayMs, this.#scheduler.nowMs() - next.sinceMs);
     this.#scheduler.after(next.costMs, () => {
       this.#isWorking = false;
       if (this.#paused || !this.#alive) return;

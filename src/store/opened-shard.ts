@@ -13,7 +13,7 @@ import type { RecoveredShard } from './shard-recovery.js';
 
 export interface StoreParts {
   readonly env: PacerEnv &
-    Pick<NodeEnv, 'random' | 'disk' | 'records' | 'metrics' | 'log' | 'buggify'>;
+    Pick<NodeEnv, 'random' | 'disk' | 'records' | 'meter' | 'metrics' | 'log' | 'buggify'>;
   readonly readiness: { fail(error: KvError): void };
   readonly acceptLoss?: ShardParts['acceptLoss'];
   readonly isRolledBack?: ShardParts['isRolledBack'];

@@ -3,7 +3,7 @@ import { STORE_LIMITS } from '../core/store-limits.js';
 import { decodeRecord } from '../core/version/record-codec.js';
 import type { RecordHead } from '../core/version/record.js';
 import type { Clock } from '../env/clock.js';
-import { meterOf, type LatencyMeter } from '../env/latency-meter.js';
+import type { LatencyMeter } from '../env/latency-meter.js';
 import type { RecordStorage, ValueHead } from '../env/storage.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import type { ReadOutcome } from './mutation.js';
@@ -14,6 +14,7 @@ import type { BatchRules } from './write-batch.js';
 export interface ReaderParts {
   readonly storage: RecordStorage;
   readonly clock: Clock;
+  readonly meter: LatencyMeter;
   readonly rules: BatchRules;
 }
 
@@ -52,7 +53,7 @@ export class StoreReader {
 
   constructor(parts: ReaderParts, diskReads: number = STORE_LIMITS.diskReads) {
     this.#parts = parts;
-    this.#meter = meterOf(parts.clock);
+    this.#meter = parts.meter;
     this.#freeReads = diskReads;
   }
 

@@ -1,7 +1,7 @@
 import { expected, KvError } from '../core/errors.js';
 import type { Buggify } from '../env/buggify.js';
 import type { Clock } from '../env/clock.js';
-import { meterOf } from '../env/latency-meter.js';
+import type { LatencyMeter } from '../env/latency-meter.js';
 import type { BatchOperation, RecordStorage, ValueHead } from '../env/storage.js';
 import { StoreDamage } from '../env/store-damage.js';
 import { asError } from '../stdx/as-error.js';
@@ -22,6 +22,7 @@ export interface WriterParts {
   readonly storage: RecordStorage;
   readonly markers: SequenceMarkers;
   readonly clock: Clock;
+  readonly meter: LatencyMeter;
   readonly buggify: Buggify;
   readonly metrics: StoreMetrics;
   readonly derivations: readonly Derivation[];
@@ -308,8 +309,8 @@ export class StoreWriter {
   }
 
   #measure(sizeBytes: number, syncMs: number): void {
-    const { metrics, clock } = this.#parts;
-    meterOf(clock).synced(syncMs, sizeBytes);
+    const { metrics, meter } = this.#parts;
+    meter.synced(syncMs, sizeBytes);
     metrics.batches.inc();
     metrics.batchBytes.observe(sizeBytes);
     metrics.mutations.observe(this.#syncing?.mutations ?? 0);

@@ -85,7 +85,7 @@ export class Store {
 
   private constructor(parts: StoreParts, storage: RecordStorage, opened: OpenedShard) {
     const { recovered, derivations, watermarks, size } = opened;
-    const { clock, buggify } = parts.env;
+    const { clock, meter, buggify } = parts.env;
     this.#parts = parts;
     this.#storage = storage;
     this.#recovered = recovered;
@@ -125,6 +125,7 @@ export class Store {
     this.#writer = new StoreWriter({
       storage,
       clock,
+      meter,
       buggify,
       metrics,
       rules,
@@ -142,7 +143,7 @@ export class Store {
         this.#faults.reportFailedWrite(error);
       },
     });
-    this.#reader = new StoreReader({ storage, clock, rules }, this.#options.diskReads);
+    this.#reader = new StoreReader({ storage, clock, meter, rules }, this.#options.diskReads);
     watermarks.writeWith((operations) => writeWithRetry(this, operations, clock));
   }
 

@@ -3,7 +3,6 @@ import { BUDGET } from '../../core/pace-limits.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
-import { meterOf } from '../../env/latency-meter.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
 import type { TaskGroup } from '../../env/task-group.js';
 import type { Budget } from '../../env/work-scheduler.js';
@@ -136,13 +135,12 @@ const OPERATION_CPU_MS = 4;
 
 /** The clients' delays: for the thread, in whole operations, for the disk, and for a core. */
 export function clientDelays({
-  clock,
-  facts,
+  meter: { lifetime },
+  sampler,
   probe,
-}: Pick<NodeEnv, 'clock' | 'facts' | 'probe'>): ClientLoadMonitorParts['delaysMs'] {
-  const { lifetime } = meterOf(clock);
+}: Pick<NodeEnv, 'meter' | 'sampler' | 'probe'>): ClientLoadMonitorParts['delaysMs'] {
   return [
-    () => facts.recentLoopDelayMs(),
+    () => sampler.recentDelayMs(),
     recentMean(() => [lifetime.operationMs, lifetime.operations]),
     recentMean(() => [lifetime.syncMs, lifetime.syncs]),
     recentMean(() => {

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { Clock, Timer } from '../../env/clock.js';
-import { meterOf } from '../../env/latency-meter.js';
+import type { LatencyMeter } from '../../env/latency-meter.js';
 import { assert } from '../../stdx/assert.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 
@@ -9,6 +9,7 @@ type Done = (result: ClientResult | KvError) => void;
 
 export interface StarvationGateParts {
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
+  readonly meter: Pick<LatencyMeter, 'failed'>;
   readonly isStarved: () => boolean;
   readonly execute: (request: ClientRequest, remainingMs: number, done: Done) => void;
 }
@@ -92,7 +93,7 @@ export class StarvationGate {
     // While operations are this quick, the limit still doubles, so it says nothing about the wait.
     const aheadMs = this.#tookMs < QUICK_MS / 2 ? 0 : (size * this.#tookMs) / this.#limit;
     if (size >= WAITING_MAX || this.#isTooLate(waiter, nowMs + aheadMs))
-      refuse(waiter, this.#parts.clock);
+      refuse(waiter, this.#parts);
     else this.#waiting.push(waiter);
   }
 
@@ -111,7 +112,7 @@ export class StarvationGate {
       const nowMs = clock.monotonicMs();
       if (this.#running >= this.#limit && nowMs < this.#untilMs) break;
       const waiter = this.#next();
-      if (this.#isTooLate(waiter, nowMs)) refuse(waiter, this.#parts.clock);
+      if (this.#isTooLate(waiter, nowMs)) refuse(waiter, this.#parts);
       else this.#start(waiter, nowMs);
     }
     this.#isAdvancing = false;
@@ -154,13 +155,13 @@ export class StarvationGate {
   }
 }
 
-function refuse({ request, remainingMs, done }: Waiter, clock: StarvationGateParts['clock']): void {
+function refuse({ request, remainingMs, done }: Waiter, { meter }: StarvationGateParts): void {
   const error = new KvError(
     'KV_OVERLOADED',
     'overloaded: this node is short of processor time; slow down and retry, or give it more',
     // The client gives up if the wait leaves it no time, although another node may have room.
     { retryAfterMs: Math.ceil(Math.min(RETRY_AFTER_MS, remainingMs / 2)) },
   );
-  if (request.direct === undefined) meterOf(clock).failed(error);
+  if (request.direct === undefined) meter.failed(error);
   done(error);
 }

@@ -40,7 +40,6 @@ import {
   type Stamp,
   type Version,
 } from '../../core/version/version.js';
-import { meterOf } from '../../env/latency-meter.js';
 import type { Counter } from '../../env/metrics.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -57,7 +56,7 @@ import { writeRestored, type RestoredRecord, type RestoredRunsParts } from './re
 
 interface RestoreParts
   extends
-    ContextParts<'metrics' | 'metadata' | 'liveness' | 'readiness' | 'events'>,
+    ContextParts<'meter' | 'metrics' | 'metadata' | 'liveness' | 'readiness' | 'events'>,
     OtherMembers,
     RestoredRunsParts {
   readonly coordinator: Pick<Coordinator, 'context' | 'admitRestored' | 'restore'>;
@@ -137,7 +136,7 @@ export class RestoreService implements RestoreCalls {
   }
 
   async load(batch: LoadBatch, remainingMs: number): Promise<void> {
-    const { coordinator, clock } = this.#parts;
+    const { coordinator, clock, meter } = this.#parts;
     const { clusterId, namespaceId, version, records } = batch;
     if (clusterId !== this.#metadata().clusterId)
       throw new KvError('KV_CLUSTER_MISMATCH', 'the endpoints belong to different clusters');
@@ -156,7 +155,7 @@ export class RestoreService implements RestoreCalls {
       ),
     );
     // The rest of a longer time is the wait for other replicas.
-    meterOf(clock).worked('restore', Math.max(startMs, clock.monotonicMs() - BUDGET.debtMs));
+    meter.worked('restore', Math.max(startMs, clock.monotonicMs() - BUDGET.debtMs));
     this.#loaded.inc(records.length);
   }
 

@@ -24,7 +24,7 @@ import { etagOf } from '../../core/version/etag.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { OperationView } from '../../core/views/node-views.js';
-import { meterOf, type LatencyMeter } from '../../env/latency-meter.js';
+import type { LatencyMeter } from '../../env/latency-meter.js';
 import { OperationStats } from '../../env/operation-stats.js';
 import { silentReplicas } from '../../env/wait-log.js';
 import { assert } from '../../stdx/assert.js';
@@ -60,6 +60,7 @@ import { WriteOperation } from './write.js';
 export interface CoordinatorParts extends ContextParts<
   | 'ownId'
   | 'clock'
+  | 'meter'
   | 'log'
   | 'metrics'
   | 'buggify'
@@ -136,7 +137,7 @@ export class Coordinator {
     this.#validator = new RequestValidator(parts);
     const limiter = new RateLimiter(parts.metrics, metadata);
     this.#admission = new OperationAdmission(parts.budget, limiter);
-    this.#meter = meterOf(clock);
+    this.#meter = parts.meter;
     this.#reads = new OperationStats(clock);
     this.#writes = new OperationStats(clock);
     const timers = new OperationTimers(clock, LIMITS.timerStepMs);

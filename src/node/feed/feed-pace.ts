@@ -1,11 +1,10 @@
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import { BUDGET, PACE } from '../../core/pace-limits.js';
-import { meterOf } from '../../env/latency-meter.js';
 import { inTurn, type TurnRequest } from '../../env/work-scheduler.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import type { ContextParts } from '../services.js';
 
-export interface FeedPaceParts extends ContextParts<'clock' | 'background'> {
+export interface FeedPaceParts extends ContextParts<'clock' | 'meter' | 'background'> {
   /** The event loop's busy share. Undefined without other clients, or a feed would yield to itself. */
   readonly utilisation: () => number | undefined;
 }
@@ -51,8 +50,8 @@ export class FeedPace {
     deadlineMs: number,
     turn: Omit<TurnRequest, 'work'>,
   ): Promise<T> {
-    const { clock, background, utilisation } = this.#parts;
-    if (utilisation() === undefined) return meterOf(clock).work(PACE.feed.work, read);
+    const { clock, meter, background, utilisation } = this.#parts;
+    if (utilisation() === undefined) return meter.work(PACE.feed.work, read);
     const maxWaitMs = (deadlineMs - clock.monotonicMs()) * BUDGET.waitShare;
     return inTurn(background, { work: PACE.feed.work, maxWaitMs, ...turn }, read);
   }

@@ -43,7 +43,7 @@ export interface Listeners {
 
 /** What the ports know of the node behind them. They open first, so that probes get an answer. */
 interface ListenerParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'facts'> & {
+  readonly env: Pick<NodeEnv, 'clock' | 'meter' | 'sampler' | 'random' | 'log' | 'facts'> & {
     readonly metrics: PrometheusMetrics;
   };
   /** Undefined until the node has started. */
@@ -63,17 +63,17 @@ export async function openListeners(
   const { dataDir, diskReserveBytes: reserveBytes } = config;
   const audit = new AuditLog({ ...env, dataDir, reserveBytes, metadata });
   const tls = await loadTls(config, { ...env, audit });
-  const slow = new SlowRequests(env.clock, node);
+  const slow = new SlowRequests(env, node);
   const gate = new StarvationGate({
-    clock: env.clock,
-    isStarved: () => client.isStarved,
+    ...env,
+    isStarved: () => env.sampler.pauses.isStarved,
     execute: (request, remainingMs, done) => {
       const running = node();
       if (running === undefined) done(starting());
       else running.execute(request, remainingMs, done);
     },
   });
-  const client: GrpcClientServer = new GrpcClientServer({
+  const client = new GrpcClientServer({
     ...env,
     ...tls.listener('client'),
     metadata,

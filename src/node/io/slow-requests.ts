@@ -9,8 +9,7 @@ import {
   type SlowQuery,
   type SlowView,
 } from '../../core/views/slow-views.js';
-import type { Clock } from '../../env/clock.js';
-import { meterOf } from '../../env/latency-meter.js';
+import type { NodeEnv } from '../../env/env.js';
 import { SlowLog, type SlowLogParts } from '../../env/slow-log.js';
 import type { KvNode } from '../node.js';
 
@@ -20,18 +19,20 @@ export class SlowRequests {
   /** Separate, so that routers cannot displace the node's own. */
   readonly #routed: SlowLog;
 
-  constructor(clock: Clock, node: () => KvNode | undefined) {
+  constructor(
+    { clock, meter, sampler }: Pick<NodeEnv, 'clock' | 'meter' | 'sampler'>,
+    node: () => KvNode | undefined,
+  ) {
     const metadata = (): ClusterMetadata | undefined => node()?.metadata.current()?.metadata;
     const nameOf = (id: string): string => memberOf(metadata() ?? { members: [] }, id)?.name ?? id;
     const parts: SlowLogParts = {
       clock,
       targetMs: () => settingOf(metadata()?.settings, 'latency-target'),
       stalls: () => {
-        const { stalls, checkDueMs } = meterOf(clock);
-        const ended = stalls
+        const ended = meter.stalls
           .toArray()
           .map(({ endMs, lengthMs }) => ({ startMs: endMs - lengthMs, endMs }));
-        return [...ended, { startMs: checkDueMs, endMs: Infinity }];
+        return [...ended, { startMs: sampler.stalledFromMs, endMs: Infinity }];
       },
       namespaces: () => metadata()?.namespaces,
       levelOf: (namespace) =>

@@ -6,6 +6,7 @@ import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import type { NodeEnv } from '../../env/env.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { TaskGroup } from '../../env/task-group.js';
+import { createMeasures } from '../../env/thread-sampler.js';
 import type { HostPort } from '../../host/host-port.js';
 import { readKeyFile } from '../../host/objects/key-file.js';
 import { SystemClock } from '../../host/system-clock.js';
@@ -85,11 +86,10 @@ export interface StartContext {
 export async function startNode(given: NodeConfig, context: StartContext): Promise<RunningNode> {
   if (given.backupKeyFile !== undefined) await readKeyFile(given.backupKeyFile);
   const sized = await sizeNode(given);
-  const [config, metrics] = [{ ...given, ...sized.sizes }, processMetrics()];
+  const config = { ...given, ...sized.sizes };
   const { log } = context;
-  const facts = new NodeProcessFacts(context.release);
   const fatal = new Deferred<KvError>();
-  const base = { clock: new SystemClock(), random: new SystemRandom(), log, metrics, facts };
+  const base = processEnv(context);
   let node: KvNode | undefined;
   let starting = new KvError('KV_NOT_READY', 'the node is starting');
   const setStartingError = (error: KvError): void => void (starting = error);
@@ -135,7 +135,6 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
     node = started;
   } catch (error) {
     await closeListeners(listeners);
-    facts.close();
     throw withAdvice(error, context.startAgain);
   }
   try {
@@ -168,11 +167,14 @@ function directoryOptionsOf(
   };
 }
 
-function processMetrics(): PrometheusMetrics {
-  const metrics = new PrometheusMetrics();
-  collectProcessMetrics(metrics.registry);
+/** The part of the environment that exists before the ports and the store. */
+function processEnv({ log, release }: StartContext) {
+  const [clock, metrics] = [new SystemClock(), new PrometheusMetrics()];
+  const { meter, sampler } = createMeasures(clock);
+  collectProcessMetrics(metrics.registry, sampler);
   reportDroppedLines(metrics);
-  return metrics;
+  const facts = new NodeProcessFacts(release, sampler);
+  return { clock, meter, sampler, random: new SystemRandom(), log, metrics, facts };
 }
 
 /** Call it once the node runs, because a start that is refused prints only its error. */

@@ -11,7 +11,6 @@ import type { Member } from '../../core/metadata/cluster-metadata.js';
 import { settingOf } from '../../core/settings.js';
 import {
   AT,
-  meterOf,
   TOTALS,
   type ErrorTotals,
   type HistogramName,
@@ -30,7 +29,7 @@ const SYNC_BYTES_PER_MS = 30_000;
 /** A disk's reply waits for the main thread too, so it is slow only from this multiple of the lag. */
 const LAG_TIMES = 4;
 
-export interface HistoryParts extends ContextParts<'ownId' | 'clock'> {
+export interface HistoryParts extends ContextParts<'ownId' | 'clock' | 'meter'> {
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly readiness: { isStalled(): boolean };
 }
@@ -113,8 +112,8 @@ export class LatencyHistory {
 
   /** Moves the meter's totals into the history. */
   drain(): void {
-    const { clock } = this.#parts;
-    const [meter, slot, earlier] = [meterOf(clock), this.#current(), this.#earlierMeanMs];
+    const { clock, meter } = this.#parts;
+    const [slot, earlier] = [this.#current(), this.#earlierMeanMs];
     const all = slot.peers;
     slot.keepPeers((name) => earlier.get(name) ?? 0);
     if (earlier.size > this.#members().size) earlier.clear();
@@ -188,8 +187,8 @@ export class LatencyHistory {
 
   /** Copies the totals that have not been drained. */
   #current(): Slot {
-    const { clock, ownId } = this.#parts;
-    const [meter, members, slot] = [meterOf(clock), this.#members(), new Slot()];
+    const { clock, meter, ownId } = this.#parts;
+    const [members, slot] = [this.#members(), new Slot()];
     slot.totals.set(meter.totals);
     slot.errors = new Map(meter.errors);
     slot.stall = meter.longestStall;

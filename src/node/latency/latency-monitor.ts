@@ -4,7 +4,7 @@ import {
   type LatencyWindow,
   type MeasuredWindow,
 } from '../../core/latency/latency-views.js';
-import { AT, meterOf, type SumName } from '../../env/latency-meter.js';
+import { AT, type SumName } from '../../env/latency-meter.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import type { ContextParts } from '../services.js';
 import { LatencyHistory, type HistoryParts } from './latency-history.js';
@@ -25,7 +25,8 @@ const THREAD_STATES = {
   paused: 'pausedMs',
 } as const;
 
-type MonitorParts = HistoryParts & ContextParts<'name' | 'events' | 'metrics' | 'tasks' | 'probe'>;
+type MonitorParts = HistoryParts &
+  ContextParts<'name' | 'events' | 'metrics' | 'tasks' | 'sampler' | 'probe'>;
 
 /** Runs a node's measurements of latency. Without requests, it only files the totals every 10 seconds. */
 export class LatencyMonitor {
@@ -38,14 +39,14 @@ export class LatencyMonitor {
   #checkedMs = 0;
 
   constructor(parts: MonitorParts) {
-    const { clock, probe, metrics } = parts;
+    const { probe, metrics } = parts;
     this.#parts = parts;
     this.#history = new LatencyHistory(parts);
     this.slowness = new SlownessWatch(parts);
     this.#counters = countersOf(metrics);
     const help = 'Sampled times in which the main thread answered nothing.';
     const stalls = metrics.histogram({ name: 'kv_stall_seconds', help }, STALL_SECONDS);
-    this.#thread = probe && new ThreadWatch(clock, probe, stalls);
+    this.#thread = probe && new ThreadWatch(parts, probe, stalls);
     metrics.gaugeFrom(
       { name: 'kv_latency_target_seconds', help: "The cluster's target for the p99." },
       () => this.#history.targetMs / 1000,
@@ -53,7 +54,8 @@ export class LatencyMonitor {
   }
 
   start(): void {
-    const { probe, tasks } = this.#parts;
+    const { probe, sampler, tasks } = this.#parts;
+    tasks.onStop(sampler.hold());
     const thread = this.#thread;
     if (probe === undefined || thread === undefined) return;
     tasks.onStop(probe.onCollection(thread.collected));
@@ -63,12 +65,12 @@ export class LatencyMonitor {
   }
 
   readonly measure = (windows: readonly LatencyWindow[]): readonly MeasuredWindow[] => {
-    this.#thread?.catchUp();
+    this.#parts.sampler.catchUp();
     return windows.slice(0, WINDOWS_MAX).map((window) => this.#history.measure(window));
   };
 
   #awaitRequest(thread: ThreadWatch): void {
-    meterOf(this.#parts.clock).onRequest ??= () => {
+    this.#parts.meter.onRequest ??= () => {
       this.#quietTicks = 0;
       if (thread.isRunning || this.#parts.tasks.isStopping()) return;
       if (this.#history.undrainedMs > TICK_MS) this.#drain();
@@ -92,7 +94,7 @@ export class LatencyMonitor {
   }
 
   #drain(): void {
-    const { totals } = meterOf(this.#parts.clock);
+    const { totals } = this.#parts.meter;
     for (const [name, counter] of this.#counters)
       if (totals[AT[name]]! > 0) counter.inc(totals[AT[name]]! / 1000);
     this.#history.drain();

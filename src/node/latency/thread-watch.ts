@@ -1,38 +1,37 @@
 import type { StallCause } from '../../core/latency/latency-views.js';
-import type { Clock, Timer } from '../../env/clock.js';
-import { AT, meterOf, type LatencyMeter, type Stall } from '../../env/latency-meter.js';
+import type { Clock } from '../../env/clock.js';
+import { AT, type LatencyMeter, type Stall } from '../../env/latency-meter.js';
 import type { Observer } from '../../env/metrics.js';
 import type { ThreadProbe } from '../../env/thread-probe.js';
+import type { Measures, SampleFollower, ThreadSampler } from '../../env/thread-sampler.js';
 
 /**
- * Wake-ups are costly, so beats are rare, and out of step with a quota's 100 ms. After a stall they
+ * Wake-ups are costly, so samples are rare, and out of step with a quota's 100 ms. After a stall they
  * come quickly and slow down again, which measures stalls that repeat.
  */
-const BEAT = { minMs: 4, maxMs: 113, growth: 1.4 };
+const INTERVAL = { minMs: 4, maxMs: 113, growth: 1.4 };
 /**
- * Requests pay for the quick beats. On a crowded machine every beat is late, and the beats of nodes that
+ * Requests pay for the quick samples. On a crowded machine every sample is late, and those of nodes that
  * serve almost nothing would keep it crowded.
  */
-const QUICK_BEATS = { first: 32, perRequest: 4, max: 256 };
+const QUICK_SAMPLES = { first: 32, perRequest: 4, max: 256 };
 const STALL_MS = 5;
-const TIMER_RESOLUTION_MS = 1;
 /** The quota and steal are read only after the thread has lost this share of its time. */
 const LOST_SHARE = 0.05;
 
 /**
- * Finds out what keeps the main thread from answering. A timer is late by as much as a request that
- * arrived at its time. The system's accounts then tell whether the thread ran or waited for a core.
- * If it did neither, the process was paused.
+ * Finds out what keeps the main thread from answering. After a late sample, the system's accounts tell
+ * whether the thread ran or waited for a core. If it did neither, the process was paused.
  */
-export class ThreadWatch {
+export class ThreadWatch implements SampleFollower {
+  wantedMs = INTERVAL.maxMs;
   readonly #clock: Clock;
   readonly #probe: Pick<ThreadProbe, 'thread' | 'withheld'>;
   readonly #meter: LatencyMeter;
   readonly #stallSeconds: Observer;
-  #timer: Timer | undefined;
-  #intervalMs = BEAT.maxMs;
-  #quickBeats = QUICK_BEATS.first;
-  #dueMs = 0;
+  readonly #sampler: ThreadSampler;
+  #isRunning = false;
+  #quickSamples = QUICK_SAMPLES.first;
   #last = { atMs: 0, cpuMs: 0, waitMs: 0, blockedMs: 0 };
   #withheld: ReturnType<ThreadProbe['withheld']> | undefined;
   #withheldAgeMs = 0;
@@ -41,38 +40,32 @@ export class ThreadWatch {
   #collection: Stall | undefined;
 
   constructor(
-    clock: Clock,
+    { clock, meter, sampler }: Measures & { readonly clock: Clock },
     probe: Pick<ThreadProbe, 'thread' | 'withheld'>,
     stallSeconds: Observer,
   ) {
     this.#clock = clock;
     this.#probe = probe;
-    this.#meter = meterOf(clock);
+    this.#meter = meter;
+    this.#sampler = sampler;
     this.#stallSeconds = stallSeconds;
   }
 
   get isRunning(): boolean {
-    return this.#timer !== undefined;
+    return this.#isRunning;
   }
 
   start(): void {
     this.#read();
     this.#processMs = this.#clock.cpuMs?.() ?? 0;
     this.#withheld = undefined;
-    this.#schedule();
+    this.#isRunning = true;
+    this.#sampler.follow(this);
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
-    this.#meter.checkDueMs = Infinity;
-  }
-
-  /** Counts a stall that has just ended. Input is handled before the timer that would notice it. */
-  catchUp(): void {
-    if (!this.isRunning || this.#clock.monotonicMs() < this.#dueMs) return;
-    this.stop();
-    this.#beat();
+    this.#sampler.follow(undefined);
+    this.#isRunning = false;
   }
 
   readonly collected = (startMs: number, lengthMs: number, isFull: boolean): void => {
@@ -89,7 +82,7 @@ export class ThreadWatch {
   /** Completes the meter's totals before they are drained. */
   settle(spanMs: number): void {
     if (!this.isRunning) return;
-    this.catchUp();
+    this.#sampler.catchUp();
     const meter = this.#meter;
     const { totals } = meter;
     const [cpuMs, waitMs, pausedMs] = [totals[AT.cpuMs]!, totals[AT.waitMs]!, totals[AT.pausedMs]!];
@@ -122,15 +115,8 @@ export class ThreadWatch {
     this.#last = { atMs: this.#clock.monotonicMs(), cpuMs, waitMs, blockedMs };
   }
 
-  #schedule(): void {
-    this.#dueMs = this.#last.atMs + this.#intervalMs + TIMER_RESOLUTION_MS;
-    this.#meter.checkDueMs = this.#dueMs;
-    this.#timer = this.#clock.after(this.#intervalMs, this.#beat);
-  }
-
-  readonly #beat = (): void => {
-    const [meter, before, intervalMs] = [this.#meter, this.#last, this.#intervalMs];
-    const lateMs = Math.max(0, this.#clock.monotonicMs() - this.#dueMs);
+  sampled(intervalMs: number, lateMs: number): void {
+    const [meter, before] = [this.#meter, this.#last];
     this.#read();
     const cpuMs = this.#last.cpuMs - before.cpuMs;
     const waitMs = this.#last.waitMs - before.waitMs;
@@ -142,19 +128,18 @@ export class ThreadWatch {
     const isStall = lateMs >= STALL_MS;
     // The lag excuses slow reads, so it must not include them.
     if (cause !== 'disk read') meter.add('lagArea', lateMs * (intervalMs + lateMs / 2));
-    // The stall began at some time before the beat was due.
+    // The stall began at some time before the sample was due.
     if (isStall) this.#count(lateMs + Math.min(lateMs, intervalMs / 2), cause);
-    const wantedMs = isStall ? BEAT.minMs : Math.ceil(intervalMs * BEAT.growth);
-    this.#intervalMs = this.#affordable(wantedMs);
-    this.#schedule();
-  };
+    const wantedMs = isStall ? INTERVAL.minMs : Math.ceil(this.wantedMs * INTERVAL.growth);
+    this.wantedMs = this.#affordable(wantedMs);
+  }
 
   #affordable(intervalMs: number): number {
-    const { perRequest, max } = QUICK_BEATS;
-    this.#quickBeats = Math.min(max, this.#quickBeats + perRequest * this.#meter.requests);
+    const { perRequest, max } = QUICK_SAMPLES;
+    this.#quickSamples = Math.min(max, this.#quickSamples + perRequest * this.#meter.requests);
     this.#meter.requests = 0;
-    if (intervalMs >= BEAT.maxMs || this.#quickBeats === 0) return BEAT.maxMs;
-    this.#quickBeats -= 1;
+    if (intervalMs >= INTERVAL.maxMs || this.#quickSamples === 0) return INTERVAL.maxMs;
+    this.#quickSamples -= 1;
     return intervalMs;
   }
 

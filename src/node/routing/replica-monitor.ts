@@ -2,7 +2,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
-import { meterOf, type LatencyMeter } from '../../env/latency-meter.js';
+import type { LatencyMeter } from '../../env/latency-meter.js';
 import { WaitLog } from '../../env/wait-log.js';
 import type { MetadataService } from '../services.js';
 import { HedgeDelay, REPLY_WEIGHT, ReplicaReplyTimes } from './reply-times.js';
@@ -54,9 +54,9 @@ export class ReplicaMonitor {
   /** The moving average of the sizes of the records read. */
   #recordBytes = 0;
 
-  constructor(clock: Clock, metadata: Pick<MetadataService, 'current'>) {
+  constructor(clock: Clock, metadata: Pick<MetadataService, 'current'>, meter: LatencyMeter) {
     this.#clock = clock;
-    this.#meter = meterOf(clock);
+    this.#meter = meter;
     this.#metadata = metadata;
   }
 

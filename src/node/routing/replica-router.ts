@@ -10,7 +10,7 @@ import type { ReplicaLiveness } from './replica-outcome.js';
 import type { ReplicaPlan } from './replica-plan.js';
 
 export interface ReplicaRouterParts extends ContextParts<
-  'ownId' | 'clock' | 'metadata' | 'liveness' | 'peers'
+  'ownId' | 'clock' | 'meter' | 'metadata' | 'liveness' | 'peers'
 > {
   readonly hlc: Pick<HlcService, 'read'>;
   readonly replica: ReplicaService;
@@ -62,7 +62,7 @@ export class ReplicaRouter {
 
   constructor(parts: ReplicaRouterParts) {
     this.#parts = parts;
-    this.monitor = new ReplicaMonitor(parts.clock, parts.metadata);
+    this.monitor = new ReplicaMonitor(parts.clock, parts.metadata, parts.meter);
   }
 
   get ownId(): NodeId {

@@ -6,7 +6,6 @@ import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { transactionBytes } from '../../core/transaction.js';
 import { withOrigin } from '../../core/version/origin.js';
 import type { Version } from '../../core/version/version.js';
-import { meterOf } from '../../env/latency-meter.js';
 import { pause } from '../../env/pause.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { OperationKind } from '../routing/explain.js';
@@ -116,7 +115,7 @@ export class Proposer {
       inspections: 0,
       failures: 0,
     };
-    if (this.#waiting.size > 0) meterOf(clock).add('contended');
+    if (this.#waiting.size > 0) this.#parts.meter.add('contended');
     this.#waiting.add(waiting);
     timers.set(waiting.timer, submission.deadlineMs);
   }
@@ -356,7 +355,7 @@ export class Proposer {
     if (nowMs >= deadlineMs) return;
     if (competing === undefined) throw failureOf(round);
     counters.contended.inc();
-    meterOf(clock).add('contended');
+    this.#parts.meter.add('contended');
     this.#parts.contended.add(this.#address);
     this.#losses += 1;
     for (const waiting of batch) if (waiting.promised !== undefined) waiting.watches = WATCHES;

@@ -39,7 +39,7 @@ import type { SerialMetrics } from './serial-metrics.js';
 import { surviving, unanimous, votersOf, type Voters } from './voters.js';
 
 /** The dependencies shared by all proposers of a node. */
-export interface ProposerParts extends ContextParts<'random' | 'peers'> {
+export interface ProposerParts extends ContextParts<'random' | 'meter' | 'peers'> {
   readonly context: OperationContext;
   readonly hlc: Pick<DurableHlc, 'issueMany' | 'isCeilingLate'>;
   readonly hints: HintSink;

@@ -9,7 +9,6 @@ import type {
   OperationView,
   ThrottledWork,
 } from '../../core/views/node-views.js';
-import { meterOf } from '../../env/latency-meter.js';
 import type { AuditSink } from '../../env/audit.js';
 import type { NoteLog, Store, StoreEngine } from '../../store/api/access.js';
 import type { NameClaims } from '../metadata/name-claims.js';
@@ -18,7 +17,7 @@ import type { ContextParts, MetadataService } from '../services.js';
 import type { NodeReadiness } from '../readiness/node-readiness.js';
 
 export interface ReportParts extends ContextParts<
-  'ownId' | 'clock' | 'background' | 'facts' | 'liveness'
+  'ownId' | 'clock' | 'meter' | 'background' | 'facts' | 'liveness'
 > {
   readonly name: string;
   readonly boot: number;
@@ -128,7 +127,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       jobs: parts.jobs(),
       hotKey: parts.hot.report(),
       slowness: parts.slowness.report(),
-      errors: meterOf(clock).recentErrors(),
+      errors: parts.meter.recentErrors(),
       ...parts.repairReport(),
       ...(hasSiblings ? { keysWithSiblings: store.keysWithSiblings() } : {}),
     };

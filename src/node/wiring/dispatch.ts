@@ -10,7 +10,6 @@ import type {
 } from '../../core/messages.js';
 import { BUDGET } from '../../core/pace-limits.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
-import { meterOf, type LatencyMeter } from '../../env/latency-meter.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js';
 import { inTurn } from '../../env/work-scheduler.js';
 import { formatAddress } from '../../stdx/address.js';
@@ -38,11 +37,9 @@ export interface DispatchParts extends NodeContext {
 /** Routes each peer request to the service that handles it. */
 export class Dispatch implements PeerHandler {
   readonly #parts: DispatchParts;
-  readonly #meter: LatencyMeter;
 
   constructor(parts: DispatchParts) {
     this.#parts = parts;
-    this.#meter = meterOf(parts.clock);
   }
 
   admit(remote: Hello): KvError | undefined {
@@ -55,7 +52,7 @@ export class Dispatch implements PeerHandler {
 
   data(from: Hello, call: DataCall, done: (reply: DataReply) => void): void {
     const { cluster, data, readiness, replica } = this.#parts;
-    this.#meter.requested();
+    this.#parts.meter.requested();
     const refusal = readiness.notReady() ?? cluster.admission.admitRequest(from, 'data');
     if (refusal !== undefined)
       done({ kind: 'failed', code: refusal.code, message: refusal.message });

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Worker } from 'node:worker_threads';
 import type { Timer } from '../../env/clock.js';
-import { meterOf, type LatencyMeter } from '../../env/latency-meter.js';
+import type { LatencyMeter } from '../../env/latency-meter.js';
 import { startThread } from '../../host/start-thread.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
 import { SCRIPT_LIMITS } from '../scripts/script-limits.js';
@@ -13,7 +13,7 @@ import { packJob } from './packed-job.js';
 /** Shorter runs keep nobody waiting, however many there are. */
 const COUNTED_MS = 5;
 
-type ThreadParts = Pick<ScriptsParts, 'clock' | 'log'>;
+type ThreadParts = Pick<ScriptsParts, 'clock' | 'log'> & { readonly meter: LatencyMeter };
 
 interface Pending {
   readonly sizeBytes: number;
@@ -26,7 +26,7 @@ const CRASH = { kind: 'stopped', reason: 'crash' } as const;
 const JOB_BYTES = 2_048;
 
 /** Creates the scripts of a listener. Lua is loaded when the first script arrives. */
-export function openScripts(parts: Omit<ScriptsParts, 'runner' | 'sha1'>): Scripts {
+export function openScripts(parts: Omit<ScriptsParts, 'runner' | 'sha1'> & ThreadParts): Scripts {
   const sha1 = (bytes: Uint8Array): string => createHash('sha1').update(bytes).digest('hex');
   return new Scripts({ runner: new LuaThreads(parts), sha1, ...parts });
 }
@@ -43,7 +43,7 @@ class LuaThreads implements ScriptRunner {
   #clientCount = 0;
 
   constructor(parts: ThreadParts) {
-    this.#meter = meterOf(parts.clock);
+    this.#meter = parts.meter;
     this.#fast = new LuaThread(parts, SCRIPT_LIMITS.fastMs);
     this.#slow = new LuaThread(parts, SCRIPT_LIMITS.runMs);
   }

@@ -5,6 +5,7 @@ import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import type { SlowChange } from '../../env/slow-log.js';
+import { createMeasures } from '../../env/thread-sampler.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { collectProcessMetrics } from '../../server/metrics/process-metrics.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
@@ -69,7 +70,7 @@ export class RouterWorker {
     const { metrics } = this;
     // Unlike the library's clock, this one counts pauses: the callers' deadlines pass meanwhile.
     const env = { clock: this.#clock, random: new SystemRandom() };
-    const base = { ...env, log, metrics };
+    const base = { ...env, ...createMeasures(env.clock), log, metrics };
     const security = new RouterSecurity({ ...base, tlsDir: config.tlsDir });
     const router: Router = new Router({
       ...env,
@@ -106,7 +107,7 @@ export class RouterWorker {
         refusal: () => router.refusal(),
         slow: router.slow,
       });
-    collectProcessMetrics(metrics.registry);
+    collectProcessMetrics(metrics.registry, base.sampler);
     reportDroppedLines(metrics);
   }
 

@@ -1,5 +1,6 @@
 import type { AdmittedCaller } from '../../core/security/requester.js';
 import type { Clock } from '../../env/clock.js';
+import type { LatencyMeter } from '../../env/latency-meter.js';
 import type { AccessGate } from './access-gate.js';
 import type { CallObserver } from './call-observer.js';
 import type { DataFacade } from './data-facade.js';
@@ -9,6 +10,7 @@ import type { Call, GrpcListener } from './grpc-listener.js';
 export interface DataServiceEnv {
   readonly listener: GrpcListener;
   readonly clock: Clock;
+  readonly meter: Pick<LatencyMeter, 'failed'>;
   readonly facade: DataFacade;
   readonly gate: Pick<AccessGate, 'refused' | 'admitForwarded' | 'routedBy'>;
   readonly observer: CallObserver | undefined;

@@ -10,7 +10,6 @@ import {
 } from '../../core/operations.js';
 import { authorize } from '../../core/security/authorize.js';
 import type { NamespaceIds } from '../../core/views/slow-views.js';
-import { meterOf } from '../../env/latency-meter.js';
 import type { CallContext } from './data-facade.js';
 import type { DataServiceEnv } from './data-service-env.js';
 
@@ -60,7 +59,7 @@ export function executeAuthorized(
   }
   if (refusal !== undefined) {
     gate.refused(caller, { method: METHODS[kind], need: { action, namespace } }, refusal);
-    meterOf(clock).failed(refusal);
+    env.meter.failed(refusal);
     done(refusal);
     return;
   }

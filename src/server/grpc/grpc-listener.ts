@@ -5,8 +5,8 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
-import { PauseWatch } from '../../env/pause-watch.js';
-import { SystemClock } from '../../host/system-clock.js';
+import type { PauseWatch } from '../../env/pause-watch.js';
+import type { ThreadSampler } from '../../env/thread-sampler.js';
 import { COMMON_OPTIONS } from '../../rpc/channel-options.js';
 import { pingRarelyWhileIdle, shareKeepaliveTimers } from '../../rpc/idle-pings.js';
 import { bindHost, type HostPort } from '../../host/host-port.js';
@@ -15,10 +15,11 @@ import { TlsAcceptor, type TlsSource } from '../tls/tls-acceptor.js';
 import type { Inbound } from '../tls/tls-inbound.js';
 import { capTimeout } from './call-deadline.js';
 
-/** A listener's log, metrics and certificates. */
+/** A listener's log, metrics, sampler and certificates. */
 export interface ListenerEnv {
   readonly log: Logger;
   readonly metrics: Metrics;
+  readonly sampler: ThreadSampler;
   readonly tls?: TlsSource | undefined;
   /** Returns false to close a new connection before any of its bytes are parsed. */
   readonly admits?: ((inbound: Inbound) => boolean) | undefined;
@@ -43,10 +44,6 @@ const CONNECTION_KINDS = [
   { tls: true, auth: 'password' },
 ] as const;
 
-/** A pause stops the whole process, so its open listeners share one watch. */
-const pauses = new PauseWatch(new SystemClock());
-const open = new Set<GrpcListener>();
-
 /**
  * A gRPC server that manages its own socket. This lets it report a port conflict as a coded error,
  * and drop and count connections that do not speak gRPC. Add services to `server` before calling
@@ -54,13 +51,15 @@ const open = new Set<GrpcListener>();
  */
 export class GrpcListener {
   readonly server: Server;
-  readonly pauses = pauses;
+  readonly pauses: PauseWatch;
+  readonly #sampler: ThreadSampler;
   readonly #log: Logger;
   /** Counts connections closed because of an invalid frame. */
   readonly badFrames: Counter;
   readonly #acceptor: TlsAcceptor;
   readonly #injector: ReturnType<Server['createConnectionInjector']>;
   #listening: NetServer | undefined;
+  #releaseSampler: (() => void) | undefined;
 
   /** `name` labels metrics and log lines: `peer`, `client`. */
   constructor(
@@ -68,6 +67,8 @@ export class GrpcListener {
     env: ListenerEnv,
     { receiveBytes = LIMITS.grpcReceiveBytes, windowBytes }: ListenerBounds = {},
   ) {
+    this.#sampler = env.sampler;
+    this.pauses = env.sampler.pauses;
     this.server = new Server({
       ...COMMON_OPTIONS,
       'grpc.max_receive_message_length': receiveBytes,
@@ -133,8 +134,7 @@ export class GrpcListener {
     });
     this.#listening = listening;
     return listenOn(listening, address).then((port) => {
-      if (open.size === 0) pauses.start();
-      open.add(this);
+      this.#releaseSampler ??= this.#sampler.hold();
       return port;
     });
   }
@@ -154,7 +154,7 @@ export class GrpcListener {
   /** Closes all connections. */
   close(): void {
     this.stopAccepting();
-    if (open.delete(this) && open.size === 0) pauses.stop();
+    this.#releaseSampler?.();
     this.server.forceShutdown();
     this.#acceptor.close();
   }

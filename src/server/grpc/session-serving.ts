@@ -4,7 +4,6 @@ import { LIMITS } from '../../core/limits.js';
 import { METADATA_FORMAT, NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
 import { isWrite } from '../../core/operations.js';
 import type { Caller } from '../../core/security/caller.js';
-import { meterOf } from '../../env/latency-meter.js';
 import {
   CLUSTER_HEADER,
   DIRECT_HEADER,
@@ -143,7 +142,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   expired(op: ClientOp): OpResult {
     const result = new KvError('KV_OVERLOADED', 'the node could not start the operation in time');
     // The operation of a direct part may have succeeded without it.
-    if (op.request.direct === undefined) meterOf(this.#env.clock).failed(result);
+    if (op.request.direct === undefined) this.#env.meter.failed(result);
     recordIfSlow(this.#env, this.#arrivalOf(op, 0), {
       startMs: this.#env.clock.monotonicMs(),
       result,

@@ -1,8 +1,11 @@
+import { createHistogram, type Histogram } from 'node:perf_hooks';
 import { collectDefaultMetrics, Gauge, type Registry } from 'prom-client';
-import { watchLoopDelay, type LoopDelays } from '../process/loop-delay.js';
+import type { ThreadSampler } from '../../env/thread-sampler.js';
 
 const NEVER_MS = 2 ** 31 - 1;
-const LAGS: Readonly<Record<string, (delays: LoopDelays) => number>> = {
+/** What prom-client's metrics show for a loop without any delay. */
+const SAMPLE_MS = 10;
+const LAGS: Readonly<Record<string, (delays: Histogram) => number>> = {
   min: ({ min }) => min,
   max: ({ max }) => max,
   mean: ({ mean }) => mean,
@@ -13,9 +16,10 @@ const LAGS: Readonly<Record<string, (delays: LoopDelays) => number>> = {
 };
 
 /** Adds prom-client's default metrics. Its own sampler of the event loop would never let a process rest. */
-export function collectProcessMetrics(register: Registry): void {
+export function collectProcessMetrics(register: Registry, sampler: ThreadSampler): void {
   collectDefaultMetrics({ register, eventLoopMonitoringPrecision: NEVER_MS });
-  const delays = watchLoopDelay();
+  const delays = createHistogram();
+  sampler.onDelay((delayMs) => delays.record(Math.round((SAMPLE_MS + delayMs) * 1e6)));
   // The first gauge of a scrape sets all of them.
   const collect = (): void => {
     if (delays.count === 0) return;

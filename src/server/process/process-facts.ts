@@ -1,9 +1,10 @@
-import { performance } from 'node:perf_hooks';
+import { createHistogram, performance } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
 import type { ProcessFacts } from '../../env/process-facts.js';
-import { NANOSECONDS_PER_MS, SAMPLE_MS, watchLoopDelay, type LoopDelays } from './loop-delay.js';
+import type { ThreadSampler } from '../../env/thread-sampler.js';
 
 const WINDOW_MS = 60_000;
+const NANOSECONDS_PER_MS = 1e6;
 
 export function rssBytes(): number {
   try {
@@ -20,15 +21,14 @@ export class NodeProcessFacts implements ProcessFacts {
   readonly nodeVersion = process.versions.node;
   readonly rssBytes = rssBytes;
   readonly release: string;
-  readonly #delay: LoopDelays;
-  readonly #recent: LoopDelays;
+  readonly #delays = createHistogram();
   #windowStartMs = performance.now();
   #lastP99Ms = 0;
 
-  constructor(release: string, monitorDelay = watchLoopDelay) {
+  constructor(release: string, sampler: Pick<ThreadSampler, 'onDelay'>) {
     this.release = release;
-    this.#delay = monitorDelay();
-    this.#recent = monitorDelay();
+    // A histogram takes only positive integers.
+    sampler.onDelay((delayMs) => this.#delays.record(Math.ceil(delayMs * NANOSECONDS_PER_MS) || 1));
   }
 
   heapBytes(): number {
@@ -36,37 +36,16 @@ export class NodeProcessFacts implements ProcessFacts {
   }
 
   eventLoopDelayP99Ms(): number {
-    const p99Ms = lateBy(this.#delay, 99);
+    // Keep the previous value until the new window has a sample.
+    if (this.#delays.count > 0) this.#lastP99Ms = this.#delays.percentile(99) / NANOSECONDS_PER_MS;
     if (performance.now() - this.#windowStartMs > WINDOW_MS) {
       this.#windowStartMs = performance.now();
-      this.#delay.reset();
+      this.#delays.reset();
     }
-    // Keep the previous value until the new window has a sample.
-    if (p99Ms !== undefined) this.#lastP99Ms = p99Ms;
     return this.#lastP99Ms;
-  }
-
-  recentLoopDelayMs(): number {
-    const delayMs = lateBy(this.#recent, 90) ?? 0;
-    this.#recent.reset();
-    return delayMs;
   }
 
   loopBusyMs(): number {
     return performance.eventLoopUtilization().active;
   }
-
-  close(): void {
-    this.#delay.disable();
-    this.#recent.disable();
-  }
-}
-
-/**
- * Returns a percentile of event loop delay in ms. The histogram records the time between samples,
- * so this subtracts the interval.
- */
-function lateBy(delay: LoopDelays, percent: number): number | undefined {
-  if (delay.count === 0) return undefined;
-  return Math.max(0, delay.percentile(percent) / NANOSECONDS_PER_MS - SAMPLE_MS);
 }

@@ -5,6 +5,7 @@ import type { RedisReport } from '../../core/views/node-views.js';
 import type { LogIn } from '../../env/caller-access.js';
 import { pause } from '../../env/pause.js';
 import { TaskGroup } from '../../env/task-group.js';
+import type { Measures } from '../../env/thread-sampler.js';
 import { isWildcard, type HostPort } from '../../host/host-port.js';
 import type { Connection } from '../../redis/connection.js';
 import { openScripts } from '../../redis/io/lua-threads.js';
@@ -23,7 +24,10 @@ import type { Inbound } from '../tls/tls-inbound.js';
 import type { RedisConfig } from './redis-settings.js';
 
 export interface RedisPortParts
-  extends Omit<RedisServerParts, 'settings'>, Pick<ListenerEnv, 'tls' | 'handshakeFailed'> {
+  extends
+    Omit<RedisServerParts, 'settings'>,
+    Measures,
+    Pick<ListenerEnv, 'tls' | 'handshakeFailed'> {
   /** Its `listen` must be set. */
   readonly config: RedisConfig;
   /** Returns the way in which one connection logs in. */
@@ -94,7 +98,7 @@ export class RedisPort {
               () => inbound.end(),
             ),
       },
-      pauses: this.#server.pauses,
+      pauses: parts.sampler.pauses,
       serve: (socket, inbound) => {
         const about = { logIn: parts.logIn(inbound), backlog: inbound.backlog };
         this.#served.set(inbound, serveSocket(this.#server, socket, about));

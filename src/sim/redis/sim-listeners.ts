@@ -37,8 +37,17 @@ export class SimListeners {
       const random = new SeededRandom(this.#random.nextU32());
       const settings = { namespace: NAMESPACE, timeoutMs: TIMEOUT_MS, isStrict: false };
       const log = machine.log.logger(machine.name);
+      const { sampler } = run.measures;
       listener = {
-        server: new RedisServer({ settings, clock, random, log, metrics, release: '0.0.0' }),
+        server: new RedisServer({
+          settings,
+          clock,
+          sampler,
+          random,
+          log,
+          metrics,
+          release: '0.0.0',
+        }),
         logins: new NodeLogins({ clock, random, node, timeoutMs: TIMEOUT_MS }),
       };
       this.#listeners.set(run, listener);

@@ -1,3 +1,4 @@
+import { createMeasures } from '../../../src/env/thread-sampler.js';
 import type { Transport } from '../../../src/env/transport.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { nextTurn } from '../../../src/host/turn.js';
@@ -10,8 +11,10 @@ transportConformance('gRPC', async () => {
   const opened: Transport[] = [];
   return {
     open: async (address) => {
+      const clock = new SystemClock();
       const transport = new GrpcTransport({
-        clock: new SystemClock(),
+        clock,
+        ...createMeasures(clock),
         random: new SystemRandom(),
         log: new LogRecorder().logger('test'),
         metrics: new MetricsRecorder(),

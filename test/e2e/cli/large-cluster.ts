@@ -3,6 +3,7 @@ import type { StatusCluster } from '../../../bench/size/status-cluster.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { Member } from '../../../src/core/metadata/cluster-metadata.js';
+import { createMeasures } from '../../../src/env/thread-sampler.js';
 import { adminFacade } from '../../../src/node/io/admin-facade.js';
 import { GrpcClientServer } from '../../../src/node/io/grpc/grpc-client-server.js';
 import { SlowRequests } from '../../../src/node/io/slow-requests.js';
@@ -31,18 +32,19 @@ export async function serve(cluster: StatusCluster): Promise<ServedCluster> {
   };
   const node = Object.assign(cluster, { syncWithVoters: () => Promise.resolve() });
   const diagnostics = async () => ({ settings: [], metrics: 'kv_up 1\n'.repeat(10_000) });
+  const env = { clock, ...createMeasures(clock) };
   const facade = adminFacade({
     node: () => node as unknown as KvNode,
     starting,
     clock,
     audit,
     diagnostics,
-    slow: new SlowRequests(clock, () => undefined),
+    slow: new SlowRequests(env, () => undefined),
   });
   const forwarded = { calls: 0, maxAtOnce: 0 };
   let running = 0;
   const server: GrpcClientServer = new GrpcClientServer({
-    clock,
+    ...env,
     log: new LogRecorder().logger('node'),
     metrics: new MetricsRecorder(),
     metadata: () => cluster.view.metadata,

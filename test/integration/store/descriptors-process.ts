@@ -10,6 +10,8 @@ import { connect, createServer, type AddressInfo } from 'node:net';
 import { devNull } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { StoreDamage } from '../../../src/env/store-damage.js';
+import { createMeasures } from '../../../src/env/thread-sampler.js';
+import { SystemClock } from '../../../src/host/system-clock.js';
 import { NodeProcessFacts } from '../../../src/server/process/process-facts.js';
 import { TlsAcceptor } from '../../../src/server/tls/tls-acceptor.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
@@ -68,10 +70,9 @@ const changes = [
 const starved = await outcome(Promise.resolve(log.read('b', 0, 1)));
 const shortage = disk.shortage();
 // A node's report must not fail either.
-const facts = new NodeProcessFacts('');
+const facts = new NodeProcessFacts('', createMeasures(new SystemClock()).sampler);
 facts.rssBytes();
 facts.heapBytes();
-facts.close();
 release();
 const changed = await Promise.all(changes);
 

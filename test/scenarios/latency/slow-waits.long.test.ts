@@ -28,13 +28,13 @@ beforeAll(async () => {
 
 /** Sends requests through n1's port, 1 ms apart, and returns the record of the slowest. */
 async function slowestOf(...requests: ClientRequest[]): Promise<SlowRequest | undefined> {
-  const { node, process: clock } = cluster.at('n1');
-  const slow = new SlowRequests(clock, () => node);
+  const { node, process: clock, measures } = cluster.at('n1');
+  const slow = new SlowRequests({ clock, ...measures }, () => node);
   const facade: Partial<DataServiceEnv['facade']> = {
     slow: slow.own,
     execute: (request, { remainingMs }, done) => node.execute(request, remainingMs, done),
   };
-  const env = { facade, clock } as unknown as DataServiceEnv;
+  const env = { facade, clock, ...measures } as unknown as DataServiceEnv;
   const caller = new Caller(
     { kind: 'none', tls: false },
     'app:1',

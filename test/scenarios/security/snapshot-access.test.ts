@@ -2,6 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
 import { Caller } from '../../../src/core/security/caller.js';
+import { LatencyMeter } from '../../../src/env/latency-meter.js';
 import { NodeLogins, type LoginObserver } from '../../../src/node/login/node-logins.js';
 import { snapshotRequest } from '../../../src/redis/data/requests.js';
 import type { DataServiceEnv } from '../../../src/server/grpc/data-service-env.js';
@@ -28,7 +29,8 @@ const throughClientPort: Send = (caller, observer, done) => {
   const facade: Partial<DataServiceEnv['facade']> = {
     execute: (request, { remainingMs }, end) => node.execute(request, remainingMs, end),
   };
-  const env = { facade, clock, observer, gate: observer } as unknown as DataServiceEnv;
+  const meter = new LatencyMeter(clock);
+  const env = { facade, clock, meter, observer, gate: observer } as unknown as DataServiceEnv;
   executeAuthorized(
     env,
     { request: SNAPSHOT, context: { caller, remainingMs: 2_500 }, protocol: 'unary', unreadMs: 0 },

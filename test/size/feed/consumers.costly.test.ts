@@ -6,6 +6,7 @@ import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import { RING_SIZE, tokenOf } from '../../../src/core/ring/token.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { makeRecord } from '../../../src/core/version/record-codec.js';
+import { LatencyMeter } from '../../../src/env/latency-meter.js';
 import { pause } from '../../../src/env/pause.js';
 import type { BatchOperation, Storage } from '../../../src/env/storage.js';
 import { TaskGroup } from '../../../src/env/task-group.js';
@@ -59,7 +60,7 @@ async function clusterOf(size: number) {
       metadata,
       notes,
       tasks: new TaskGroup(clock),
-      pace: new FeedPace({ clock, utilisation: () => undefined }),
+      pace: new FeedPace({ clock, meter: new LatencyMeter(clock), utilisation: () => undefined }),
       recovery: { isOver: () => true },
     };
     const replica = new NoteReplica(parts as unknown as NoteReplicaParts);

@@ -1,5 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import { SLOT_COUNT } from '../../../src/core/ring/token.js';
+import { LatencyMeter } from '../../../src/env/latency-meter.js';
 import { Pacer } from '../../../src/env/pacer.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
@@ -37,7 +38,7 @@ beforeEach(async () => {
   const disk = { ...memory, openLog };
   const records = new LogDisk({ ...env, disk });
   under.store = await Store.open({
-    env: { ...env, disk, records },
+    env: { ...env, disk, records, meter: new LatencyMeter(clock) },
     readiness: { fail: () => undefined },
   });
   const value = new Uint8Array(10_000);

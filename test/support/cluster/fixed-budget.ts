@@ -1,4 +1,5 @@
 import type { Clock } from '../../../src/env/clock.js';
+import { LatencyMeter } from '../../../src/env/latency-meter.js';
 import { WorkScheduler } from '../../../src/env/work-scheduler.js';
 
 /** A scheduler whose steps take no CPU, and that has the lowest budget while there are clients. */
@@ -6,6 +7,7 @@ export function lowestBudget(clock: Clock, hasClients: () => boolean): WorkSched
   const budget = { share: 0, leastFactor: 1, clientShare: 0 };
   return new WorkScheduler({
     clock,
+    meter: new LatencyMeter(clock),
     facts: { loopBusyMs: () => 0 },
     budget: () => (hasClients() ? budget : undefined),
   });

@@ -1,5 +1,6 @@
 import { Caller } from '../../../src/core/security/caller.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
+import { createMeasures } from '../../../src/env/thread-sampler.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import type { Connection } from '../../../src/redis/connection.js';
 import { RedisServer, type RedisServerParts } from '../../../src/redis/redis-server.js';
@@ -25,7 +26,8 @@ export class MemoryListener {
     name: string,
     { commands, peers, clock = cluster.at(name).process, ...given }: ListenerOptions = {},
   ) {
-    const { node } = cluster.at(name);
+    const { node, process, measures } = cluster.at(name);
+    const { sampler } = clock === process ? measures : createMeasures(clock);
     const settings = { namespace: 'redis', timeoutMs: 2_500, isStrict: false, ...given };
     const env = { clock, random: new SeededRandom(Number(name.slice(1))) };
     const logins = new NodeLogins({ ...env, ...settings, node });
@@ -35,6 +37,7 @@ export class MemoryListener {
       logins.open(new Caller({ kind: 'none', tls: false }, 'app:1', metadata));
     this.server = new RedisServer({
       ...env,
+      sampler,
       settings,
       commands,
       peers,

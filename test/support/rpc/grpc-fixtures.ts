@@ -4,6 +4,7 @@ import type { ServedAdminCalls } from '../../../src/core/admin-calls.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { DataReply, Hello, ReadRequest } from '../../../src/core/messages.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
+import { createMeasures } from '../../../src/env/thread-sampler.js';
 import type { PeerAddress } from '../../../src/env/transport.js';
 import { PeerService } from '../../../src/generated/kv/peer/v1/peer.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
@@ -39,8 +40,10 @@ export function realEnv(): Omit<ClientServerEnv, 'facade'> & {
   metrics: MetricsRecorder;
   random: SystemRandom;
 } {
+  const clock = new SystemClock();
   return {
-    clock: new SystemClock(),
+    clock,
+    ...createMeasures(clock),
     random: new SystemRandom(),
     log: new LogRecorder().logger('test'),
     metrics: new MetricsRecorder(),

@@ -1,4 +1,5 @@
 import type { NodeEnv } from '../../../src/env/env.js';
+import { LatencyMeter } from '../../../src/env/latency-meter.js';
 import type { Disk, RecordDisk } from '../../../src/env/storage.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
@@ -19,7 +20,7 @@ let seed = 1;
 
 type StoreEnv = Pick<
   NodeEnv,
-  'clock' | 'random' | 'disk' | 'records' | 'metrics' | 'log' | 'buggify'
+  'clock' | 'random' | 'disk' | 'records' | 'meter' | 'metrics' | 'log' | 'buggify'
 >;
 
 /** Returns the environment for a store, with the real disk and clock. */
@@ -35,7 +36,8 @@ export function storeEnv(disk: Disk): StoreEnv {
   const log = new LogRecorder().logger('store');
   const [metrics, random] = [new MetricsRecorder(), new SeededRandom(seed++)];
   const records = new LogDisk({ clock, disk, log, random }, SMALL_CACHE);
-  return { clock, disk, records, log, metrics, random, buggify: () => false };
+  const meter = new LatencyMeter(clock);
+  return { clock, meter, disk, records, log, metrics, random, buggify: () => false };
 }
 
 /** A disk failure fails the test. */

@@ -5,6 +5,7 @@ import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord, encodeRecord } from '../../../src/core/version/record-codec.js';
 import type { StoredRecord } from '../../../src/core/version/record.js';
 import type { NodeEnv } from '../../../src/env/env.js';
+import { LatencyMeter } from '../../../src/env/latency-meter.js';
 import type { RecordDisk, RecordStorage } from '../../../src/env/storage.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { SMALL_CACHE } from './store-env.js';
@@ -158,7 +159,7 @@ export class StoreUnderTest {
     const env = { clock, disk, records, metrics, buggify, random, log };
     const readiness = { fail: (error: KvError) => void this.failures.push(error) };
     this.store = await Store.open({
-      env,
+      env: { ...env, meter: new LatencyMeter(clock) },
       readiness,
       derivations: this.openDerivations,
       cacheBytes: this.recordCacheBytes,

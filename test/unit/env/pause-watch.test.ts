@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Clock } from '../../../src/env/clock.js';
-import { Backlog, PauseWatch } from '../../../src/env/pause-watch.js';
+import { Backlog } from '../../../src/env/pause-watch.js';
+import { createMeasures } from '../../../src/env/thread-sampler.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { eachTurn } from '../../../src/host/turn.js';
@@ -10,15 +11,16 @@ function watched() {
   const scheduler = new Scheduler(eachTurn);
   const process = new SimProcess('n1', scheduler);
   const used = { cpuMs: 0 };
-  const watch = new PauseWatch(overriding<Clock>(process, { cpuMs: () => used.cpuMs }));
-  watch.start();
+  const { sampler } = createMeasures(overriding<Clock>(process, { cpuMs: () => used.cpuMs }));
+  const watch = sampler.pauses;
+  sampler.hold();
   const pause = async (forMs: number): Promise<void> => {
     process.pause();
     await scheduler.advance(forMs);
     process.resume();
     await scheduler.advance(1);
   };
-  return { scheduler, process, watch, pause, used };
+  return { scheduler, process, sampler, watch, pause, used };
 }
 
 it('counts many short pauses as starvation, and not as one long pause', async () => {
@@ -29,14 +31,18 @@ it('counts many short pauses as starvation, and not as one long pause', async ()
   expect(watch.isStarved).toBe(false);
 });
 
-it('notices a quota that renews every 100 ms, also when it starts in step with it', async () => {
-  const { scheduler, watch, pause } = watched();
-  for (let period = 0; period < 20; period++) {
-    await scheduler.advance(9);
-    await pause(90);
-  }
-  expect(watch.isStarved).toBe(true);
-});
+it.each([Infinity, 37, 4])(
+  'notices a quota that renews every 100 ms, also in step with it and with samples every %d ms',
+  async (wantedMs) => {
+    const { scheduler, sampler, watch, pause } = watched();
+    sampler.follow({ wantedMs, sampled: () => undefined });
+    for (let period = 0; period < 20; period++) {
+      await scheduler.advance(9);
+      await pause(90);
+    }
+    expect(watch.isStarved).toBe(true);
+  },
+);
 
 it.each([
   { cause: 'one garbage collection', cpuMs: 800, isStarved: false },

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { BUDGET, WORK } from '../../../src/core/pace-limits.js';
-import { AT, meterOf } from '../../../src/env/latency-meter.js';
+import { AT, LatencyMeter } from '../../../src/env/latency-meter.js';
 import { pause } from '../../../src/env/pause.js';
 import { inTurn, WorkScheduler, type TurnRequest } from '../../../src/env/work-scheduler.js';
 import { eachTurn } from '../../../src/host/turn.js';
@@ -11,8 +11,10 @@ function start(share: number | undefined) {
   const time = new Scheduler(eachTurn);
   const node = { share, busyMs: 0, onCore: 1 };
   const clock = new SimProcess('n1', time);
+  const meter = new LatencyMeter(clock);
   const background = new WorkScheduler({
     clock,
+    meter,
     facts: { loopBusyMs: () => node.busyMs },
     budget: () =>
       node.share === undefined
@@ -21,7 +23,7 @@ function start(share: number | undefined) {
   });
   const step = (request: TurnRequest, ms: number) =>
     inTurn(background, request, async () => (node.busyMs += ms));
-  return { time, node, clock, background, step };
+  return { time, node, clock, meter, background, step };
 }
 
 /** Returns the share of the time that each endless piece of work gets. */
@@ -56,14 +58,14 @@ it('without clients, work never waits, and its time still counts', async () => {
 });
 
 it("a step's wait for another node is not shown as work", async () => {
-  const { time, node, clock, background } = start(0.5);
+  const { time, node, clock, meter, background } = start(0.5);
   const step = async (): Promise<void> => {
     node.busyMs += 3;
     await pause(clock, 2_000);
   };
   await time.settle(inTurn(background, { work: 'hints', awaitsOthers: true }, step), 5_000);
   await time.settle(inTurn(background, { work: 'scrub' }, step), 5_000);
-  const { totals } = meterOf(clock);
+  const { totals } = meter;
   expect([totals[AT.hints], totals[AT.scrub]]).toEqual(near(3, 2_000));
 });
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { LogFigures } from '../../../src/core/views/log-views.js';
+import { LatencyMeter } from '../../../src/env/latency-meter.js';
 import type { Disk } from '../../../src/env/storage.js';
 import { TaskGroup } from '../../../src/env/task-group.js';
 import { eachTurn } from '../../../src/host/turn.js';
@@ -63,7 +64,7 @@ class SmallDisk {
     this.reserve = new DiskReserve({ tasks, env, events: { emit: () => undefined }, reserveBytes });
     await this.reserve.start();
     const opening = Store.open({
-      env: { ...env, records: new LogDisk(env, LIMITS) },
+      env: { ...env, meter: new LatencyMeter(env.clock), records: new LogDisk(env, LIMITS) },
       readiness: { fail: () => undefined },
       options: { ...STORE_OPTIONS, reserveBytes },
       refuses: (use, bytes) => this.reserve.refuse(use, bytes),

@@ -4,6 +4,7 @@ import type { MetadataSource } from '../../../core/security/caller.js';
 import type { ClientReport } from '../../../core/views/node-views.js';
 import type { Clock } from '../../../env/clock.js';
 import { pause } from '../../../env/pause.js';
+import type { Measures } from '../../../env/thread-sampler.js';
 import type { HostPort } from '../../../host/host-port.js';
 import { AccessGate } from '../../../server/grpc/access-gate.js';
 import type { CallObserver } from '../../../server/grpc/call-observer.js';
@@ -31,7 +32,7 @@ const DRAIN_STEP_MS = 10;
 const LEAVE_GRACE_MS = 1_000;
 
 /** Dependencies of the client server. */
-export interface ClientServerEnv extends ListenerEnv {
+export interface ClientServerEnv extends ListenerEnv, Measures {
   readonly clock: Clock;
   readonly facade: ClientFacade;
   /** Holds the users and the security stage. Without it, every caller has the rights of stage `off`. */
@@ -59,6 +60,7 @@ export class GrpcClientServer {
     const listener = new GrpcListener('client', env);
     const {
       clock,
+      meter,
       facade,
       observer,
       metadata = () => undefined,
@@ -68,7 +70,7 @@ export class GrpcClientServer {
     const authenticator = new Authenticator({ clock, metadata, passwords });
     const gate = new AccessGate({ ...env, listener, metadata, authenticator, observer });
     const identify: ClientServiceEnv['identify'] = (call) => gate.callerOf(call);
-    const services: ClientServiceEnv = { listener, clock, facade, gate, observer, identify };
+    const services: ClientServiceEnv = { listener, clock, meter, facade, gate, observer, identify };
     this.#gate = gate;
     this.#clock = clock;
     this.#listener = listener;
@@ -96,11 +98,6 @@ export class GrpcClientServer {
   /** Checks the logins of the Redis port too. */
   get gate(): AccessGate {
     return this.#gate;
-  }
-
-  /** Whether the process is short of processor time. */
-  get isStarved(): boolean {
-    return this.#listener.pauses.isStarved;
   }
 
   /** Returns the open connections. */

@@ -3,6 +3,7 @@ import type { Clock } from '../../../env/clock.js';
 import type { Logger } from '../../../env/log.js';
 import type { Metrics } from '../../../env/metrics.js';
 import type { Random } from '../../../env/random.js';
+import type { Measures } from '../../../env/thread-sampler.js';
 import { AccessGate } from '../../../server/grpc/access-gate.js';
 import type { DataFacade } from '../../../server/grpc/data-facade.js';
 import type { DataServiceEnv } from '../../../server/grpc/data-service-env.js';
@@ -20,7 +21,7 @@ import { routedRequest } from '../router-caller.js';
 import type { RouterSecurity } from '../router-security.js';
 import { addRelayedServices } from './relayed-calls.js';
 
-export interface RouterServerParts {
+export interface RouterServerParts extends Measures {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -44,10 +45,11 @@ export class RouterServer {
   #hasLeft = false;
 
   constructor(parts: RouterServerParts) {
-    const { clock, log, metrics, router, security } = parts;
+    const { clock, meter, sampler, log, metrics, router, security } = parts;
     const listener = new GrpcListener('client', {
       log,
       metrics,
+      sampler,
       ...security.listenerEnv('client'),
     });
     const gate = new AccessGate({
@@ -62,11 +64,12 @@ export class RouterServer {
       observer: undefined,
     });
     const identify: DataServiceEnv['identify'] = (call) => gate.callerOf(call);
-    const env = { listener, clock, gate, identify, facade: facadeOf(router), observer: undefined };
+    const facade = facadeOf(router);
+    const env = { listener, clock, meter, gate, identify, facade, observer: undefined };
     this.#parts = parts;
     this.listener = listener;
     this.gate = gate;
-    this.#sessions = new Sessions({ log, metrics, ...env }, ROUTER_LIMITS.sessions);
+    this.#sessions = new Sessions({ log, metrics, sampler, ...env }, ROUTER_LIMITS.sessions);
     addKvService(env, this.#sessions, new PageBudget(parts));
     this.#watches = addRelayedServices(env, router);
     this.#setServing = addHealthService(listener.server);

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { KvClient } from '../../../../src/client/client.js';
 import type { ClientConnection, Endpoint } from '../../../../src/client/transport.js';
 import { KvError } from '../../../../src/core/errors.js';
-import { meterOf } from '../../../../src/env/latency-meter.js';
+import { LatencyMeter } from '../../../../src/env/latency-meter.js';
 import { StarvationGate } from '../../../../src/node/admission/starvation-gate.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { overriding } from '../../../support/overriding.js';
@@ -28,10 +28,12 @@ async function outcomesOf({ costMs, clients, callers, isStarved = true }: Load) 
   const { scheduler, process: clock, transport } = new ScriptedNodes(() => undefined);
   const processor = new SharedProcessor(clock, costMs);
   const counts = { ok: 0, unknown: 0, refused: 0, timedOut: 0, attempts: 0 };
+  const meter = new LatencyMeter(clock);
   const gates = NODES.map(
     (node) =>
       new StarvationGate({
         clock,
+        meter,
         isStarved: () => isStarved,
         execute: (request, ms, done) =>
           processor.run(ms, (error) => {
@@ -66,7 +68,7 @@ async function outcomesOf({ costMs, clients, callers, isStarved = true }: Load) 
     for (let caller = 0; caller < callers; caller++) void call(client);
   }
   await scheduler.advance(LOAD_MS);
-  return { ...counts, overloads: meterOf(clock).errors.get('KV_OVERLOADED')?.count ?? 0 };
+  return { ...counts, overloads: meter.errors.get('KV_OVERLOADED')?.count ?? 0 };
 }
 
 it('succeeds about as often under a flood as under a light load, and refuses the rest', async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Clock } from '../../../../src/env/clock.js';
-import { meterOf } from '../../../../src/env/latency-meter.js';
+import { createMeasures } from '../../../../src/env/thread-sampler.js';
 import { eachTurn } from '../../../../src/host/turn.js';
 import { ThreadWatch } from '../../../../src/node/latency/thread-watch.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
@@ -20,9 +20,11 @@ async function beatsWith(requestsPerSecond: number): Promise<number> {
     thread: () => ({ cpuMs: 0, waitMs: 8 * beats++ }),
     withheld: () => ({ throttledMs: 0, stolenMs: 0 }),
   };
-  new ThreadWatch(clock, probe, { observe: () => undefined }).start();
+  const { meter, sampler } = createMeasures(clock);
+  sampler.hold();
+  new ThreadWatch({ clock, meter, sampler }, probe, { observe: () => undefined }).start();
   for (let i = 0; i < 10 * requestsPerSecond; i++) {
-    meterOf(clock).requested();
+    meter.requested();
     await scheduler.advance(1000 / requestsPerSecond);
   }
   return beats / 10;

@@ -1,6 +1,7 @@
 import { Duplex } from 'node:stream';
 import { Metadata } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
+import { createMeasures } from '../../../../src/env/thread-sampler.js';
 import { SystemClock } from '../../../../src/host/system-clock.js';
 import { GrpcListener } from '../../../../src/server/grpc/grpc-listener.js';
 import {
@@ -60,7 +61,10 @@ it('a stream replies to any number of queued requests that are rejected synchron
       },
       ended: () => undefined,
     },
-    { listener: new GrpcListener('test', env), clock: new SystemClock() },
+    {
+      listener: new GrpcListener('test', { ...env, ...createMeasures(new SystemClock()) }),
+      clock: new SystemClock(),
+    },
   );
   stream.start();
   call.emit('data', Buffer.of(0));

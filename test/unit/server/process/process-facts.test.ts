@@ -1,37 +1,23 @@
-import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { createMeasures } from '../../../../src/env/thread-sampler.js';
+import { SystemClock } from '../../../../src/host/system-clock.js';
 import { NodeProcessFacts } from '../../../../src/server/process/process-facts.js';
 
-function stage() {
-  const histograms: RecordableHistogram[] = [];
-  const facts = new NodeProcessFacts('1.2.3', () => {
-    const histogram = createHistogram();
-    histograms.push(histogram);
-    return Object.assign(histogram, { disable: () => true });
-  });
-  const sampleAfter = (ms: number): void => {
-    for (const histogram of histograms) histogram.record(ms * 1e6);
-  };
-  return { facts, sampleAfter };
-}
-
 it('the real event loop is sampled', async () => {
-  const facts = new NodeProcessFacts('1.2.3');
-  onTestFinished(() => facts.close());
-  await vi.waitFor(() => expect(facts.eventLoopDelayP99Ms()).toBeGreaterThan(0));
+  const { sampler } = createMeasures(new SystemClock());
+  const facts = new NodeProcessFacts('1.2.3', sampler);
+  onTestFinished(sampler.hold());
+  await vi.waitFor(() => expect(facts.eventLoopDelayP99Ms()).toBeGreaterThan(0), 5_000);
 });
 
-it('the delay of the event loop excludes the sampling interval', () => {
-  const { facts, sampleAfter } = stage();
-  sampleAfter(11);
-  expect(facts.eventLoopDelayP99Ms()).toBeCloseTo(1, 1);
-});
-
-it('the recent delay covers the time since the previous query', () => {
-  const { facts, sampleAfter } = stage();
-  sampleAfter(210);
-  expect(facts.recentLoopDelayMs()).toBeCloseTo(200, 0);
-  sampleAfter(11);
-  expect(facts.recentLoopDelayMs()).toBeCloseTo(1, 1);
-  expect(facts.eventLoopDelayP99Ms()).toBeCloseTo(200, 0);
+it.each([
+  { delaysMs: [0, 1], p99Ms: 1 },
+  { delaysMs: [200, 1], p99Ms: 200 },
+])('the p99 of the delays $delaysMs is $p99Ms ms', ({ delaysMs, p99Ms }) => {
+  const facts = new NodeProcessFacts('1.2.3', {
+    onDelay: (listener) => {
+      for (const delayMs of delaysMs) listener(delayMs);
+    },
+  });
+  expect(facts.eventLoopDelayP99Ms() / p99Ms).toBeCloseTo(1, 2);
 });

@@ -1,4 +1,5 @@
 import { assert, beforeEach, expect, it, vi } from 'vitest';
+import { LatencyMeter } from '../../../../src/env/latency-meter.js';
 import type { Disk, Storage } from '../../../../src/env/storage.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
@@ -144,7 +145,7 @@ it('a verification finds no mismatch when the collector frees a value in its sna
   const env = envOn(disk, under);
   const opened = new Deferred<readonly [Storage, HashTree]>();
   under.store = await Store.open({
-    env,
+    env: { ...env, meter: new LatencyMeter(env.clock) },
     readiness: { fail: (error) => void under.failures.push(error) },
     derivations: async (storage, last) => {
       const tree = await HashTree.open({ env, storage }, last);
