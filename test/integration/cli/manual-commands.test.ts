@@ -10,6 +10,7 @@ const RUNBOOKS = [
   'docs/operating/upgrading.md',
   'docs/reference/deployment.md',
   'docs/reference/older-releases.md',
+  'docs/reference/operations.md',
 ];
 
 /** Sample values for the placeholders that a flag would reject. */

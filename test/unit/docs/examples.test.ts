@@ -31,6 +31,7 @@ const WITHOUT_OPENING_EXAMPLE: Readonly<Record<string, string>> = {
   'docs/reference/deployment.md': 'a link to its guide',
   'docs/reference/kubernetes.md': 'a link to its guide',
   'docs/reference/older-releases.md': 'a link to its guide',
+  'docs/reference/operations.md': 'a link to its guide',
   'docs/reference/router.md': 'a link to its guide',
 };
 
