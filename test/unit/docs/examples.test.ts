@@ -15,6 +15,7 @@ const WITHOUT_OPENING_EXAMPLE: Readonly<Record<string, string>> = {
   'docs/benchmarks.md': 'results',
   'docs/reference/cli.md': 'an index',
   'docs/concepts.md': 'pictures',
+  'docs/reference/limits.md': 'a table',
   'docs/reference/client.md': 'a link to its guide',
   'docs/reference/consistency.md': 'a link to its guide',
   'docs/reference/dashboard.md': 'a link to its guide',
