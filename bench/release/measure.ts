@@ -4,7 +4,8 @@ import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, totalmem, type } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { ROOT } from '../../test/support/processes/staged-process.js';
-import { defaultEnvironment } from '../real-cluster.js';
+import { defaultEnvironment } from '../support/real-cluster.js';
+import { fileOf } from '../benchmarks.js';
 import type { Figure } from './plan.js';
 import { outcomeOf, type Conditions, type Run } from './results.js';
 
@@ -66,7 +67,7 @@ export async function measure(
   const head = { command: figure.command, ...conditions, versions: versionsOf(figure) };
   writeFileSync(`${raw}.log`, `${JSON.stringify(head)}\n`);
   const files = [openSync(`${raw}.jsonl`, 'w'), openSync(`${raw}.log`, 'a')];
-  const [name, ...options] = figure.command.split(' ');
+  const [name = '', ...options] = figure.command.split(' ');
   const startMs = performance.now();
   const child = spawn(
     process.execPath,
@@ -75,7 +76,7 @@ export async function measure(
       'tsx',
       '--import',
       './bench/release/exit-on-signal.ts',
-      `bench/${name}.ts`,
+      fileOf(name),
       ...options,
       '--json',
     ],

@@ -1,4 +1,4 @@
-import { latencyPlot, RATES, type Point } from '../peers/latency-plot.js';
+import { latencyPlot, RATES, type Point } from '../requests/peers/latency-plot.js';
 import { p99sOf } from './headlines.js';
 import { count, failures, number, paragraphs, rounded, source, table, text } from './markdown.js';
 import { finished, optionOf, rowsWith, rowWith, type Results } from './results.js';

@@ -9,7 +9,7 @@ import type { LevelDisk } from '../../src/store/io/level/level-disk.js';
 import { loadNativeSnappy } from '../../src/host/native-snappy.js';
 import { openStore, type OpenedStore } from '../../src/store/open-store.js';
 import type { Store } from '../../src/store/store.js';
-import { benchEnv } from '../store.js';
+import { benchEnv } from '../storage/store.js';
 
 const IN_FLIGHT = 4096;
 /** Earlier than any write of a client. */

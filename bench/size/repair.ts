@@ -27,7 +27,7 @@ import { LevelDisk } from '../../src/store/io/level/level-disk.js';
 import type { ApplyOutcome } from '../../src/store/mutation.js';
 import { openStore, type OpenedStore } from '../../src/store/open-store.js';
 import { clusterOfSize, idOf } from '../../test/support/metadata/states.js';
-import { benchEnv } from '../store.js';
+import { benchEnv } from '../storage/store.js';
 import type { SizeRow } from './size-row.js';
 
 const RECORDS_PER_SCALE = 9_500;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { EVENTS } from '../../../bench/availability/events.js';
+import { EVENTS } from '../../../bench/faults/availability/events.js';
 import { rowsOf, start } from './benchmark-run.js';
 
 it('fails no call and keeps the history right in every event', { timeout: 600_000 }, async () => {

@@ -17,7 +17,7 @@ export function start(flags: string): {
   const stage = new Stage();
   const run = stage.run([
     process.execPath,
-    ...`--import tsx bench/availability.ts --json ${flags}`.split(' '),
+    ...`--import tsx bench/faults/availability.ts --json ${flags}`.split(' '),
   ]);
   onTestFinished(async () => {
     // SIGKILL would leave the nodes running.

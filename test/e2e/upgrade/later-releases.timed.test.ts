@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { FeedCopy } from '../../../bench/availability/feed-copy.js';
+import { FeedCopy } from '../../../bench/faults/availability/feed-copy.js';
 import { EARLIER_RELEASES } from '../../../src/core/releases.js';
 import { RELEASES } from '../../support/processes/earlier-build.js';
 import { WarmStage } from '../../support/processes/warm-stage.js';

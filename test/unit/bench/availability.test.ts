@@ -1,7 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { checkKey, type Call, type Mode, type Seen } from '../../../bench/availability/history.js';
-import { groupOf, Tally } from '../../../bench/availability/tally.js';
-import { Workload } from '../../../bench/availability/workload.js';
+import {
+  checkKey,
+  type Call,
+  type Mode,
+  type Seen,
+} from '../../../bench/faults/availability/history.js';
+import { groupOf, Tally } from '../../../bench/faults/availability/tally.js';
+import { Workload } from '../../../bench/faults/availability/workload.js';
 
 function get(startMs: number, ...seen: readonly Seen[]): Call {
   const times = { startMs, endMs: startMs + 0.5 };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { counts, hasResult } from '../../../bench/mission/counting.js';
+import { counts, hasResult } from '../../../bench/requests/mission/counting.js';
 
 describe('a round of the mission benchmark', () => {
   it.each([

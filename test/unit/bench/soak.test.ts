@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { isRight, type Write } from '../../../bench/soak/expected.js';
-import { problemsOf, trendsOf, type Counts, type Sample } from '../../../bench/soak/verdict.js';
+import { isRight, type Write } from '../../../bench/faults/soak/expected.js';
+import {
+  problemsOf,
+  trendsOf,
+  type Counts,
+  type Sample,
+} from '../../../bench/faults/soak/verdict.js';
 
 type Field = 'memoryMiB' | 'descriptors' | 'diskMiB' | 'backupsMiB' | 'writeP99Ms' | 'readP99Ms';
 type Curves = Partial<Record<Field, (minute: number) => number>>;

@@ -1,0 +1,22 @@
+import { fileURLToPath } from 'node:url';
+
+/** The benchmarks of each folder. A benchmark's name is its command, and the name of its file. */
+const FOLDERS = {
+  requests: ['cluster', 'builds', 'mission', 'node-share', 'peers', 'redis', 'changes', 'wire'],
+  faults: ['availability', 'soak', 'latency', 'paused'],
+  storage: ['store', 'space', 'compression', 'expiry', 'scale'],
+  movement: ['refill', 'repair', 'restore-by-node'],
+  ring: ['allocation', 'many-nodes'],
+  size: ['size'],
+  cli: ['start', 'dashboard'],
+  release: ['release'],
+};
+
+export const BENCHMARKS: readonly string[] = Object.values(FOLDERS).flat();
+
+/** Returns the path of the program that runs a benchmark. */
+export function fileOf(name: string): string {
+  const [folder] = Object.entries(FOLDERS).find(([, names]) => names.includes(name)) ?? [];
+  if (folder === undefined) throw new Error(`unknown benchmark ${name}`);
+  return fileURLToPath(new URL(`${folder}/${name}.ts`, import.meta.url));
+}

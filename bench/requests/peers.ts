@@ -1,0 +1,182 @@
+import { writeFileSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { openLoop } from '../../src/cli/bench/loops.js';
+import { Tally } from '../../src/cli/bench/tally.js';
+import { asError } from '../../src/stdx/as-error.js';
+import { clock, closedLoop, type Round } from '../support/closed-loop.js';
+import { DataSet } from '../support/data-set.js';
+import { numberOf } from '../support/flags.js';
+import { startCassandra } from './peers/cassandra.js';
+import { NotInstalled, type Contender } from './peers/contender.js';
+import { startEtcd } from './peers/etcd.js';
+import { latencyPlot, RATES, type Point } from './peers/latency-plot.js';
+import { startValkey } from './peers/valkey.js';
+import { startRealCluster } from '../support/real-cluster.js';
+import { printReport } from '../support/report.js';
+import { stealMeter } from '../support/usage.js';
+
+/** Runs kv and other stores one after the other, with the same client loop. Installs nothing. */
+const USAGE =
+  'npm run bench -- peers [--only kv,etcd,valkey,cassandra] [--seconds 10] [--warm-up 30] [--keys 20000] [--plot FILE.svg] [--json]';
+
+const STORES = new Map([
+  ['kv', startKv],
+  ['etcd', startEtcd],
+  ['valkey', startValkey],
+  ['cassandra', startCassandra],
+]);
+/** Value sizes, each with its numbers of operations in flight. */
+const CASES = [
+  [1_024, [256, 1]],
+  [10_240, [256]],
+] as const;
+const LOADERS = 64;
+const OVERLOADED_MS = 1_000;
+
+interface Options {
+  readonly durationMs: number;
+  readonly warmUpMs: number;
+  readonly keys: number;
+}
+
+async function startKv(): Promise<Contender> {
+  const cluster = await startRealCluster(3);
+  const client = cluster.client();
+  return {
+    pids: cluster.pids,
+    put: (key, value) => client.put(key, value, { level: 'quorum' }),
+    get: async (key) => (await client.get(key, { level: 'quorum' })).found,
+    stop: async () => {
+      await client.close();
+      await cluster.stop();
+    },
+  };
+}
+
+/** Returns the results by the name of their case. */
+async function measure(
+  store: Contender,
+  { durationMs, warmUpMs, keys }: Options,
+): Promise<Map<string, Round>> {
+  const { pids } = store;
+  const rounds = new Map<string, Round>();
+  for (const [valueBytes, concurrencies] of CASES) {
+    const data = new DataSet('user', keys, valueBytes);
+    const put = (n: number): Promise<unknown> => store.put(data.key(n * 7_919), data.value(n));
+    const get = async (n: number): Promise<void> => {
+      if (!(await store.get(data.key(n * 7_919)))) throw new Error('a key is missing');
+    };
+    await Promise.all(
+      Array.from({ length: LOADERS }, async (_, worker) => {
+        for (let n = worker; n < keys; n += LOADERS) await put(n);
+      }),
+    );
+    for (const [name, operate] of Object.entries({ put, get })) {
+      await closedLoop({ pids, inFlight: concurrencies[0], durationMs: warmUpMs }, operate);
+      for (const inFlight of concurrencies)
+        rounds.set(
+          `${name} ${valueBytes / 1024} KB, ${inFlight} in flight`,
+          await closedLoop({ pids, inFlight, durationMs }, operate),
+        );
+    }
+  }
+  return rounds;
+}
+
+/** Raises a fixed rate on the values that `measure` wrote last, until the store falls behind. */
+async function curveOf(store: Contender, { durationMs, warmUpMs, keys }: Options) {
+  const data = new DataSet('user', keys, 10_240);
+  const run = async (perSecond: number, ms: number) => {
+    const [tally, steal] = [new Tally(), stealMeter()];
+    await openLoop({ clock, perSecond, durationMs: ms, tally: () => tally }, async (n) => {
+      const key = data.key((perSecond + n) * 7_919);
+      if (n % 6 === 0) await store.put(key, data.value(n));
+      else if (!(await store.get(key))) throw new Error('a key is missing');
+    });
+    const msAt = (percent: number): number => Number(tally.all().percentile(percent).toFixed(1));
+    const [failed, stealPercent] = [tally.failed + tally.missed, (100 * steal()).toFixed(1)];
+    return { perSecond, p50Ms: msAt(50), p99Ms: msAt(99), failed, stealPercent };
+  };
+  await run(1_000, warmUpMs);
+  const points = [];
+  for (const rate of RATES) {
+    const point = await run(rate, durationMs);
+    points.push(point);
+    if (point.failed > 0 || point.p99Ms > OVERLOADED_MS) break;
+  }
+  return points;
+}
+
+function rowsOf(results: ReadonlyMap<string, ReadonlyMap<string, Round>>): object[] {
+  return [...results].flatMap(([store, rounds]) =>
+    [...rounds].map(([name, { perSecond, p50Ms, p99Ms, nodesCpuUs, clientCpuUs, failed }]) => {
+      const own = results.get('kv')?.get(name);
+      return {
+        ...{ store, case: name, perSecond: Math.round(perSecond) },
+        kvOverThis: own === undefined ? '' : (own.perSecond / perSecond).toFixed(2),
+        // A slow client library takes CPU from its servers, which lowers their rate but not this ratio.
+        byServerCpu: own === undefined ? '' : (nodesCpuUs / own.nodesCpuUs).toFixed(2),
+        ...{ p50Ms: p50Ms.toFixed(2), p99Ms: p99Ms.toFixed(1) },
+        ...{ nodesCpuUs: Math.round(nodesCpuUs), clientCpuUs: Math.round(clientCpuUs), failed },
+      };
+    }),
+  );
+}
+
+async function main(): Promise<void> {
+  const { values: flags } = parseArgs({
+    options: {
+      only: { type: 'string', default: [...STORES.keys()].join() },
+      seconds: { type: 'string', default: '10' },
+      'warm-up': { type: 'string', default: '30' },
+      keys: { type: 'string', default: '20000' },
+      plot: { type: 'string' },
+      json: { type: 'boolean', default: false },
+    },
+  });
+  const options = {
+    durationMs: 1_000 * numberOf('--seconds', flags.seconds),
+    warmUpMs: 1_000 * numberOf('--warm-up', flags['warm-up']),
+    keys: numberOf('--keys', flags.keys),
+  };
+  const chosen = flags.only.split(',').map((name) => {
+    const start = STORES.get(name);
+    if (start === undefined) throw new Error(`unknown store "${name}"`);
+    return { name, start };
+  });
+  const results = new Map<string, Map<string, Round>>();
+  const curves = new Map<string, readonly Point[]>();
+  for (const { name, start } of chosen) {
+    try {
+      const store = await start();
+      process.stderr.write(`measuring ${name}\n`);
+      try {
+        results.set(name, await measure(store, options));
+        curves.set(name, await curveOf(store, options));
+      } finally {
+        await store.stop();
+      }
+    } catch (error) {
+      const isMissing = error instanceof NotInstalled;
+      process.stderr.write(
+        `${name} ${isMissing ? 'is skipped' : 'failed'}: ${asError(error).message}\n`,
+      );
+      if (isMissing) continue;
+      // Its servers may still run, and would slow the next store.
+      process.exitCode = 1;
+      break;
+    }
+  }
+  const title =
+    "three nodes and the client on this machine; byServerCpu is kv's operations per second of server CPU, divided by this store's";
+  printReport(title, rowsOf(results), flags);
+  const points = [...curves].flatMap(([store, all]) => all.map((point) => ({ store, ...point })));
+  printReport('10 KB at a fixed rate, one write to five reads', points, flags);
+  if (flags.plot !== undefined) writeFileSync(flags.plot, latencyPlot(curves, RATES));
+}
+
+await main().catch((error: unknown) => {
+  process.stderr.write(`${asError(error).message}\n${USAGE}\n`);
+  process.exitCode = 2;
+});
+process.exit();

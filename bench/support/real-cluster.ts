@@ -1,0 +1,117 @@
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { prepareCertificates, tlsFlags } from '../../src/cli/dev/dev-certificates.js';
+import { devLogin } from '../../src/cli/dev/dev-dir.js';
+import { loadTls } from '../../src/cli/security/load-login.js';
+import type { KvClient } from '../../src/client/client.js';
+import type { Endpoint } from '../../src/client/transport.js';
+import { RealCluster as Nodes } from '../../test/support/processes/real-cluster.js';
+import { endpointOf } from '../../test/support/processes/real-node.js';
+import { startRouter } from '../../test/support/processes/real-router.js';
+import { Stage } from '../../test/support/processes/stage.js';
+import { isAlive, ROOT, type StagedProcess } from '../../test/support/processes/staged-process.js';
+
+const SETTLE_MS = 600_000;
+const QUIET = ['--log-level', 'error'];
+/** Node.js options for the nodes, such as `--cpu-prof`. */
+const NODE_ARGS = process.env.BENCH_NODE_ARGS?.match(/\S+/g) ?? [];
+
+/** Node processes on loopback, with fresh data in a temporary directory. */
+export interface RealCluster {
+  readonly endpoints: readonly Endpoint[];
+  /** Of the nodes that run. */
+  readonly pids: readonly number[];
+  /** Connects to the nodes, or to a router. */
+  client(router?: Endpoint): KvClient;
+  /** Starts a router, which stops with the cluster. */
+  addRouter(): Promise<{ readonly endpoint: Endpoint; readonly pid: number }>;
+  /** Empty without the option `redis`. */
+  readonly redisPorts: readonly number[];
+  directoryOf(name: string): string;
+  /** Starts another node, which is staged to join. */
+  add(name: string): Promise<void>;
+  /** Signals a node and waits for it to exit. */
+  kill(name: string, signal: NodeJS.Signals): Promise<void>;
+  /** Restarts a stopped node on its previous ports. */
+  restart(name: string, flags?: readonly string[]): Promise<void>;
+  stop(): Promise<void>;
+}
+
+interface ClusterOptions {
+  readonly secure?: boolean;
+  readonly keptIn?: string;
+  readonly redis?: boolean;
+  readonly nodeFlags?: readonly string[];
+}
+
+/**
+ * Starts `count` nodes from a build and waits until they agree on the ring. `keptIn` is a directory
+ * that may hold their data already, and keeps it afterwards.
+ */
+export async function startRealCluster(
+  count: number,
+  launcher = join(ROOT, 'bin/run.js'),
+  { secure = false, keptIn, redis = false, nodeFlags = [] }: ClusterOptions = {},
+): Promise<RealCluster> {
+  const dir = resolve(keptIn ?? mkdtempSync(join(tmpdir(), 'kv-bench-')));
+  mkdirSync(dir, { recursive: true });
+  const stage = new Stage(undefined, { dir, launcher, env: process.env, nodeOptions: NODE_ARGS });
+  // A benchmark that dies must not leave nodes behind.
+  process.once('exit', () => {
+    void stage.stop('SIGKILL');
+    if (keptIn === undefined) rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
+  });
+  // A restart is measured from the moment at which the node serves. Older builds lack the flag.
+  const manifest = readFileSync(join(launcher, '../../oclif.manifest.json'), 'utf8');
+  const warmUp = manifest.includes('KV_NODE_WARM_UP') ? ['--warm-up', '0'] : [];
+  if (secure) await prepareCertificates(dir, ['n1']);
+  const nodes = new Nodes(stage, [...QUIET, ...warmUp, ...nodeFlags], {
+    tls: loadTls(devLogin(dir)),
+  });
+  const add = async (name: string): Promise<void> => {
+    const flags = name === 'n1' ? ['--init'] : ['--join', nodes.node('n1').ready.listen];
+    if (redis) flags.push('--redis-listen', '127.0.0.1:0');
+    if (secure) await prepareCertificates(dir, [name]);
+    showOutput(await nodes.startNode(name, [...tlsFlags(dir, name), ...flags]));
+  };
+  for (let i = 1; i <= count; i++) await add(`n${i}`);
+  await nodes.agreed(SETTLE_MS);
+  const endpoints = nodes.running().map(({ client }) => client);
+  return {
+    endpoints,
+    get pids() {
+      return nodes.running().flatMap(({ process: { pid } }) => (isAlive(pid) ? pid : []));
+    },
+    redisPorts: redis ? nodes.running().map(({ ready }) => endpointOf(ready.redis ?? '').port) : [],
+    client: (router) => nodes.client(router ? [router] : endpoints),
+    addRouter: async () => {
+      const flags = ['--join', nodes.endpoints(), '--drain-delay', '0s', ...QUIET];
+      const router = await startRouter(stage, 'router', flags);
+      showOutput(router);
+      return { endpoint: router.client, pid: router.process.pid };
+    },
+    directoryOf: (name) => join(dir, name),
+    add,
+    kill: async (name, signal) => {
+      await nodes.node(name).process.stop(signal);
+    },
+    restart: async (name, flags = []) => {
+      showOutput(await nodes.restart(name, [...tlsFlags(dir, name), ...flags]));
+    },
+    stop: async () => {
+      await stage.stop('SIGTERM');
+      if (keptIn === undefined) await stage.clear();
+    },
+  };
+}
+
+function showOutput(server: { readonly process: StagedProcess }): void {
+  server.process.copyOutput((text) => process.stderr.write(text));
+}
+
+/** The user's settings and current context must not reach a benchmark of the defaults. */
+export function defaultEnvironment(): NodeJS.ProcessEnv {
+  const kept = Object.entries(process.env).filter(([name]) => !name.startsWith('KV_'));
+  return { ...Object.fromEntries(kept), XDG_CONFIG_HOME: '/nonexistent' };
+}
