@@ -32,6 +32,7 @@ import {
   type OptionChecks,
 } from './input/arguments.js';
 import { repairCall, type RepairInput } from './input/repair-input.js';
+import { DeleteRequest, PutRequest, ReadRequest } from './input/key-requests.js';
 import { transactRequest, writeRequest } from './input/requests.js';
 import { transactionOf, type TransactionInput } from './input/transaction-input.js';
 import type { Merge } from './merges.js';
@@ -112,12 +113,11 @@ export class KvClient {
    * @throws KvError; `outcome` shows whether the write may have been applied
    */
   async put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<WriteResult> {
-    const [keyBytes, valueBytes] = [bytesOf('key', key), bytesOf('value', value)];
+    const keyBytes = bytesOf('key', key);
+    const valueBytes = bytesOf('value', value);
     this.#check<PutOptions>(options, PUT_OPTIONS);
-    const ttlMs = options.ttlMs ?? undefined;
-    const expiresAtMs = options.expiresAtMs ?? undefined;
-    const write = { kind: 'put', key: keyBytes, value: valueBytes, ttlMs, expiresAtMs } as const;
-    return await this.#write(writeRequest(write, options, this.#options), options);
+    const request = new PutRequest(keyBytes, valueBytes, options, this.#options);
+    return await this.#write(writeRequest(request, options), options);
   }
 
   /**
@@ -125,9 +125,10 @@ export class KvClient {
    * @throws KvError as for `put`
    */
   async delete(key: BytesLike, options: DeleteOptions = {}): Promise<WriteResult> {
-    const write = { kind: 'delete', key: bytesOf('key', key) } as const;
+    const keyBytes = bytesOf('key', key);
     this.#check<PutOptions>(options, PUT_OPTIONS);
-    return await this.#write(writeRequest(write, options, this.#options), options);
+    const request = new DeleteRequest(keyBytes, options, this.#options);
+    return await this.#write(writeRequest(request, options), options);
   }
 
   /**
@@ -419,17 +420,8 @@ export class KvClient {
 
   async #read(kind: 'get' | 'exists', key: Uint8Array, options: GetOptions): Promise<ReadResult> {
     this.#check<GetOptions & WriteOptions>(options, GET_OPTIONS);
-    const result = await this.#dispatcher.run(
-      {
-        kind,
-        key,
-        namespace: options.namespace ?? this.#options.namespace ?? 'default',
-        level: canonicalLevel(options.level ?? this.#options.level ?? ''),
-        trace: options.trace ?? false,
-        maxStaleMs: options.maxStaleMs ?? undefined,
-      },
-      options,
-    );
+    const request = new ReadRequest(kind, key, options, this.#options);
+    const result = await this.#dispatcher.run(request, options);
     if (result.kind !== 'read')
       throw new KvError('KV_INTERNAL', `received a write response to a ${kind} request`);
     if (!result.found && !this.#calls.isClosed) await this.#pin.confirmAbsence();

@@ -9,11 +9,10 @@ import {
 } from '../../core/operations.js';
 import { compareVersions } from '../../core/version/version.js';
 import type { Timer } from '../../env/clock.js';
-import { filled } from '../../stdx/filled.js';
-import { transientBytes } from '../../stdx/transient-bytes.js';
 import type { OperationContext } from '../operations/operation-context.js';
 import { isResponsive, type Attempt, type AttemptOwner } from '../operations/stall-detector.js';
 import { takesTurn } from '../policies/route-policy.js';
+import { Mark, Part } from './direct-part.js';
 import type { DirectPlan, DirectQuorums } from './direct-quorums.js';
 
 type Read = Extract<ClientResult, { readonly kind: 'read' }>;
@@ -48,13 +47,16 @@ export interface DirectOwner {
 export class DirectAttempt implements AttemptOwner {
   readonly #context: OperationContext;
   readonly #quorums: DirectQuorums;
-  readonly #call: DirectCall;
+  readonly #request: ClientRequest;
+  readonly #plan: DirectPlan;
+  readonly #start: number;
+  readonly #timeoutMs: number;
   readonly #states: PartState[];
   readonly #sentMs: number;
   /** The same in all parts of a put, so that they store one expiry. */
   readonly #nodeMs: number;
-  /** The requests that were sent, by replica. */
-  readonly #requests: ClientRequest[] = [];
+  /** The parts that were sent, by replica. */
+  readonly #parts: (Part | undefined)[];
   #owner: DirectOwner | undefined;
   #timer: Timer | undefined;
   /** The replica that counts the operation, and whether it has. */
@@ -73,19 +75,24 @@ export class DirectAttempt implements AttemptOwner {
   constructor(context: OperationContext, quorums: DirectQuorums, call: DirectCall) {
     this.#context = context;
     this.#quorums = quorums;
-    this.#call = call;
-    this.#states = filled<PartState>(call.plan.nodes.length, 'unsent');
+    this.#request = call.request;
+    this.#plan = call.plan;
+    this.#start = call.start;
+    this.#timeoutMs = call.timeoutMs;
+    this.#states = call.plan.nodes.map(() => 'unsent');
+    this.#parts = call.plan.nodes.map(() => undefined);
     this.#sentMs = context.clock.monotonicMs();
     this.#nodeMs = call.request.kind === 'put' ? quorums.nodeTime.at(this.#sentMs) : 0;
   }
 
   /** Whether some replica has stored the write, or may still store it. */
   get mayHaveApplied(): boolean {
-    return isWrite(this.#call.request) && (this.#isApplied || this.#open() > 0);
+    return isWrite(this.#request) && (this.#isApplied || this.#open() > 0);
   }
 
   start(owner: DirectOwner): void {
-    const { request, plan } = this.#call;
+    const request = this.#request;
+    const plan = this.#plan;
     const count = isWrite(request) ? plan.nodes.length : plan.needed;
     this.#first = this.#nextReplica();
     const attempt = this.#send(this.#first, 'counted', request.kind);
@@ -94,7 +101,7 @@ export class DirectAttempt implements AttemptOwner {
     // A broken connection fails its part at once, so the owner is set only now.
     this.#owner = owner;
     const { lateMs, slowMs } = attempt.replyTime;
-    const giveUpMs = Math.min(Math.max(LIMITS.stallFailoverMs, lateMs), this.#call.timeoutMs / 2);
+    const giveUpMs = Math.min(Math.max(LIMITS.stallFailoverMs, lateMs), this.#timeoutMs / 2);
     this.#wait(count < plan.nodes.length ? Math.min(slowMs, giveUpMs) : giveUpMs, giveUpMs);
     this.#evaluate();
   }
@@ -105,14 +112,14 @@ export class DirectAttempt implements AttemptOwner {
     this.#owner = undefined;
     this.#timer?.cancel();
     this.#states.forEach((state, replica) => {
-      if (isOpen(state) && this.#call.plan.connections[replica]!.hasUnsent?.() !== false)
-        detach(this.#requests[replica]!);
+      if (isOpen(state) && this.#plan.connections[replica]!.hasUnsent?.() !== false)
+        this.#parts[replica]!.detach();
     });
   }
 
   /** A silent replica is no overload, so its spare costs no token. */
   onStall({ connection }: Attempt): boolean {
-    const replica = this.#call.plan.connections.indexOf(connection);
+    const replica = this.#plan.connections.indexOf(connection);
     if (this.#states[replica] === 'pending') this.#giveUpOn(replica);
     this.#evaluate();
     return false;
@@ -120,16 +127,13 @@ export class DirectAttempt implements AttemptOwner {
 
   /** Returns the next replica to ask: the first in turn that is neither late nor cold, if there is one. */
   #nextReplica(): number {
-    const { connections } = this.#call.plan;
+    const { connections } = this.#plan;
     let late = -1;
     for (let i = 0; i < connections.length; i++) {
-      const replica = (this.#call.start + i) % connections.length;
+      const replica = (this.#start + i) % connections.length;
       if (this.#states[replica] !== 'unsent') continue;
       const connection = connections[replica]!;
-      if (
-        !this.#quorums.isLate(connection, this.#sentMs) &&
-        takesTurn(connection, this.#call.start)
-      )
+      if (!this.#quorums.isLate(connection, this.#sentMs) && takesTurn(connection, this.#start))
         return replica;
       if (late === -1) late = replica;
     }
@@ -138,16 +142,18 @@ export class DirectAttempt implements AttemptOwner {
 
   #send(replica: number, role: DirectPart['role'], kind: ClientRequest['kind']): Attempt {
     const { clock, stalls, window } = this.#context;
-    const { request, plan, timeoutMs } = this.#call;
+    const request = this.#request;
+    const plan = this.#plan;
+    const timeoutMs = this.#timeoutMs;
     const waitedMs =
       role === 'counted' ? this.#quorums.waitsOf(request).take(this.#sentMs) : undefined;
-    const part = partOf(request, kind, this.#mark(role, waitedMs, undefined));
+    const part = new Part(request, kind, new Mark(role, plan, this.#nodeMs, waitedMs));
     const connection = plan.connections[replica]!;
     const attempt = stalls.watch(connection, request, this);
     this.#states[replica] = 'pending';
-    this.#requests[replica] = part;
+    this.#parts[replica] = part;
     const leftMs = Math.min(this.#sentMs + timeoutMs - attempt.sentMs, LIMITS.requestMs);
-    connection.operate(part, Math.max(1, leftMs), (result) => {
+    connection.operate(part.request, Math.max(1, leftMs), (result) => {
       const nowMs = clock.monotonicMs();
       stalls.ended(attempt);
       if (isResponsive(result)) attempt.health.recordReply(nowMs);
@@ -168,13 +174,9 @@ export class DirectAttempt implements AttemptOwner {
     return attempt;
   }
 
-  #mark(role: DirectPart['role'], waitedMs?: number, missed?: string): DirectPart {
-    const { map, fingerprint: replicas, needed } = this.#call.plan;
-    return { role, epoch: map.epoch, replicas, needed, waitedMs, nowMs: this.#nodeMs, missed };
-  }
-
   #record(replica: number, result: ClientResult | KvError): PartState {
-    const { plan, request } = this.#call;
+    const plan = this.#plan;
+    const request = this.#request;
     const direct = result instanceof KvError ? undefined : result.direct;
     if (direct?.declined !== undefined) {
       this.#reason ??= direct.declined;
@@ -202,7 +204,8 @@ export class DirectAttempt implements AttemptOwner {
 
   #evaluate(): void {
     if (this.#owner === undefined) return;
-    const { request, plan } = this.#call;
+    const request = this.#request;
+    const plan = this.#plan;
     const served = this.#count('served');
     if (!isWrite(request)) {
       if (this.#reason !== undefined) this.#fallBack(this.#reason);
@@ -218,7 +221,7 @@ export class DirectAttempt implements AttemptOwner {
 
   #lacksValue(): boolean {
     const read = this.#read;
-    return this.#call.request.kind === 'get' && read?.found !== false && read?.value === undefined;
+    return this.#request.kind === 'get' && read?.found !== false && read?.value === undefined;
   }
 
   /** After `delayMs`, turns from late replicas to spare ones. Falls back after `giveUpMs`. */
@@ -233,7 +236,7 @@ export class DirectAttempt implements AttemptOwner {
 
   #onLate(leftMs: number): void {
     if (this.#owner === undefined || this.#hasFallenBack) return;
-    const { connections } = this.#call.plan;
+    const { connections } = this.#plan;
     const pending = this.#replicasIn('pending');
     if (leftMs <= 0) {
       for (const replica of [...pending, ...this.#replicasIn('late')])
@@ -255,7 +258,8 @@ export class DirectAttempt implements AttemptOwner {
   }
 
   #agree(): void {
-    const { request, plan } = this.#call;
+    const request = this.#request;
+    const plan = this.#plan;
     const owner = this.#owner;
     const tookMs = this.#waitedMs();
     const coordinator = plan.nodes[this.#first]!.name;
@@ -293,8 +297,7 @@ export class DirectAttempt implements AttemptOwner {
 
   /** Waits for the replicas that an acknowledged write did not need. */
   #follow(): void {
-    const request = this.#requests[this.#first]!;
-    Object.assign(request, { key: copyOf(request.key) });
+    this.#parts[this.#first]!.keepKey();
     this.#quorums.follow();
     this.#followed = this.#states.length - this.#count('served');
     this.#states.forEach((state, replica) => {
@@ -304,14 +307,15 @@ export class DirectAttempt implements AttemptOwner {
 
   /** Asks the replicas that have the write, in turn, to keep a hint for one that missed it. */
   #settle(missed: number, holders = this.#replicasIn('served')): void {
-    const { nodes, connections } = this.#call.plan;
+    const { nodes, connections } = this.#plan;
     const [holder] = holders;
     if (this.#states[missed] !== 'failed' || holder === undefined || this.#context.isClosed()) {
       if (--this.#followed === 0) this.#quorums.unfollow();
       return;
     }
-    const mark = this.#mark('hint', undefined, nodes[missed]!.nodeId);
-    const request = partOf(this.#requests[this.#first]!, 'exists', mark);
+    const mark = new Mark('hint', this.#plan, this.#nodeMs);
+    mark.missed = nodes[missed]!.nodeId;
+    const { request } = new Part(this.#parts[this.#first]!.request, 'exists', mark);
     connections[holder]!.operate(request, LIMITS.requestMs, (result) => {
       const isKept = !(result instanceof KvError) && result.direct?.declined === undefined;
       this.#settle(missed, isKept ? [] : holders.slice(1));
@@ -343,44 +347,4 @@ function isOpen(state: PartState): boolean {
 function isSame(a: Read, b: Read): boolean {
   if (a.version === undefined || b.version === undefined) return a.version === b.version;
   return compareVersions(a.version, b.version) === 0 && a.direct?.checksum === b.direct?.checksum;
-}
-
-/** Lists each field, because object spread is slow on this hot path. */
-function partOf(
-  request: ClientRequest,
-  kind: ClientRequest['kind'],
-  direct: DirectPart,
-): ClientRequest {
-  const { namespace, key, level, trace, caller } = request;
-  if (kind === 'put' && request.kind === 'put') {
-    const { value, ttlMs, expiresAtMs, version } = request;
-    return {
-      kind,
-      namespace,
-      key,
-      value,
-      ttlMs,
-      expiresAtMs,
-      level,
-      trace,
-      version,
-      caller,
-      direct,
-    };
-  }
-  if (kind === 'delete' && request.kind === 'delete')
-    return { kind, namespace, key, level, trace, version: request.version, caller, direct };
-  return { kind: kind === 'get' ? kind : 'exists', namespace, key, level, trace, caller, direct };
-}
-
-/** Gives a write that may not have left yet its own bytes. */
-function detach(part: ClientRequest): void {
-  if (part.kind === 'put') Object.assign(part, { value: copyOf(part.value) });
-  if (isWrite(part)) Object.assign(part, { key: copyOf(part.key) });
-}
-
-function copyOf(bytes: Uint8Array): Uint8Array {
-  const copy = transientBytes(bytes.length);
-  copy.set(bytes);
-  return copy;
 }

@@ -74,7 +74,7 @@ const noRest = (): Rest => ({ untilMs: -Infinity, reason: 'ring' });
 const rulesOf = memoize((_: TokenMap) => ({
   all: noRest(),
   levels: new Map<string, Map<string, LevelRule>>(),
-  sets: new Map<readonly RoutedNode[], { readonly fingerprint: number; isMoving: boolean }>(),
+  sets: new Map<readonly RoutedNode[], { plan: DirectPlan | undefined; isMoving: boolean }>(),
 }));
 
 /**
@@ -199,14 +199,16 @@ export class DirectQuorums {
     const nodes = map.replicasOf(request.key, request.namespace);
     if (nodes.length < 2) return 'level';
     let set = sets.get(nodes);
-    if (set === undefined)
-      sets.set(nodes, (set = { fingerprint: fingerprintOf(nodes), isMoving: false }));
+    if (set === undefined) sets.set(nodes, (set = { plan: undefined, isMoving: false }));
     if (set.isMoving) return 'moving';
     const connections = this.#connect(nodes, nowMs);
     if (typeof connections === 'string') return connections;
     // Only the replicas know the namespace's default level. They correct a wrong guess.
     const needed = rule.needed ?? majority(nodes.length);
-    return { map, nodes, connections, fingerprint: set.fingerprint, needed };
+    const { plan } = set;
+    if (plan?.needed === needed && plan.connections.every((one, i) => one === connections[i]))
+      return plan;
+    return (set.plan = { map, nodes, connections, fingerprint: fingerprintOf(nodes), needed });
   }
 
   #connect(nodes: readonly RoutedNode[], nowMs: number): ClientConnection[] | IndirectReason {

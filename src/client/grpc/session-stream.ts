@@ -34,7 +34,7 @@ import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js
 import { keepShapes } from '../../stdx/keep-shapes.js';
 import { QueueFull, showsStarvation, type AdmitsCluster } from '../transport.js';
 import { Linger } from './linger.js';
-import { ScavengePacer } from './scavenge-pacer.js';
+import { HeapPacer } from './heap-pacer.js';
 
 /** Throughput, in bytes per ms, at which the largest message takes half the request timeout. */
 const FAST = (2 * LIMITS.streamMessageBytes) / LIMITS.requestMs;
@@ -42,7 +42,7 @@ const FAST = (2 * LIMITS.streamMessageBytes) / LIMITS.requestMs;
 const OVERDUE_MS = 100;
 
 /** All clients of a thread share its heap. */
-const pacer = new ScavengePacer();
+const pacer = new HeapPacer();
 
 /** State that the sessions of one client share. */
 export interface SessionGroup {
@@ -260,6 +260,7 @@ export class SessionStream {
     }
     const time = { stream: this, beganMs: this.#clock.monotonicMs(), remainingMs };
     const operation = new Operation(request, time, (result) => {
+      pacer.ended();
       this.#group.pending -= 1;
       this.#pendingBytes -= operation.bytes;
       done(result);
@@ -272,6 +273,7 @@ export class SessionStream {
       done(new QueueFull());
       return;
     }
+    pacer.started();
     this.#group.pending += 1;
     this.#pendingBytes += operation.bytes;
     if (this.#pending.size > 1) this.#linger.overlapped(time.beganMs);
@@ -335,8 +337,7 @@ export class SessionStream {
     const remainingMs = operation.remainingMs(operation.sentMs);
     const { id, request } = operation;
     writeClientOp(writer, { id, request, remainingMs });
-    pacer.started();
-    pacer.allocated(operation.bytes, operation.sentMs);
+    pacer.allocated(operation.bytes);
   }
 
   /** Returns the error for a request that this node would misread. */
@@ -386,7 +387,7 @@ export class SessionStream {
 
   #frame(bytes: Uint8Array): void {
     this.#lastFrameMs = this.#clock.monotonicMs();
-    pacer.allocated(bytes.length, this.#lastFrameMs);
+    pacer.allocated(bytes.length);
     const frame = decodeServerFrame(bytes);
     if ((frame.leave ?? frame.idle) === true) this.leave(frame.idle === true);
     this.#settle(frame.results);

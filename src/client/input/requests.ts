@@ -10,41 +10,33 @@ import {
 } from '../../core/transaction.js';
 import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
 import type { Clock } from '../../env/clock.js';
-import type { ClientOptions, PutOptions, TransactOptions } from '../options.js';
+import type { PutOptions, TransactOptions } from '../options.js';
 import { bytesOf } from './arguments.js';
+import type { Defaults, DeleteRequest, PutRequest } from './key-requests.js';
 import { conditionsIn } from './transaction-input.js';
-
-type Defaults = Pick<ClientOptions, 'namespace' | 'level'>;
 
 /** Longer than any context, and short enough to fit a frame beside the largest value. */
 const CONTEXT_BYTES_MAX = 48 * 1024;
 
-/**
- * Builds a put or delete. With a condition or an id, it becomes a transaction. The version is
- * assigned when the write is sent.
- */
+/** Completes a put or delete. With a condition or an id, it becomes a transaction. */
 export function writeRequest(
-  write: Exclude<TransactionWrite, { readonly kind: 'add' }>,
+  request: PutRequest | DeleteRequest,
   options: PutOptions,
-  defaults: Defaults,
 ): ClientRequest {
-  const conditions = conditionsIn(write.key, options);
-  const context = contextOf(options.context ?? undefined);
-  if (conditions.length > 0 || typeof options.id === 'string') {
-    if (context === undefined)
-      return transactRequest({ conditions, writes: [write] }, options, defaults);
+  const conditions = conditionsIn(request.key, options);
+  request.context = contextOf(options.context ?? undefined);
+  if (conditions.length === 0 && typeof options.id !== 'string') return request;
+  if (request.context !== undefined)
     throw badUsage(
       'a context is for siblings mode, conditions and ids are for serial mode: use only one',
     );
-  }
-  return {
-    namespace: options.namespace ?? defaults.namespace ?? 'default',
-    level: canonicalLevel(options.level ?? defaults.level ?? ''),
-    trace: options.trace ?? false,
-    version: undefined,
-    context,
-    ...write,
-  };
+  return transactRequest({ conditions, writes: [writeIn(request)] }, options, request);
+}
+
+function writeIn(request: PutRequest | DeleteRequest): TransactionWrite {
+  if (request.kind === 'delete') return { kind: request.kind, key: request.key };
+  const { kind, key, value, ttlMs, expiresAtMs } = request;
+  return { kind, key, value, ttlMs, expiresAtMs };
 }
 
 /** Builds the request for a transaction. */

@@ -36,6 +36,21 @@ export interface ClientStats extends OperationStats, CacheStats, DirectStats {
 
 const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
 
+/** A class, for the same reason as its request: see `key-requests.ts`. */
+class Call implements OperationCall {
+  readonly request: ClientRequest;
+  readonly timeoutMs: number;
+  readonly start: number;
+  readonly signal: AbortSignal | undefined;
+
+  constructor(request: ClientRequest, timeoutMs: number, start: number, signal?: AbortSignal) {
+    this.request = request;
+    this.timeoutMs = timeoutMs;
+    this.start = start;
+    this.signal = signal;
+  }
+}
+
 /** Sends requests to one cluster. It holds the connections, a copy of the ring and the clock for versions. */
 export class Dispatcher {
   readonly pin: ClusterPin;
@@ -124,7 +139,7 @@ export class Dispatcher {
         await this.ring.known(timeoutMs);
         timeoutMs -= clock.monotonicMs() - beganMs;
       }
-      const call = { request, timeoutMs, start, signal: options.signal };
+      const call = new Call(request, timeoutMs, start, options.signal);
       const end = await new Promise<ClientResult | KvError>((resolve) => {
         this.send(call, resolve);
       });

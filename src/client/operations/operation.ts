@@ -67,13 +67,15 @@ export function runOperation(
   new Operation(context, call, done).enter();
 }
 
+const NONE_TRIED: readonly ClientConnection[] = [];
+
 class Operation implements Sendable, AttemptOwner, DirectOwner {
   readonly #context: OperationContext;
   readonly #call: OperationCall;
   readonly #done: (result: ClientResult | KvError) => void;
   readonly #place: WindowPlace;
   readonly #state: RetryState;
-  readonly #tried: ClientConnection[] = [];
+  #tried = NONE_TRIED;
   /** The client's own steps of a traced operation. */
   #steps: TraceStep[] | undefined;
   /** Counts restamps. The reply to an earlier version no longer matters. */
@@ -196,7 +198,7 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
   }
 
   #sendHedge(connection: ClientConnection): void {
-    this.#tried.push(connection);
+    this.#tried = this.#tried.concat(connection);
     this.#hedgeError = undefined;
     this.#hedge = this.#watch(connection);
     this.#send(this.#hedge);
@@ -253,7 +255,7 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
       this.#end(this.#verdict(new KvError('KV_UNREACHABLE', 'no known endpoints')));
       return;
     }
-    this.#tried.push(connection);
+    this.#tried = this.#tried.concat(connection);
     const gate = this.#context.gates?.find(connection, this.#state.request);
     if (gate === undefined || !this.#hold(gate, connection, false))
       this.#send(this.#watch(connection));
