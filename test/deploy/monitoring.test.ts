@@ -107,7 +107,8 @@ describe('a Prometheus that scrapes a secured cluster', () => {
     const redis = await SocketClient.open(router.ready.redis, tls);
     const empty = async (): Promise<readonly string[]> => {
       const titles: string[] = [];
-      await redis.pipeline(['GET k', 'NO-SUCH-COMMAND']);
+      // A rate needs two samples, and a refused call has no latency.
+      await Promise.all([redis.pipeline(['GET k', 'NO-SUCH-COMMAND']), kv('get k -n carts')]);
       for (const { title, expr } of PANEL_QUERIES) {
         const samples = await prometheus.query(filled(expr));
         if (samples.every(({ value }) => value[1] === 'NaN')) titles.push(title);
