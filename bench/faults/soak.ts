@@ -28,7 +28,7 @@ import {
  * docs/internals/benchmarking.md describes the load and the rules.
  *
  *     npm run bench -- soak [--minutes 120] [--share 0.25] [--data 256MiB] [--samples FILE]
- *       [--build DIR] [--json]
+ *       [--modes lww,serial,siblings] [--build DIR] [--json]
  */
 const options = parsedOptions();
 const NODES = ['n1', 'n2', 'n3'];
@@ -109,6 +109,7 @@ async function measure(): Promise<readonly Sample[]> {
       report(`${one.count} calls failed with ${one.code}: ${one.message}`);
     all.merge(calls.toData());
     if (number > count / 2) lastHalf.merge(calls.toData());
+    else workload.byMode = new Tally();
     const sample = sampleOf(dueMs / 1_000, calls);
     samples.push(sample);
     // These are not judged. They are totals, and tell a busy machine from a slow store.
@@ -147,7 +148,7 @@ const endpoints = cluster.endpoints.map(formatAddress).join();
 const library = pathToFileURL(join(options.build, LIBRARY)).href;
 const client = await ((await import(library)) as typeof Library).connect(endpoints);
 const { keys, valueBytes, periodMs } = options;
-const workload = new Workload(client, new DataSet('soak', keys, valueBytes), report);
+const workload = new Workload(client, new DataSet('soak', keys, valueBytes), report, options.modes);
 const upkeep = new Upkeep({ launcher, endpoints, client, periodMs, report });
 const [all, lastHalf] = [new Tally(), new Tally()];
 
@@ -188,6 +189,12 @@ const rows = trends.map(({ series, thirdQuarter, lastQuarter, limit, isLevel }) 
   level: isLevel ? 'yes' : 'NO',
 }));
 printReport('the last half of the run', rows, options);
+const modes = options.modes.map((mode) => ({
+  mode,
+  writeP99Ms: rounded(workload.byMode.of(`${mode} write`).percentile(99)),
+  readP99Ms: rounded(workload.byMode.of(`${mode} read`).percentile(99)),
+}));
+printReport('each mode in the last half', modes, options);
 const result = {
   keys,
   ...counts,

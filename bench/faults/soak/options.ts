@@ -6,6 +6,7 @@ import { ROOT } from '../../../test/support/processes/staged-process.js';
 import { LIBRARY } from '../availability/options.js';
 import { positiveOf, sizeOf } from '../../support/flags.js';
 import { MACHINE_LOAD } from '../../requests/mission/options.js';
+import { MODES } from './workload.js';
 
 /** On two cores, a backup under this load takes up to three minutes, and one that overruns skips the next. */
 const PERIOD_MS = 300_000;
@@ -22,6 +23,7 @@ export function optionsOf(args: string[]) {
     options: {
       minutes: { type: 'string', default: '120' },
       share: { type: 'string', default: '0.25' },
+      modes: { type: 'string', default: MODES.join() },
       data: { type: 'string', default: '256MiB' },
       samples: { type: 'string', default: resolve(ROOT, `.cache/soak/${stamp}.jsonl`) },
       build: { type: 'string', default: ROOT },
@@ -33,6 +35,9 @@ export function optionsOf(args: string[]) {
   const { writes, reads, valueBytes } = MACHINE_LOAD;
   const keys = Math.ceil(sizeOf('--data', values.data) / valueBytes);
   if (keys <= MAX_IN_FLIGHT) throw new Error('--data must be at least 20MiB');
+  const modes = MODES.filter((mode) => values.modes.split(',').includes(mode));
+  if (modes.length !== values.modes.split(',').length)
+    throw new Error(`--modes must list some of ${MODES.join()}, not "${values.modes}"`);
   const durationMs = 60_000 * positiveOf('--minutes', values.minutes);
   return {
     durationMs,
@@ -40,6 +45,7 @@ export function optionsOf(args: string[]) {
     periodMs: PERIOD_MS,
     rate: positiveOf('--share', values.share) * (writes + reads),
     writeShare: writes / (writes + reads),
+    modes,
     keys,
     valueBytes,
     samples: resolve(values.samples),

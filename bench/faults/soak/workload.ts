@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto';
+import { Tally } from '../../../src/cli/bench/tally.js';
 import type { KvClient } from '../../../src/client/client.js';
 import type { KvError } from '../../../src/core/errors.js';
 import { eachAtOnce } from '../../../src/stdx/at-once.js';
@@ -7,6 +8,7 @@ import { isRight, type Expected } from './expected.js';
 
 /** Each mode has a namespace of its name, and a third of the keys. */
 export const MODES = ['lww', 'serial', 'siblings'] as const;
+type Mode = (typeof MODES)[number];
 /** Of ten writes, one is a delete and two have a TTL. */
 const DELETE_TURN = 0;
 const TTL_TURNS = [3, 7];
@@ -17,7 +19,7 @@ const PATIENT = { timeoutMs: 60_000 };
 
 interface Key extends Expected {
   readonly name: string;
-  readonly namespace: (typeof MODES)[number];
+  readonly namespace: Mode;
   isBusy: boolean;
 }
 
@@ -29,6 +31,8 @@ type CallOptions = Partial<{ timeoutMs: number; level: 'all' }>;
  */
 export class Workload {
   wrongReads = 0;
+  /** The times of calls, such as `serial write`. A write of siblings includes the read of its context. */
+  byMode = new Tally();
   readonly #client: KvClient;
   readonly #data: DataSet;
   readonly #keys: readonly Key[];
@@ -36,13 +40,18 @@ export class Workload {
   #writes = 0;
 
   /** `data` must have more keys than there are calls in flight. */
-  constructor(client: KvClient, data: DataSet, report: (line: string) => void) {
+  constructor(
+    client: KvClient,
+    data: DataSet,
+    report: (line: string) => void,
+    modes: readonly Mode[] = MODES,
+  ) {
     this.#client = client;
     this.#data = data;
     this.#report = report;
     this.#keys = Array.from({ length: data.keys }, (_, n) => ({
       name: `soak:${n}`,
-      namespace: MODES[n % MODES.length]!,
+      namespace: modes[n % modes.length]!,
       last: undefined,
       doubtful: [],
       isBusy: false,
@@ -58,8 +67,10 @@ export class Workload {
     do key = this.#keys[randomInt(this.#keys.length)]!;
     while (key.isBusy);
     key.isBusy = true;
+    const startMs = performance.now();
     try {
       await (kind === 'read' ? this.#read(key, {}) : this.#write(key, {}));
+      this.byMode.of(`${key.namespace} ${kind}`).record(performance.now() - startMs);
     } finally {
       key.isBusy = false;
     }
