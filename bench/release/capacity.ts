@@ -7,7 +7,7 @@ const EXAMPLE = { bytes: 3e15, records: 3e11, writes: 300_000, reads: 1_000_000 
 const MACHINE = { bytes: 1e13, records: 1e9 };
 /** The part of a disk that live data should fill. */
 const DISK_SHARE = 0.65;
-const MACHINES = Math.ceil(EXAMPLE.bytes / DISK_SHARE / MACHINE.bytes);
+export const MACHINES = Math.ceil(EXAMPLE.bytes / DISK_SHARE / MACHINE.bytes);
 const VALUE_BYTES = 1e4;
 /** The rows of the table of common sizes. */
 const SIZES = [
@@ -56,11 +56,18 @@ function sizes(results: Results): string {
   );
 }
 
+/** The nodes that serve the example's load, or undefined if the measured one held no rate. */
+export function nodesNeeded(results: Results): number | undefined {
+  const [writes, reads] = ratesOf(results);
+  if (writes === 0) return undefined;
+  return Math.ceil(Math.max(EXAMPLE.writes / writes, EXAMPLE.reads / reads));
+}
+
 function nodes(results: Results): string {
   const [writes, reads] = ratesOf(results);
-  if (writes === 0)
+  const needed = nodesNeeded(results);
+  if (needed === undefined)
     return 'The measured node held no rate with a p99 below 10 ms, so the number of nodes for this load is not known.';
-  const needed = Math.ceil(Math.max(EXAMPLE.writes / writes, EXAMPLE.reads / reads));
   const perMachine = Math.ceil(needed / MACHINES);
   const members = perMachine * MACHINES;
   const records = EXAMPLE.records / members;

@@ -20,19 +20,16 @@ import {
   type Report,
   type Results,
   type Row,
+  type Run,
 } from './results.js';
 
-/** The passages about the goals: latency, availability and the soak. */
+/** The passages of the main benchmarks: latency, availability and the soak. */
 export const HEADLINES = {
   conditions,
   latency,
+  work,
   availability,
   soak,
-  'steady-goal': steadyGoal,
-  'work-goal': workGoal,
-  'soak-goal': soakGoal,
-  'availability-goal': availabilityGoal,
-  'safety-goal': safetyGoal,
 };
 
 /** Names the build and the machine. If the runs differ in them, it says which had which. */
@@ -62,105 +59,74 @@ export function p99sOf({ rows }: Report, rounds: 'counted' | 'all' | 'floor'): r
   );
 }
 
-/** The cases of `mission`. If a run broke off, the cases that it had finished still count. */
-function casesOf(results: Results, ...figures: readonly FigureName[]) {
+/** A case of `mission`. It has no `report` if the run broke off before it, or the machine was too slow. */
+interface Case {
+  readonly name: string;
+  readonly run: Run;
+  readonly report: Report | undefined;
+  /** Of the writes and of the reads, in the median round. */
+  readonly p99s: readonly number[];
+}
+
+/** @throws NotMeasured */
+export function casesOf(results: Results, ...figures: readonly FigureName[]): readonly Case[] {
   return figures.flatMap((figure) => {
     const run = results[figure];
     if (run === undefined) throw new NotMeasured(figure);
-    const asked = figure === 'steady' ? [figure] : optionOf(run, '--case').split(',');
-    // `restart` also runs `steady`, which shows how fast the machine was during that run.
-    const names = new Set([
-      ...run.reports.flatMap((one) => (one.case === 'steady' ? ['steady'] : [])),
-      ...asked,
-    ]);
-    return [...names].map((name) => {
-      const report = run.reports.find((one) => one.case === name);
-      if (report === undefined) return { name, run, p99s: [], verdict: 'did not finish' };
-      if (report.noResult !== undefined)
-        return { name, run, report, p99s: p99sOf(report, 'all'), verdict: 'no result' };
-      const p99s = p99sOf(report, 'counted');
-      const verdict = Math.max(...p99s) < GOAL_P99_MS ? 'met' : '**missed**';
-      return { name, run, report, p99s, verdict };
+    const names = run.command.includes('--case') ? optionOf(run, '--case').split(',') : ['steady'];
+    return names.map((name) => {
+      const report = run.reports.find((one) => one.case === name && one.noResult === undefined);
+      if (report === undefined) return { name, run, report, p99s: [] };
+      // A report without medians has the p99 of all its rounds.
+      const medians = [report.medianWriteP99Ms, report.medianReadP99Ms];
+      const p99s = medians.includes(undefined) ? p99sOf(report, 'counted') : medians.map(number);
+      return { name, run, report, p99s };
     });
   });
 }
 
-function latency(results: Results): string {
-  const cases = casesOf(results, 'steady', 'work', 'plans');
-  const rows = cases.map(({ name, report, p99s, verdict }) =>
-    report === undefined
-      ? [`\`${name}\``, '', '', '', '', '', verdict]
-      : [
-          `\`${name}\``,
-          `${count(report.counted)} of ${count(report.rounds)}`,
-          ...p99s.map((ms) => (verdict === 'no result' ? `(${rounded(ms)})` : rounded(ms))),
-          rounded(Math.max(...p99sOf(report, 'floor'))),
-          report.workMBPerSecond === undefined ? '' : rounded(report.workMBPerSecond),
-          report.noResult === undefined ? verdict : `${verdict}: ${text(report.noResult)}`,
-        ],
+/** A table of the cases that have a result, and the names of the others. */
+function casesTable(
+  cases: readonly Case[],
+  headings: string,
+  cells: (report: Report) => readonly string[],
+): string {
+  const rows = cases.flatMap(({ name, report, p99s }) =>
+    report === undefined ? [] : [[`\`${name}\``, ...p99s.map(rounded), ...cells(report)]],
   );
+  const missing = cases.filter(({ report }) => !report).map(({ name }) => `\`${name}\``);
   const totals = cases.flatMap<Row>(
     ({ report }) => report?.rows.find((row) => row.rounds === 'all') ?? [],
   );
+  const commands = [...new Set(cases.map(({ run }) => `- ${commandOf(run)}`))];
   return paragraphs(
-    table(
-      '`--case` | [rounds that counted](#which-rounds-count): | write p99 ms: | read p99 ms: | floor p99 ms: | work, MB/s: | p99 below 10 ms',
-      rows,
-    ),
+    table(`\`--case\` | write p99 ms: | read p99 ms: | ${headings}`, rows),
+    missing.length > 0 && `There is no result for ${missing.join(', ')}.`,
     `${failures(totals.map(({ failed }) => failed))} These figures are from:`,
-    [...new Set(cases.map(({ run }) => `- ${commandOf(run)}`))].join('\n'),
+    commands.join('\n'),
   );
 }
 
-function steadyGoal(results: Results): string {
-  finished(results, 'steady');
-  const { p99s, verdict, report } = casesOf(results, 'steady')[0]!;
-  const slow =
-    report !== undefined && verdict !== 'no result' && report.counted !== report.rounds
-      ? ` With the rounds in which the machine itself was slow, it was ${rounded(Math.max(...p99sOf(report, 'all')))} ms.`
-      : '';
-  const lead =
-    verdict === 'no result' ? 'not shown, because the machine itself was too slow' : verdict;
-  return `${lead}. With values of 10 KB, it was ${rounded(p99s[0])} ms for writes and ${rounded(p99s[1])} ms for reads.${slow}`;
+function latency(results: Results): string {
+  const cases = casesOf(results, 'steady', ...(results.variants ? (['variants'] as const) : []));
+  return casesTable(cases, 'rounds below 10 ms: | floor p99 ms:', (report) => [
+    report.roundsBelowGoal === undefined
+      ? ''
+      : `${count(report.roundsBelowGoal)} of ${count(report.counted)}`,
+    rounded(Math.max(...p99sOf(report, 'floor'))),
+  ]);
 }
 
-const WORK: Readonly<Record<string, string>> = {
-  collection: 'during garbage collection',
-  restart: 'after a restart',
-  tls: 'with TLS',
-  disk: 'with nothing cached',
-  idle: 'after an idle time',
-};
-
-function workGoal(results: Results): string {
-  const cases = casesOf(results, 'work', 'plans')
-    .filter(({ name }) => name !== 'steady')
-    .map((one) =>
-      one.verdict === 'no result' && Math.max(...one.p99s) >= GOAL_P99_MS
-        ? { ...one, verdict: 'too high' }
-        : one,
-    );
-  const list = new Intl.ListFormat('en-GB');
-  const leads = {
-    '**missed**': '**missed**',
-    'too high': '**too high**, in runs with too few valid rounds for a verdict,',
-    met: 'met',
-    'no result': 'not shown',
-    'did not finish': 'not measured',
-  };
-  const parts = Object.entries(leads).flatMap(([verdict, lead]) => {
-    const items = cases
-      .filter((one) => one.verdict === verdict)
-      .map(({ name, p99s }) => {
-        const figure = p99s.length > 0 ? ` (${rounded(Math.max(...p99s))} ms)` : '';
-        return `${WORK[name] ?? `during a ${name}`}${figure}`;
-      });
-    return items.length === 0 ? [] : `${lead} ${list.format(items)}`;
-  });
-  return `${parts.join('. It was ')}.`;
+function work(results: Results): string {
+  const headings = 'work, MB/s: | p99 ms of a node with its own cores:';
+  return casesTable(casesOf(results, 'work', 'plans'), headings, (report) =>
+    [report.workMBPerSecond, report.ownCoreP99Ms].map((one) =>
+      one === undefined ? '' : rounded(one),
+    ),
+  );
 }
 
-function availabilityOf(results: Results) {
+export function availabilityOf(results: Results) {
   const run = finished(results, 'availability');
   const total = rowWith(run, 'allowed');
   const isMet = number(total.failed) <= number(total.allowed);
@@ -199,18 +165,6 @@ The run kept ${text(total.busyCores)} cores busy.`,
   );
 }
 
-function availabilityGoal(results: Results): string {
-  const { isMet, tally } = availabilityOf(results);
-  return `${isMet ? 'met' : '**missed**'}. ${tally} during upgrades, restarts, joins, decommissions and faults. Calls that the previous release served are not counted.`;
-}
-
-function safetyGoal(results: Results): string {
-  const { wrongKeys } = availabilityOf(results).total;
-  return number(wrongKeys) === 0
-    ? 'met in that run.'
-    : `**missed** in that run, where ${count(wrongKeys)} of the keys broke a consistency rule.`;
-}
-
 function soak(results: Results): string {
   const run = finished(results, 'soak');
   const total = rowWith(run, 'verdict');
@@ -221,6 +175,10 @@ function soak(results: Results): string {
       text(row.series),
       ...[row.thirdQuarter, row.lastQuarter, row.limit].map(rounded),
     ]);
+  const modes = rowsWith(run, 'mode').map((row) => [
+    `\`${text(row.mode)}\``,
+    ...[row.writeP99Ms, row.readP99Ms].map(rounded),
+  ]);
   // The manual's tests take a command at the start of a line for an example.
   const explanation = text(rowWith(run, 'explanation').explanation).replaceAll(/^(?=kv )/gm, '  ');
   return paragraphs(
@@ -229,15 +187,9 @@ It had ${count(total.backups)} backups and ${count(total.repairs)} repairs in ${
 ${source(run)}`,
     rising.length > 0 &&
       table('series that rose | third quarter: | last quarter: | limit:', rising),
-    `**This load ${Math.max(...p99s) < GOAL_P99_MS ? 'meets' : 'misses'} the latency target.** Over the second half, the p99 was ${rounded(p99s[0])} ms for writes and ${rounded(p99s[1])} ms for reads.
-For that half, [\`kv latency\`](operating/monitoring.md#latency) gave this explanation, from the nodes' own measurements:`,
+    `**This load ${Math.max(...p99s) < GOAL_P99_MS ? 'meets' : 'misses'} the latency target.** Over the second half, the p99 was ${rounded(p99s[0])} ms for writes and ${rounded(p99s[1])} ms for reads.`,
+    modes.length > 0 && table('mode | write p99 ms: | read p99 ms:', modes),
+    `For that half, [\`kv latency\`](operating/monitoring.md#latency) gave this explanation, from the nodes' own measurements:`,
     `\`\`\`text\n${explanation.replaceAll(/ +$/gm, '').trimEnd()}\n\`\`\``,
   );
-}
-
-function soakGoal(results: Results): string {
-  const run = finished(results, 'soak');
-  const total = rowWith(run, 'verdict');
-  const p99Ms = Math.max(number(total.lastHalfWriteP99Ms), number(total.lastHalfReadP99Ms));
-  return `A run of ${optionOf(run, '--minutes')} minutes with all modes, backups and repairs ${p99Ms < GOAL_P99_MS ? 'met' : '**missed**'} it, with ${rounded(p99Ms)} ms.`;
 }

@@ -1,5 +1,6 @@
 import { asError } from '../../src/stdx/as-error.js';
 import { CAPACITY } from './capacity.js';
+import { goals } from './goals.js';
 import { HEADLINES } from './headlines.js';
 import { NotMeasured, type Results } from './results.js';
 import { peersPlot, TABLES } from './tables.js';
@@ -10,6 +11,7 @@ const PLOT = 'docs/images/latency.svg';
 export const PAGES = ['README.md', 'docs/benchmarks.md', 'docs/operating/capacity.md', PLOT];
 
 export const PASSAGES: Readonly<Record<string, Passage>> = {
+  goals,
   ...HEADLINES,
   ...TABLES,
   ...CAPACITY,

@@ -9,15 +9,19 @@ export interface Figure {
 
 const MISSION = 'mission --share 0.25 --floor-round 2';
 
-/** The figures of a release, in the order in which they are measured. The README quotes the first six. */
+/** The figures of a release, in the order in which they are measured.  */
 export const FIGURES = {
   steady: { command: `${MISSION} --minutes 3 --round 20`, minutes: 4.5 },
+  variants: {
+    command: `${MISSION} --case disk,tls --minutes 1.5 --round 10 --warm-up 20 --data 256MiB`,
+    minutes: 6,
+  },
   work: {
-    command: `${MISSION} --case scan,backup,restart,repair --minutes 0.5 --round 10 --repeats 2 --data 256MiB`,
+    command: `${MISSION} --own-core --case scan,backup,restart,repair --minutes 0.5 --round 10 --repeats 2 --data 256MiB`,
     minutes: 6.5,
   },
   plans: {
-    command: `${MISSION} --case join,decommission --minutes 0.3 --round 6 --data 1GiB`,
+    command: `${MISSION} --own-core --case join,decommission --minutes 0.3 --round 6 --data 1GiB`,
     minutes: 4.5,
   },
   availability: { command: 'availability --feed --calls 400000', minutes: 16.5 },

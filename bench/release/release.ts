@@ -6,7 +6,7 @@ import { ROOT } from '../../test/support/processes/staged-process.js';
 import { conditionsNow, measure, requireCommitted, versionsOf } from './measure.js';
 import { PAGES, rewrite } from './pages.js';
 import { FIGURES, NAMES, type Figure, type FigureName } from './plan.js';
-import { isCurrent, readResults, record, RESULTS_PATH } from './results.js';
+import { isCurrent, isWhole, readResults, record, RESULTS_PATH } from './results.js';
 
 /**
  * Measures the figures that this release lacks, and writes them into the README and the manual.
@@ -14,6 +14,8 @@ import { isCurrent, readResults, record, RESULTS_PATH } from './results.js';
  */
 const USAGE =
   'npm run bench -- release [--list | --write] [--only NAME,NAME] [--out DIR] [-- OPTIONS]';
+
+const ATTEMPTS = 3;
 
 type Options = ReturnType<typeof optionsOf>;
 
@@ -97,7 +99,8 @@ async function measureAll(options: Options, signal: AbortSignal): Promise<void> 
   const conditions = conditionsNow();
   const rawDir = join(options.out, '.cache/release');
   for (const dir of [rawDir, dirname(options.file)]) mkdirSync(dir, { recursive: true });
-  for (const name of names) {
+  const queue = [...names];
+  for (const name of queue) {
     if (signal.aborted) return;
     const now = new Date().toISOString();
     const raw = join(rawDir, `${name}-${now.replace(/\D/g, '').slice(0, 14)}`);
@@ -105,7 +108,10 @@ async function measureAll(options: Options, signal: AbortSignal): Promise<void> 
     const run = await measure(figureOf(name, options), conditions, { raw, signal });
     record(options.file, name, run);
     print(`  ${run.isFinished ? 'finished' : 'BROKE OFF'} after ${run.seconds} s`);
-    if (!run.isFinished) process.exitCode = 1;
+    if (isWhole(run)) continue;
+    // The machine was too slow for some case. It may be faster after the other figures.
+    if (run.isFinished && queue.filter((one) => one === name).length < ATTEMPTS) queue.push(name);
+    else process.exitCode = 1;
   }
 }
 

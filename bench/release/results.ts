@@ -36,10 +36,10 @@ export function readResults(path: string): Results {
   return existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as Results) : {};
 }
 
-/** Adds a run to the file. One that broke off never replaces a finished run of its release. */
+/** Adds a run to the file. One that lacks a result never replaces a whole run of its release. */
 export function record(path: string, name: FigureName, run: Run): void {
   const results = readResults(path);
-  if (!run.isFinished && isCurrent(results[name], run.release)) return;
+  if (!isWhole(run) && isCurrent(results[name], run.release)) return;
   const json = JSON.stringify({ ...results, [name]: run }, undefined, 2);
   // A row takes one line.
   const compact = json.replaceAll(/\n {12,}|\n {10}(?=\})/g, ' ');
@@ -47,8 +47,13 @@ export function record(path: string, name: FigureName, run: Run): void {
   renameSync(`${path}.new`, path);
 }
 
+/** Whether every case of a run has a result. */
+export function isWhole({ isFinished, reports }: Run): boolean {
+  return isFinished && reports.every(({ noResult }) => noResult === undefined);
+}
+
 export function isCurrent(run: Run | undefined, release: string): boolean {
-  return run?.isFinished === true && run.release === release;
+  return run !== undefined && isWhole(run) && run.release === release;
 }
 
 /** Reads a benchmark's output, of which a kill may have cut the last line short. */

@@ -1,7 +1,7 @@
 import { latencyPlot, RATES, type Point } from '../requests/peers/latency-plot.js';
 import { p99sOf } from './headlines.js';
 import { count, failures, number, paragraphs, rounded, source, table, text } from './markdown.js';
-import { finished, optionOf, rowsWith, rowWith, type Results } from './results.js';
+import { finished, rowsWith, rowWith, type Results } from './results.js';
 
 /** The passages that each show one benchmark. */
 export const TABLES = {
@@ -15,8 +15,6 @@ export const TABLES = {
   scale,
   refill,
   members,
-  'scale-goal': (results: Results) =>
-    `The largest real node in these measurements held ${count(optionOf(finished(results, 'scale'), '--keys'))} records.`,
 };
 
 function core(results: Results): string {

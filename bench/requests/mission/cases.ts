@@ -9,6 +9,7 @@ import { startRealCluster } from '../../support/real-cluster.js';
 import { printReport } from '../../support/report.js';
 import { backup, collection, decommission, join as joining, repair, scan } from './background.js';
 import { COLD_FLAGS, disk } from './disk.js';
+import { probeOwnCore } from './own-core.js';
 import { parseOptions, type Options } from './options.js';
 import { startClient, startFloor, type Layout, type Side } from './processes.js';
 import { printResult, type Result } from './results.js';
@@ -85,6 +86,7 @@ async function runGroup(
   prepare?.('nodes');
   const cluster = await startRealCluster(nodes, join(build, 'bin/run.js'), {
     secure: cases.has('tls'),
+    redis: options.hasOwnCore,
     nodeFlags: isCold ? COLD_FLAGS : [],
   });
   prepare?.('client');
@@ -95,7 +97,8 @@ async function runGroup(
   const tls = loadTls(devLogin(cluster.directoryOf('')));
   const store = { build, connections, options: { endpoints: cluster.endpoints, tls } };
   const client = await startClient({ keys, valueBytes, isCold, store });
-  const stage = { options, cluster, admin, data, floor, kv: { servers: cluster, client } };
+  const probe = options.hasOwnCore ? await probeOwnCore(cluster) : undefined;
+  const stage = { options, cluster, admin, data, floor, kv: { servers: cluster, client, probe } };
   if (!isCold) await warmUp(stage);
   let base: Result | undefined;
   for (const [name, run] of cases) {
@@ -111,6 +114,7 @@ async function runGroup(
       });
   }
   client.kill();
+  probe?.kill();
   await admin.close();
   await cluster.stop();
 }
@@ -123,6 +127,8 @@ export async function runCases(args: string[], layout: Layout): Promise<never> {
     const known = layout.nodes === 1 ? ['steady', 'idle', 'search'] : GROUPS.flatMap(Object.keys);
     options = parseOptions(args, known);
     const { keys, valueBytes, load, cases, floorMs, warmUpMs } = options;
+    if (options.hasOwnCore && cases.includes('tls'))
+      throw new Error('the probe of --own-core has no certificate; run the case tls without it');
     const cacheBytes = Math.min(CACHE_MAX_BYTES, Math.floor(CACHED_SHARE * keys * valueBytes));
     process.env['KV_NODE_CACHE_SIZE'] ??= `${cacheBytes}B`;
     const writes = Math.round(load.rate * load.writeShare);

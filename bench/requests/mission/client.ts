@@ -1,9 +1,10 @@
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { pathToFileURL } from 'node:url';
 import { openLoop } from '../../../src/cli/bench/loops.js';
-import { Tally } from '../../../src/cli/bench/tally.js';
+import { Tally, type TallyData } from '../../../src/cli/bench/tally.js';
 import type * as Library from '../../../src/client/package-entry.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { eachAtOnce } from '../../../src/stdx/at-once.js';
@@ -33,6 +34,11 @@ export interface Load {
   readonly rate: number;
   readonly writeShare: number;
   readonly durationMs: number;
+}
+
+export interface LoadResult {
+  readonly tally: TallyData;
+  readonly fullCollections: number;
 }
 
 type Target = Readonly<Record<'write' | 'read', (key: number) => Promise<unknown>>>;
@@ -75,9 +81,16 @@ const clock = new SystemClock();
 const readKeys = isCold ? Math.floor((keys * 5) / 6) : keys;
 let lastRead = 0;
 let running = new AbortController();
+let fullCollections = 0;
+new PerformanceObserver((list) => {
+  const all = list.getEntries() as { readonly detail?: { readonly kind: number } }[];
+  for (const { detail } of all)
+    if (detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR) fullCollections += 1;
+}).observe({ entryTypes: ['gc'] });
 
 async function run({ rate, writeShare, durationMs }: Load, signal: AbortSignal): Promise<void> {
   const tally = new Tally();
+  fullCollections = 0;
   const kindOf = (n: number) =>
     Math.floor((n + 1) * writeShare) > Math.floor(n * writeShare) ? 'write' : 'read';
   await openLoop({ clock, perSecond: rate, durationMs, signal, kindOf, tally: () => tally }, (n) =>
@@ -87,7 +100,7 @@ async function run({ rate, writeShare, durationMs }: Load, signal: AbortSignal):
   );
   for (const { count, code, message } of tally.failures.values())
     process.stderr.write(`${count} operations failed with ${code}: ${message}\n`);
-  if (durationMs < Infinity) process.send?.(tally.toData());
+  if (durationMs < Infinity) process.send?.({ tally: tally.toData(), fullCollections });
 }
 
 process.on('message', (load: Load) => {

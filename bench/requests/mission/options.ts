@@ -28,6 +28,7 @@ const FLAGS = {
   connections: text(1),
   build: text(fileURLToPath(new URL('../../..', import.meta.url))),
   'no-floor': { type: 'boolean', default: false },
+  'own-core': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
 } as const;
 
@@ -65,6 +66,7 @@ export function parseOptions(args: string[], knownCases: readonly string[]) {
     keys: Math.ceil(sizeOf('--data', flags.data) / valueBytes),
     connections: Math.ceil(positive('connections')),
     build: resolve(flags.build),
+    hasOwnCore: flags['own-core'],
     json: flags.json,
   };
 }

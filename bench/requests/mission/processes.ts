@@ -20,6 +20,8 @@ process.once('exit', () => rmSync(SCRATCH, { recursive: true, force: true, maxRe
 export interface Side {
   readonly servers: { readonly pids: readonly number[] };
   readonly client: ChildProcess;
+  /** With `--own-core`. */
+  readonly probe?: ChildProcess | undefined;
 }
 
 /** Bundles a file of this folder, so that its process has no compiler on its heap. */
@@ -35,6 +37,12 @@ export async function startClient(setup: ClientSetup): Promise<ChildProcess> {
   const client = fork(bundled('client'), { execArgv, serialization: 'advanced' });
   await answer(client, setup);
   return client;
+}
+
+export async function startProbe(port: number): Promise<ChildProcess> {
+  const probe = fork(bundled('probe'), { execArgv: [], serialization: 'advanced' });
+  await answer(probe, port);
+  return probe;
 }
 
 export interface Layout {

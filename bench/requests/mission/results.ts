@@ -1,7 +1,8 @@
+import { GOAL_P99_MS } from '../../../src/cli/bench/rate-search.js';
 import { Tally } from '../../../src/cli/bench/tally.js';
 import { printReport } from '../../support/report.js';
 import { counts, hasResult } from './counting.js';
-import type { Measured, Round } from './rounds.js';
+import { p99sOf, type Measured, type Round } from './rounds.js';
 
 export interface Result {
   readonly rounds: readonly Round[];
@@ -32,6 +33,7 @@ export function printResult(
   const [nodeUs, floorUs] = [usOf(rounds), usOf(floors)];
   const facts = {
     ...own.facts,
+    ...repeating(hasResult(rounds) ? rounds.filter(counts) : rounds),
     nodeUs,
     ...(floors.length > 0 && { floorUs, overFloor: nodeUs / floorUs }),
   };
@@ -54,6 +56,20 @@ export function printResult(
   process.stdout.write('\n');
 }
 
+/** Figures that one stall cannot decide: the median round, and how many rounds met the target. */
+function repeating(rounds: readonly Measured[]): Record<string, number> {
+  const medianOf = (all: readonly number[]): number =>
+    all.toSorted((a, b) => a - b)[Math.floor(all.length / 2)] ?? NaN;
+  const p99s = rounds.map(p99sOf);
+  const pings = rounds.map(({ tally }) => tally.of('ping')).filter(({ count }) => count > 0);
+  return {
+    medianWriteP99Ms: medianOf(p99s.map(([write]) => write!)),
+    medianReadP99Ms: medianOf(p99s.map(([, read]) => read!)),
+    roundsBelowGoal: p99s.filter((both) => Math.max(...both) < GOAL_P99_MS).length,
+    ...(pings.length > 0 && { ownCoreP99Ms: medianOf(pings.map((one) => one.percentile(99))) }),
+  };
+}
+
 function rowsOf(label: string, rounds: readonly Measured[], steady: readonly Measured[] = []) {
   const sumOf = (all: readonly Measured[]): Tally =>
     all.reduce((sum, { tally }) => sum.merge(tally.toData()), new Tally());
@@ -62,6 +78,7 @@ function rowsOf(label: string, rounds: readonly Measured[], steady: readonly Mea
     failed: sum.failed + sum.missed,
     nodeCores: meanOf(rounds, 'nodeCores'),
     clientCores: meanOf(rounds, 'clientCores'),
+    clientFullCollections: Math.round(rounds.length * meanOf(rounds, 'fullCollections')),
     nodesWaitMs: Math.round(1_000 * meanOf(rounds, 'nodeWait')),
     stealPercent: 100 * meanOf(rounds, 'steal'),
   };

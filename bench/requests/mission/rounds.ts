@@ -5,7 +5,7 @@ import type { AdminCalls } from '../../../src/core/admin-calls.js';
 import type { DataSet } from '../../support/data-set.js';
 import type { RealCluster } from '../../support/real-cluster.js';
 import { coreWaitSeconds, cpuSeconds, diskReadBytes, stealMeter } from '../../support/usage.js';
-import type { Load } from './client.js';
+import type { Load, LoadResult } from './client.js';
 import { counts, type Conditions } from './counting.js';
 import type { Options } from './options.js';
 import { answer, type Side } from './processes.js';
@@ -30,7 +30,7 @@ export interface Round extends Readonly<Measured>, Conditions {
 }
 
 /** Runs a load, and returns its latencies and what it used per second. */
-export async function measure({ servers, client }: Side, load: Load) {
+export async function measure({ servers, client, probe }: Side, load: Load) {
   const since = (read: (pids: readonly number[]) => number, of = servers.pids) => {
     const [before, beganMs] = [of.map((pid) => ({ pid, used: read([pid]) })), performance.now()];
     return (): number => {
@@ -42,8 +42,13 @@ export async function measure({ servers, client }: Side, load: Load) {
   };
   const [nodes, own] = [since(cpuSeconds), since(cpuSeconds, [client.pid ?? 0])];
   const [wait, disk, steal] = [since(coreWaitSeconds), since(diskReadBytes), stealMeter()];
+  const pings = async (): Promise<Tally> =>
+    probe ? new Tally().merge(await answer<TallyData>(probe, 'take')) : new Tally();
+  await pings();
+  const { tally, fullCollections } = await answer<LoadResult>(client, load);
   return {
-    tally: new Tally().merge(await answer<TallyData>(client, load)),
+    tally: (await pings()).merge(tally),
+    fullCollections,
     nodeCores: nodes(),
     clientCores: own(),
     nodeWait: wait(),
@@ -74,7 +79,7 @@ export async function roundsOf(
     const floors = [...before, ...(await floorRound())];
     const round = { floors, floorP99Ms: floors.map((one) => Math.max(...p99sOf(one))), ...own };
     process.stderr.write(
-      `  ${rounds.push(round)} of ${count}: write/read p99 ${listed(p99sOf(own))} ms, floor before/after ${listed(round.floorP99Ms)} ms, steal ${(100 * own.steal).toFixed(1)} %, ${counts(round) ? 'counts' : 'does not count'}\n`,
+      `  ${rounds.push(round)} of ${count}: write/read p99 ${listed(p99sOf(own))} ms, floor before/after ${listed(round.floorP99Ms)} ms, steal ${(100 * own.steal).toFixed(1)} %, ${own.fullCollections} full collections of the client, ${counts(round) ? 'counts' : 'does not count'}\n`,
     );
   }
   return rounds;

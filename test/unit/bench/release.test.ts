@@ -78,32 +78,38 @@ describe('the figures of a release', () => {
     expect(nodesFor(0, 0)).toContain('not known');
   });
 
-  it('call a target met only for a case that finished, counted and stayed below it', () => {
-    const cases = [caseOf('scan', 9.97), caseOf('backup', 10), caseOf('repair', 2, 'no work')];
-    const { after } = written('work-goal', {
-      work: runOf(cases, { command: 'mission --case scan,backup,repair' }),
-      plans: runOf([], { command: 'mission --case join', isFinished: false }),
-    });
-    expect(after.split(/-->|<!--|\. It was /).slice(2, -2)).toEqual([
-      '**missed** during a backup (10 ms)',
-      'met during a scan (9.97 ms)',
-      'not shown during a repair (2.0 ms)',
-      'not measured during a join.',
-    ]);
+  const goalOf = (goal: string, results: Results): readonly string[] | undefined =>
+    written('goals', { ...measured, ...results })
+      .after.split('\n')
+      .map((line) => line.split('|').map((cell) => cell.trim()))
+      .find((cells) => cells[1]?.includes(goal))
+      ?.slice(2, 4);
+
+  it.each([
+    [[9.97, 2], undefined, ['Up to 9.97 ms', 'yes']],
+    [[10, 2], undefined, ['Up to 10 ms', '**no**']],
+    [[9, 2], 'no work', ['Up to 9.0 ms', 'not shown']],
+    [[37, 2], 'no work', ['Up to 37 ms', '**no**']],
+  ])(
+    'call a goal met only if every case counted and stayed below it: %j, %s',
+    (p99s, flaw, cells) => {
+      const work = runOf([caseOf('scan', p99s[0]!)], { command: 'mission --case scan' });
+      const plans = runOf([caseOf('join', p99s[1]!, flaw)], { command: 'mission --case join' });
+      expect(goalOf('during a repair', { work, plans })).toEqual(cells);
+    },
+  );
+
+  it('judge the steady load by its median round', () => {
+    const report = { ...caseOf('steady', 14), medianWriteP99Ms: 7, medianReadP99Ms: 4 };
+    const cells = ['7.0 ms for writes, 4.0 ms for reads', 'yes'];
+    expect(goalOf('A p99 latency', { steady: runOf([report]) })).toEqual(cells);
   });
 
-  it('do not hide a high p99 behind rounds that did not count', () => {
-    const steady = caseOf('steady', 8);
-    const rows = steady.rows.map((row) => (row.rounds === 'all' ? { ...row, p99Ms: 14 } : row));
-    const results = {
-      steady: runOf([{ ...steady, rows, rounds: 9, counted: 7 }]),
-      work: runOf([steady, caseOf('scan', 37, 'noise')], { command: 'mission --case scan' }),
-      plans: runOf([caseOf('join', 5)], { command: 'mission --case join' }),
-    };
-    expect(written('steady-goal', results).after).toContain('was slow, it was 14 ms');
-    expect(written('work-goal', results).after).toMatch(
-      /too high.* during a scan \(37 ms\)\. It was met during a join/,
-    );
+  it('give no figure for a case in which the machine was too slow', () => {
+    const work = runOf([caseOf('scan', 37, 'noise')], { command: 'mission --case scan' });
+    const { after } = written('work', { ...measured, work });
+    expect(after).toContain('There is no result for `scan`');
+    expect(after).not.toContain('37');
   });
 
   it('claim one build only if every figure has it', () => {
@@ -125,13 +131,14 @@ describe('a run', () => {
     expect(outcomeOf(stdout, exitCode)).toMatchObject({ isFinished, reports: { length: 1 } });
   });
 
-  it('that broke off does not replace a result', () => {
+  it('that broke off or has no result does not replace one', () => {
     const dir = mkdtempSync(join(tmpdir(), 'kv-results-'));
     onTestFinished(() => rmSync(dir, { recursive: true }));
     const [path, run] = [join(dir, 'results.json'), runOf([caseOf('steady', 5)])];
     record(path, 'steady', run);
     record(path, 'soak', run);
     record(path, 'steady', runOf([], { isFinished: false }));
+    record(path, 'steady', runOf([caseOf('steady', 50, 'noise')]));
     expect(readResults(path)).toEqual({ steady: run, soak: run });
   });
 });
