@@ -401,6 +401,15 @@ groups:
           description: *any
           runbook_url: docs/reference/incidents.md#the-scrub-is-late
 
+      - alert: KvBacklogGrowing
+        expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_BACKLOG_GROWING"})
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Upkeep falls behind in {{ $labels.cluster }}
+          description: *any
+          runbook_url: docs/reference/incidents.md#a-backlog-grows
+
       - alert: KvClientLimit
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_CLIENT_LIMIT"})
         for: 15m

@@ -113,6 +113,11 @@ export const ALERTS = {
       'A node cannot reclaim a damaged segment of its record log; it keeps serving, but the space stays in use.',
     next: 'Check the disk (`smartctl`) and plan to replace it; the space is freed once the damaged records are healed or overwritten.',
   },
+  KV_BACKLOG_GROWING: {
+    means:
+      "A node's expiry, purge, hints, cleanup or garbage collection falls behind, or slows the writers to keep up.",
+    next: 'Write less, or add CPU or nodes; for hints, check why their targets miss writes.',
+  },
   KV_SCRUB_LATE: {
     means:
       "A node's check of all records for corruption has overrun its --scrub-interval by a quarter.",

@@ -67,6 +67,9 @@ export interface Pace {
   readonly ignoresClients?: boolean;
 }
 
+/** Upkeep whose backlog the writers feed. See `UpkeepPace`. */
+const FED = { slowsWriters: true, aged: { urgency: 0.2, afterMs: 600_000 } } as const;
+
 /** The paces of all background work. `min`, `max`, `first` and `step` are in bytes per second. */
 export const PACE = {
   /** A backup takes its rate from `--rate`. */
@@ -82,7 +85,12 @@ export const PACE = {
   /** A leaving node's handover of its notes. */
   noteHandover: { work: 'feeds', smaller: 16 },
   /** Replay to one target. Senders converge on sharing its capacity without coordinating. */
-  hints: { work: 'hints', smaller: 4, batch: { perSecond: 8, min: 4 * KIB, max: 256 * KIB } },
+  hints: {
+    work: 'hints',
+    aged: { urgency: 0.5, afterMs: 4_000 },
+    smaller: 4,
+    batch: { perSecond: 8, min: 4 * KIB, max: 256 * KIB },
+  },
   hintRate: { first: 256 * KIB, min: 16 * KIB, max: 32 * MIB, step: 128 * KIB },
   /** The rate at which a repair sends records. */
   repair: { max: 8 * MIB },
@@ -115,11 +123,16 @@ export const PACE = {
   },
   /** A large store may exceed this rate, up to twice the rate that its cycle needs. */
   scrub: { work: 'scrub', bytesPerSecond: 8 * MIB, smaller: 4 },
-  expiry: { work: 'expiry', bytesPerSecond: 16 * MIB },
+  expiry: {
+    work: 'expiry',
+    bytesPerSecond: 16 * MIB,
+    ...FED,
+    aged: { urgency: 0.25, afterMs: 10_000 },
+  },
   receipts: { work: 'expiry', bytesPerSecond: 16 * MIB },
-  serialHeads: { work: 'cleanup', bytesPerSecond: 16 * MIB },
-  cleanup: { work: 'cleanup', bytesPerSecond: 16 * MIB, smaller: 4 },
-  purge: { work: 'repair', bytesPerSecond: 4 * MIB, smaller: 16 },
+  serialHeads: { work: 'cleanup', bytesPerSecond: 16 * MIB, aged: FED.aged },
+  cleanup: { work: 'cleanup', bytesPerSecond: 16 * MIB, smaller: 4, ...FED },
+  purge: { work: 'repair', bytesPerSecond: 4 * MIB, smaller: 16, ...FED },
   indexing: { work: 'upkeep', bytesPerSecond: 16 * MIB, smaller: 2 },
   keyCount: { work: 'upkeep', smaller: 8 },
   /** Repairs wait for a hash tree, and an operator for a count of tombstones. */

@@ -173,6 +173,8 @@ export interface LogUpkeep {
   seal(): Promise<SealedLog>;
   /** The size at which a batch should end, while writers wait for a slow garbage collector. */
   batchBytes(): number;
+  /** The garbage above the limit at which writers wait for the collector. */
+  excessBytes(): number;
   /** Bytes that garbage collection has copied out of a segment that it is about to delete. */
   borrowedBytes(): number;
   /** The hold that an earlier process persisted. The caller must release it. */

@@ -1567,6 +1567,22 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
         {
+          name: "Backlogs",
+          field: [
+            {"name":"rows","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Backlog","jsonName":"rows"},
+          ],
+        },
+        {
+          name: "Backlog",
+          field: [
+            {"name":"name","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
+            {"name":"size","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"size"},
+            {"name":"unit","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"unit"},
+            {"name":"growing_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"growingMs"},
+            {"name":"slows_writers","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"slowsWriters"},
+          ],
+        },
+        {
           name: "ClientLimitReport",
           field: [
             {"name":"sessions","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"sessions"},
@@ -1978,11 +1994,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"scrub_age_ms","number":60,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":24,"jsonName":"scrubAgeMs","proto3Optional":true},
             {"name":"scrub_overdue_ms","number":61,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":25,"jsonName":"scrubOverdueMs","proto3Optional":true},
             {"name":"throttling","number":160,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Throttling","oneofIndex":26,"jsonName":"throttling","proto3Optional":true},
-            {"name":"redis","number":71,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RedisReport","oneofIndex":27,"jsonName":"redis","proto3Optional":true},
-            {"name":"hot_key","number":72,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.HotKeyReport","oneofIndex":28,"jsonName":"hotKey","proto3Optional":true},
-            {"name":"slowness","number":140,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SlownessReport","oneofIndex":29,"jsonName":"slowness","proto3Optional":true},
-            {"name":"errors","number":141,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ErrorCounts","oneofIndex":30,"jsonName":"errors","proto3Optional":true},
-            {"name":"client_limit","number":77,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ClientLimitReport","oneofIndex":31,"jsonName":"clientLimit","proto3Optional":true},
+            {"name":"backlogs","number":170,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Backlogs","oneofIndex":27,"jsonName":"backlogs","proto3Optional":true},
+            {"name":"redis","number":71,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RedisReport","oneofIndex":28,"jsonName":"redis","proto3Optional":true},
+            {"name":"hot_key","number":72,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.HotKeyReport","oneofIndex":29,"jsonName":"hotKey","proto3Optional":true},
+            {"name":"slowness","number":140,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SlownessReport","oneofIndex":30,"jsonName":"slowness","proto3Optional":true},
+            {"name":"errors","number":141,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ErrorCounts","oneofIndex":31,"jsonName":"errors","proto3Optional":true},
+            {"name":"client_limit","number":77,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ClientLimitReport","oneofIndex":32,"jsonName":"clientLimit","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_clock_offset_ms"},
@@ -2012,6 +2029,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_scrub_age_ms"},
             {"name":"_scrub_overdue_ms"},
             {"name":"_throttling"},
+            {"name":"_backlogs"},
             {"name":"_redis"},
             {"name":"_hot_key"},
             {"name":"_slowness"},

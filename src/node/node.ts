@@ -386,6 +386,7 @@ export class KvNode {
     data.latency.start();
     storage.sweeper.start();
     storage.dropped.start();
+    storage.backlogs.start();
     this.#services.feed.upkeep.start();
     data.hints.start();
     data.serial.start();

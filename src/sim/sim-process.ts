@@ -6,7 +6,11 @@ import type { Scheduler } from './scheduler.js';
 export interface CpuCost {
   readonly eventMs: number;
   readonly bytesPerMs: number;
+  /** As in a container, the process stands still once it has used this much of a period of 100 ms. */
+  readonly quotaMs?: number;
 }
+
+const QUOTA_PERIOD_MS = 100;
 
 /**
  * A simulated process that uses its machine's clock. Its timers wait while it is paused and never
@@ -22,6 +26,7 @@ export class SimProcess implements Clock {
   readonly #ready: { work: () => void; costMs: number }[] = [];
   #isWorking = false;
   #busyMs = 0;
+  #period = { endMs: 0, usedMs: 0 };
   #alive = true;
   #paused = false;
 
@@ -87,7 +92,7 @@ export class SimProcess implements Clock {
     const [next] = this.#ready;
     if (next === undefined || this.#isWorking || this.#paused || !this.#alive) return;
     this.#isWorking = true;
-    this.#scheduler.after(next.costMs, () => {
+    this.#scheduler.after(this.#throttledMs(next.costMs) + next.costMs, () => {
       this.#isWorking = false;
       if (this.#paused || !this.#alive) return;
       this.#busyMs += next.costMs;
@@ -95,6 +100,18 @@ export class SimProcess implements Clock {
       this.#workOn();
       next.work();
     });
+  }
+
+  /** Charges an event to the quota, and returns how long it must wait for the next period. */
+  #throttledMs(costMs: number): number {
+    const quotaMs = this.cpu?.quotaMs;
+    if (quotaMs === undefined) return 0;
+    const nowMs = this.#scheduler.nowMs();
+    const { endMs, usedMs } = this.#period;
+    const startMs = usedMs >= quotaMs ? Math.max(nowMs, endMs) : nowMs;
+    if (startMs >= endMs) this.#period = { endMs: startMs + QUOTA_PERIOD_MS, usedMs: 0 };
+    this.#period.usedMs += costMs;
+    return startMs - nowMs;
   }
 
   /** Steps the machine's wall clock without affecting the monotonic clock. */

@@ -1,6 +1,6 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { PACE } from '../core/pace-limits.js';
+import { PACE, type Pace } from '../core/pace-limits.js';
 import type { ClusterSettings } from '../core/settings.js';
 import { recordOfSet, setOf } from '../core/siblings/set-codec.js';
 import { withoutExpired } from '../core/siblings/sibling-set.js';
@@ -15,6 +15,7 @@ import type { NodeEnv } from '../env/env.js';
 import type { Counter, Metrics } from '../env/metrics.js';
 import { Pacer } from '../env/pacer.js';
 import type { TaskGroup } from '../env/task-group.js';
+import { UpkeepPacer } from '../env/upkeep-pacer.js';
 import {
   backgroundDeadline,
   dropEntry,
@@ -35,6 +36,8 @@ export interface SweeperParts {
   readonly env: Pick<NodeEnv, 'clock' | 'background' | 'log' | 'metrics'>;
   readonly tasks: TaskGroup;
   readonly store: BackgroundStore;
+  /** Counts the expiring values that clients have added. */
+  readonly added?: () => number;
   readonly hlc: Pick<HlcService, 'ownMs' | 'leadMs'>;
   /** Whether the local clock has been compared with a peer's, or the node has no peers. */
   readonly isCompared: () => boolean;
@@ -50,30 +53,30 @@ export interface SweeperParts {
  *
  * Readers see no difference: an expired record and its tombstone have the same version and shadow
  * the same writes. Replicas can therefore sweep independently, and an interrupted scan simply
- * restarts. The sweeper is throttled by time and bytes, and its changes use the writer's background
- * lane, behind client writes.
+ * restarts. Its changes use the writer's background lane, behind client writes.
  */
 export class Sweeper {
   readonly #parts: SweeperParts;
   readonly #metrics: SweepMetrics;
-  readonly #pace: Pacer;
+  readonly #pace: UpkeepPacer;
   /** Where the scan resumes. LevelDB is slow to skip deleted entries until it compacts them. */
   #cursor = START;
   #begunMs = Number.NEGATIVE_INFINITY;
-  /** How long the oldest value of the last page had been due. */
-  #behindMs = 0;
+  /** The earliest expiry of the last page, unless the sweep has caught up. */
+  #oldestMs: number | undefined;
+  #waitsForClock = false;
   #isIndexed = false;
 
   constructor(parts: SweeperParts) {
     this.#parts = parts;
     this.#metrics = sweepMetrics(parts.env.metrics);
     const { sweepBehindMs, sweepUrgentMs } = STORE_LIMITS;
-    this.#pace = new Pacer(parts.env, () => ({
-      work: PACE.expiry.work,
-      urgency: (this.#behindMs - sweepBehindMs) / (sweepUrgentMs - sweepBehindMs),
+    const overrides = (): Pace => ({
+      urgency: (this.#behindMs() - sweepBehindMs) / (sweepUrgentMs - sweepBehindMs),
       // A page counts the values that it drops, although it reads only their heads.
-      bytesPerSecond: this.#behindMs > sweepBehindMs ? Infinity : PACE.expiry.bytesPerSecond,
-    }));
+      ...(this.#behindMs() > PACE.expiry.aged.afterMs && { bytesPerSecond: Infinity }),
+    });
+    this.#pace = new UpkeepPacer(parts.env, PACE.expiry, { added: parts.added, overrides });
   }
 
   start(): void {
@@ -86,6 +89,15 @@ export class Sweeper {
         this.#parts.env.log.warn('could not sweep expired values; will retry', { error });
       },
     });
+  }
+
+  /** How many seconds the sweep is behind for lack of time, and how urgent that is. */
+  backlog(): { readonly size: number; readonly urgency: number } {
+    return { size: this.#waitsForClock ? 0 : this.#behindMs() / 1000, urgency: this.#pace.urgency };
+  }
+
+  #behindMs(): number {
+    return this.#oldestMs === undefined ? 0 : Math.max(0, this.#dueMs() - this.#oldestMs);
   }
 
   async #buildIndexes(): Promise<void> {
@@ -111,13 +123,16 @@ export class Sweeper {
       const page = await this.#pace.work(signal, () =>
         sweepPage(parts, { from: this.#cursor, dueMs: this.#dueMs(), entries }),
       );
-      this.#behindMs = page.oldestMs === undefined ? 0 : this.#dueMs() - page.oldestMs;
+      const hasCaughtUp = !page.isHeldUp && page.entries < entries;
+      this.#oldestMs = hasCaughtUp ? undefined : page.oldestMs;
+      this.#waitsForClock = page.waitsForClock;
+      if (hasCaughtUp || page.waitsForClock) this.#pace.caughtUp();
+      else this.#pace.advance(page.isHeldUp ? 0 : page.entries);
       if (page.sizeBytes > 0) this.#parts.expiry?.observe(page.newestMs ?? 0);
-      this.#metrics.lag.set(this.#behindMs / 1000);
-      entries = entriesWhenBehind(this.#behindMs);
-      if (page.next === undefined) return;
-      this.#cursor = page.next;
-      if (page.isHeldUp) return;
+      this.#metrics.lag.set(this.#behindMs() / 1000);
+      entries = this.#pace.step(entriesWhenBehind(this.#behindMs()));
+      this.#cursor = page.next ?? this.#cursor;
+      if (hasCaughtUp || page.isHeldUp) return;
     }
   }
 
@@ -214,6 +229,9 @@ interface SweptPage {
   readonly next: Uint8Array | undefined;
   /** A change was rejected for overload or timed out, so the sweeper must back off. */
   readonly isHeldUp: boolean;
+  /** A value was too recent to be due, so more time for the sweep would not help. */
+  readonly waitsForClock: boolean;
+  readonly entries: number;
   /** The earliest and latest expiry in the page, or undefined if it was empty. */
   readonly oldestMs: number | undefined;
   readonly newestMs: number | undefined;
@@ -232,19 +250,21 @@ async function sweepPage(
   const range = { gte: from, lt: expiryBound(dueMs + 1), limit: entries };
   const keys = (await takeEntries(parts.store, range)).map(({ key }) => key);
   const ends = await Promise.all(keys.map((key) => sweepEntry(parts, key, dueMs)));
-  const undone = ends.findIndex((end) => end === 'again');
+  const undone = ends.findIndex((end) => typeof end !== 'number');
   const [first, last] = [keys[0], keys.at(-1)];
   return {
-    sizeBytes: ends.reduce<number>((sum, end) => sum + (end === 'again' ? 0 : end), 0),
+    sizeBytes: ends.reduce<number>((sum, end) => sum + (typeof end === 'number' ? end : 0), 0),
     next: undone >= 0 ? keys[undone] : last && keyAfter(last),
     isHeldUp: undone >= 0,
+    waitsForClock: ends.includes('early'),
+    entries: keys.length,
     oldestMs: first === undefined ? undefined : readExpiryKey(first)?.expiresAtMs,
     newestMs: last === undefined ? undefined : readExpiryKey(last)?.expiresAtMs,
   };
 }
 
-/** The bytes examined, or `again` if the entry must be retried. */
-type SweepEnd = number | 'again';
+/** The bytes examined, or why the entry must be retried. */
+type SweepEnd = number | 'again' | 'early';
 
 async function sweepEntry(
   parts: SweepPageParts,
@@ -267,7 +287,8 @@ async function sweepEntry(
         },
         deadlineMs: backgroundDeadline(parts),
       }));
-  if (needsRetry(outcome) || kept.length > 0) return 'again';
+  if (needsRetry(outcome)) return 'again';
+  if (kept.length > 0) return 'early';
   const { metrics } = parts;
   const [copy] = swept;
   if (entry !== undefined && copy !== undefined && isSetRecord(copy))
@@ -297,7 +318,7 @@ async function sweepSet(
       ({ dot, expiresAtMs = Infinity }) => expiresAtMs <= dueMs && parts.isRecent(dot),
     )
   )
-    return 'again';
+    return 'early';
   const by = recordOfSet(dataKey, withoutExpired(set, dueMs)).encoded;
   const outcome = await swapCopy(store, {
     expected: record,

@@ -14,6 +14,7 @@ import type {
 } from '../env/storage.js';
 import { transientBytes } from '../stdx/transient-bytes.js';
 import { outcomesOf, writeWithRetry } from './background-store.js';
+import { AddedRecords } from './added-records.js';
 import { CorruptRecords } from './corrupt-records.js';
 import type { SpaceUse } from './disk-reserve.js';
 import { FreshKeys, OpenRuns } from './fresh-keys.js';
@@ -68,6 +69,7 @@ export class Store {
   readonly corruptRecords: CorruptRecords;
   readonly siblings: ShardSiblings;
   readonly counts: KeyCounts;
+  readonly added = new AddedRecords();
   readonly droppedFrames: DroppedFrames;
   readonly #parts: StoreParts;
   readonly #storage: RecordStorage;
@@ -135,6 +137,7 @@ export class Store {
         size,
         this.siblings,
         this.counts,
+        this.added,
         this.#runs,
         ...derivations,
       ],

@@ -163,6 +163,8 @@ export interface NodeReport extends RepairReport {
   readonly throttling?: { readonly rows: readonly ThrottledWork[] } | undefined;
   /** Always absent; use `throttling`. It stays because 0.6.0 declared it. */
   readonly throttled?: readonly ThrottledWork[] | undefined;
+  /** Present while a backlog of upkeep grows or slows the writers. Absent before 0.7.0. */
+  readonly backlogs?: { readonly rows: readonly BacklogView[] } | undefined;
   /** Damage found in the node's store. */
   readonly damage: DamageReport;
   /** Record log statistics; undefined if not reported. */
@@ -301,6 +303,18 @@ export interface NodeDetailView {
     readonly reason?: string | undefined;
   }[];
   readonly storage: readonly { readonly name: string; readonly value: string }[];
+}
+
+/** A backlog of upkeep on one node. */
+export interface BacklogView {
+  /** `expiry`, `purge`, `hints`, `cleanup` or `collector`. Later releases may add names. */
+  readonly name: string;
+  readonly size: number;
+  /** `seconds`, `records` or `bytes`. */
+  readonly unit: string;
+  /** 0 unless it grows. */
+  readonly growingMs: number;
+  readonly slowsWriters: boolean;
 }
 
 /** A class of background work that yields to a node's clients, and its share of the node's time. */

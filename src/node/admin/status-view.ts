@@ -131,6 +131,8 @@ function isInformational({ code, severity }: AlertView): boolean {
   if (code === 'KV_HOT_KEY') return true;
   // Scripts wait for HEALTHY, and a slow replica is still available.
   if (code === 'KV_NODE_SLOW' || code === 'KV_LATENCY_HIGH') return true;
+  // Every replica is available, and the backlog may last as long as the load.
+  if (code === 'KV_BACKLOG_GROWING') return true;
   // Writes still work, and the disk may stay this way for good.
   if (code === 'KV_DISK_PINNED' || code === 'KV_DISK_LOW') return true;
   return (

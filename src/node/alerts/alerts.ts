@@ -36,6 +36,7 @@ import { latencyAlerts } from '../latency/slowness.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { agreement, nameOf, type ViewContext } from '../reports/view-context.js';
 import { invalidCertificateAlerts, securityAlerts } from '../security/security-alerts.js';
+import { backlogAlerts } from './backlog-watch.js';
 import { diskAlerts } from './disk-alerts.js';
 import { healingAlerts } from './healing-status.js';
 import { hintAlerts } from './hint-alerts.js';
@@ -116,6 +117,7 @@ function reportAlerts(context: ViewContext, node: NodeView): AlertView[] {
   return [
     ...alerts,
     ...diskAlerts(report),
+    ...backlogAlerts(report),
     ...clockAlerts(context, node.name, report.clockOffsetMs),
     ...repairAlerts(node.name, report),
     ...recoveryAlerts(context, report),

@@ -6,8 +6,8 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter } from '../../env/metrics.js';
-import { Pacer } from '../../env/pacer.js';
 import type { TaskGroup } from '../../env/task-group.js';
+import { UpkeepPacer } from '../../env/upkeep-pacer.js';
 import { dataBound, removeData, takeHeads, type BackgroundStore } from '../../store/api/access.js';
 
 const WHOLE_RING = { from: 0, to: SLOT_COUNT };
@@ -16,6 +16,8 @@ export interface DroppedCleanerParts {
   readonly env: Pick<NodeEnv, 'clock' | 'background' | 'log' | 'metrics'>;
   readonly tasks: TaskGroup;
   readonly store: BackgroundStore;
+  /** Counts the records that clients have added. */
+  readonly added?: () => number;
   /** This node's current view of the cluster. */
   readonly view: () => ClusterView | undefined;
 }
@@ -29,12 +31,15 @@ export interface DroppedCleanerParts {
  */
 export class DroppedCleaner {
   readonly #parts: DroppedCleanerParts;
-  readonly #pace: Pacer;
+  readonly #pace: UpkeepPacer;
   readonly #removed: Counter;
+  /** The last search found work too. Only then do writes seem to feed this backlog. */
+  #isRepeated = false;
 
   constructor(parts: DroppedCleanerParts) {
     this.#parts = parts;
-    this.#pace = new Pacer(parts.env, PACE.cleanup);
+    const added = (): number => (this.#isRepeated ? (parts.added?.() ?? 0) : 0);
+    this.#pace = new UpkeepPacer(parts.env, PACE.cleanup, { added });
     this.#removed = parts.env.metrics.counter({
       name: 'kv_store_dropped_records_total',
       help: 'Records removed because their namespace was dropped.',
@@ -53,6 +58,11 @@ export class DroppedCleaner {
     });
   }
 
+  /** The records by which the removal has fallen behind the writes, and how urgent that is. */
+  backlog(): { readonly size: number; readonly urgency: number } {
+    return { size: this.#pace.owed, urgency: this.#pace.urgency };
+  }
+
   /** Returns how long the search took, in ms. */
   async #search(): Promise<number> {
     const { store, env } = this.#parts;
@@ -61,7 +71,10 @@ export class DroppedCleaner {
     // a dropped one.
     const found = await namespacesOnDisk(store);
     const searchMs = env.clock.monotonicMs() - startMs;
-    for (const namespace of found) if (this.#isDropped(namespace)) await this.#remove(namespace);
+    const dropped = found.filter((namespace) => this.#isDropped(namespace));
+    for (const namespace of dropped) await this.#remove(namespace);
+    this.#pace.caughtUp();
+    this.#isRepeated = dropped.length > 0;
     return searchMs;
   }
 
@@ -75,6 +88,7 @@ export class DroppedCleaner {
     const { store, env } = this.#parts;
     const onRemoved = (records: number): void => {
       this.#removed.inc(records);
+      this.#pace.advance(records);
     };
     const parts = { store, clock: env.clock, pace: this.#pace, onRemoved };
     env.log.info('removing the records of a dropped namespace', { namespace });

@@ -8,6 +8,7 @@ import type { NodeEnv } from '../../env/env.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
+import { UpkeepPacer } from '../../env/upkeep-pacer.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import {
   endWhenCutOff,
@@ -74,13 +75,15 @@ export class UnownedRangeCleaner {
     const { clock, metrics } = parts.env;
     this.#parts = parts;
     const { removed } = leftoverMetrics(metrics, () => this.#left);
+    const pace = new UpkeepPacer(parts.env, PACE.cleanup);
     const onRemoved = (records: number): void => {
       removed.inc(records);
+      pace.advance(records);
     };
     const shared = { store, clock, onRemoved, forgetTimes };
     // A plan waits for the cleanup that it requests, so that one gets more time.
     this.#requested = { pace: new Pacer(parts.env, { urgency: 0.2, ...PACE.cleanup }), ...shared };
-    this.#automatic = { pace: new Pacer(parts.env, PACE.cleanup), ...shared };
+    this.#automatic = { pace, ...shared };
     parts.tasks.onStop(() => {
       this.#rest.abort();
       this.#automaticAbort.abort();

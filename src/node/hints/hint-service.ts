@@ -100,6 +100,14 @@ export class HintService implements HintSink {
     return this.#hints.tallies.bytes;
   }
 
+  /** Number of hints whose targets could take them now. */
+  get dueCount(): number {
+    let due = 0;
+    for (const [target, { count }] of this.#hints.tallies.all())
+      if (this.#mayReplay(target)) due += count;
+    return due;
+  }
+
   /** Whether hints from earlier boots have been counted. Until then, reports may undercount. */
   get recovered(): boolean {
     return this.#hints.recovered;

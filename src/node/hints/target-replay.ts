@@ -5,7 +5,8 @@ import { PACE } from '../../core/pace-limits.js';
 import { loweredRate, raisedRate } from '../../core/rate-steps.js';
 import { isTombstoneRecord } from '../../core/version/record-codec.js';
 import type { Buggify } from '../../env/buggify.js';
-import { Pacer, type PacerEnv } from '../../env/pacer.js';
+import type { PacerEnv } from '../../env/pacer.js';
+import { UpkeepPacer } from '../../env/upkeep-pacer.js';
 import { Rate } from '../../stdx/rate.js';
 import type { HintDelivery } from './hint-delivery.js';
 import type { HintMetrics } from './hint-metrics.js';
@@ -58,7 +59,7 @@ const RATE = { windowMs: 10_000, slots: 10 };
 export class TargetReplay {
   readonly #parts: TargetReplayParts;
   readonly #rate: Rate;
-  readonly #pacer: Pacer;
+  readonly #pacer: UpkeepPacer;
   #limit: number = PACE.hintRate.first;
   #busy = false;
   #replaying = false;
@@ -67,6 +68,7 @@ export class TargetReplay {
   #failures = 0;
   /** Hints delivered since `onBegun`. */
   #delivered = 0;
+  #everDelivered = 0;
   /**
    * The last hint that `#sendDeletes` has read while the target's disk is full. Its next pass
    * starts after it.
@@ -76,12 +78,14 @@ export class TargetReplay {
   constructor(parts: TargetReplayParts) {
     this.#parts = parts;
     this.#rate = new Rate(parts.clock.monotonicMs(), RATE);
-    this.#pacer = new Pacer(parts, () => ({
-      bytesPerSecond: this.#limit,
-      // The round trip to another data centre is pause enough, and small batches would starve.
-      ignoresClients: parts.remote.isRemote(parts.target),
-      ...PACE.hints,
-    }));
+    this.#pacer = new UpkeepPacer(parts, PACE.hints, {
+      added: () => this.#everDelivered + this.#countLeft(),
+      overrides: () => ({
+        bytesPerSecond: this.#limit,
+        // The round trip to another data centre is pause enough, and small batches would starve.
+        ...(parts.remote.isRemote(parts.target) && { ignoresClients: true }),
+      }),
+    });
   }
 
   get busy(): boolean {
@@ -133,6 +137,7 @@ export class TargetReplay {
         await this.#replayOnce();
       } finally {
         this.#replaying = false;
+        this.#pacer.caughtUp();
         if (this.#delivered === 0) this.#failures += 1;
         if (this.#countLeft() > 0)
           this.#notBeforeMs = this.#parts.clock.monotonicMs() + LIMITS.hintAgainMs;
@@ -152,6 +157,8 @@ export class TargetReplay {
     this.#failures = 0;
     if (this.#delivered === 0) this.#parts.onBegun(delivered.length);
     this.#delivered += delivered.length;
+    this.#everDelivered += delivered.length;
+    this.#pacer.advance(delivered.length);
     if (!this.#replaying && this.#countLeft() === 0) this.#reportEnd();
   }
 
@@ -218,7 +225,8 @@ export class TargetReplay {
     let refusals = 0;
     let last: StoredHint | undefined;
     while (this.#mayContinue() && refusals < LIMITS.hintRefusals) {
-      const batchBytes = Math.min(this.#pacer.step(max), Math.max(min, this.#limit / perSecond));
+      const stepBytes = (max * this.#pacer.step(LIMITS.hintPage)) / LIMITS.hintPage;
+      const batchBytes = Math.min(stepBytes, Math.max(min, this.#limit / perSecond));
       const page = await this.#readPage(last, batchBytes);
       last = page.at(-1);
       if (last === undefined) break;

@@ -3,7 +3,8 @@ import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { ValuedRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
-import { Pacer, type PacerEnv } from '../../env/pacer.js';
+import type { PacerEnv } from '../../env/pacer.js';
+import { UpkeepPacer } from '../../env/upkeep-pacer.js';
 import { assert } from '../../stdx/assert.js';
 import { purgeTombstones, type ReadLimit } from '../../store/api/access.js';
 import type { RepairStore } from './repair-store.js';
@@ -26,6 +27,7 @@ export interface PurgeEnd {
 export interface PurgeRunParts extends PacerEnv {
   readonly store: RepairStore;
   readonly limit: ReadLimit;
+  readonly pace?: UpkeepPacer;
 }
 
 export type PurgeRuns = (namespace: number, request: PurgeRequest) => Promise<PurgeEnd>;
@@ -34,11 +36,14 @@ export type PurgeRuns = (namespace: number, request: PurgeRequest) => Promise<Pu
  * Creates a throttled function that purges tombstones up to the given watermarks. Each call is
  * limited to fit in one repair request, and fails if the node is stopping.
  */
-export function purgeOf(
-  { store, clock, background, limit }: PurgeRunParts,
-  stopping: AbortSignal,
-): PurgeRuns {
-  const pace = new Pacer({ clock, background }, PACE.purge);
+export function purgeOf(parts: PurgeRunParts, stopping: AbortSignal): PurgeRuns {
+  const { store, clock, pace = new UpkeepPacer(parts, PACE.purge) } = parts;
+  const limit: Pick<ReadLimit, 'read'> = {
+    read: (deadlineMs, work) =>
+      pace.isPressed ? work({ entries: 0, bytes: 0 }) : parts.limit.read(deadlineMs, work),
+  };
+  const purging = { store, clock, pace, limit, onPage: (records: number) => pace.advance(records) };
+  let running = 0;
   return async (namespace, { watermarks, after }) => {
     for (const run of watermarks)
       assert(
@@ -51,18 +56,21 @@ export function purgeOf(
     };
     const timer = clock.after(REPAIR_LIMITS.purgeMs, press);
     stopping.addEventListener('abort', press, { once: true });
+    running += 1;
     try {
       let dropped = 0;
       for (const run of watermarks.filter(({ value }) => value > 0)) {
         const purge = { namespace, range: tokensOf(run), upToMs: run.value, from: after };
-        const done = await purgeTombstones({ store, clock, pace, limit }, purge, pressed.signal);
+        const done = await purgeTombstones(purging, purge, pressed.signal);
         // Fail, or the driver would assume that the remaining tombstones were purged.
         if (stopping.aborted) throw new KvError('KV_NOT_READY', 'the node is stopping');
         dropped += done.purged;
         if (!done.isWhole) return { dropped, until: done.next };
       }
+      if (running === 1) pace.caughtUp();
       return { dropped, until: undefined };
     } finally {
+      running -= 1;
       timer.cancel();
       stopping.removeEventListener('abort', press);
     }

@@ -1,5 +1,5 @@
 import { expected, KvError } from '../../core/errors.js';
-import { PACE, type Pace } from '../../core/pace-limits.js';
+import { PACE } from '../../core/pace-limits.js';
 import type { KeyValue } from '../../core/serial/serial-messages.js';
 import {
   decodeHead,
@@ -9,6 +9,7 @@ import {
   type StateKey,
 } from '../../core/serial/state-format.js';
 import { Pacer } from '../../env/pacer.js';
+import { UpkeepPacer } from '../../env/upkeep-pacer.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import type { ContextParts } from '../services.js';
 import { RECEIPT_KEYS, ReceiptSweep, type ReceiptSweepParts } from './receipt-sweep.js';
@@ -19,10 +20,12 @@ import type { KeyRange } from '../../env/storage.js';
 export interface UpkeepParts
   extends ContextParts<'clock' | 'background' | 'random' | 'log' | 'tasks'>, ReceiptSweepParts {
   readonly coordinator: Pick<SerialCoordinator, 'settle'>;
+  /** Counts the deletes of clients, each of which may leave a head to purge. */
+  readonly added?: () => number;
 }
 
 interface Sweep {
-  readonly pace: Pace;
+  readonly pacer: Pacer;
   /** The number of pages that the next step reads. */
   readonly pages: () => number;
   readonly step: (entries: readonly KeyValue[]) => Promise<unknown>;
@@ -31,10 +34,12 @@ interface Sweep {
 /** Finishes abandoned proposals, and removes expired receipts, purged heads and unowned state. */
 export class Upkeep {
   readonly #parts: UpkeepParts;
+  readonly #headPace: UpkeepPacer;
   #isStarted = false;
 
   constructor(parts: UpkeepParts) {
     this.#parts = parts;
+    this.#headPace = new UpkeepPacer(parts, PACE.serialHeads, { added: parts.added });
   }
 
   /** Idempotent. */
@@ -75,9 +80,11 @@ export class Upkeep {
 
   async #sweepReceipts(): Promise<void> {
     const sweep = new ReceiptSweep(this.#parts);
+    let count = 1;
     const isComplete = await this.#sweep(RECEIPT_KEYS, {
-      pace: PACE.receipts,
-      pages: () => sweep.nextPages(),
+      // A sweep that needs several pages at once is falling behind.
+      pacer: new Pacer(this.#parts, () => ({ urgency: count > 1 ? 1 : 0, ...PACE.receipts })),
+      pages: () => (count = sweep.nextPages()),
       step: (entries) => sweep.step(entries, (address, key) => this.#removeUnowned(address, key)),
     });
     if (isComplete) this.#parts.filter.complete();
@@ -85,27 +92,27 @@ export class Upkeep {
 
   #sweepHeads(): Promise<boolean> {
     const range = { gte: STATE_KEYS.gte, lt: RECEIPT_KEYS.gte };
+    const pacer = this.#headPace;
     return this.#sweep(range, {
-      pace: PACE.serialHeads,
-      pages: () => 1,
-      step: (entries) => Promise.all(entries.map((entry) => this.#sweepHead(entry))),
-    });
+      pacer,
+      pages: () => Math.floor(pacer.step(SERIAL_LIMITS.pageEntries) / SERIAL_LIMITS.pageEntries),
+      step: async (entries) => {
+        await Promise.all(entries.map((entry) => this.#sweepHead(entry)));
+        pacer.advance(entries.length);
+      },
+    }).finally(() => pacer.caughtUp());
   }
 
   /**
    * Passes a range to `step` page by page, and returns whether it reached the end. Nothing is swept
    * until the clock has been compared with a peer's.
    */
-  async #sweep(range: KeyRange, { pace, pages, step }: Sweep): Promise<boolean> {
+  async #sweep(range: KeyRange, { pacer, pages, step }: Sweep): Promise<boolean> {
     const { state, hlc, tasks } = this.#parts;
     if (!hlc.isCompared()) return false;
-    let count = 1;
-    // A sweep that needs several pages at once is falling behind.
-    const pacer = new Pacer(this.#parts, () => ({ urgency: count > 1 ? 1 : 0, ...pace }));
     let after: Uint8Array | undefined;
     const sweepPage = async (): ReturnType<typeof state.page> => {
-      count = pages();
-      const page = await state.page(range, after, count);
+      const page = await state.page(range, after, pages());
       await step(page.entries);
       return page;
     };

@@ -43,6 +43,7 @@ export interface ReportParts extends ContextParts<
   readonly repairReport: () => RepairReport;
   readonly damage: () => DamageReport;
   readonly scrub: () => Pick<NodeReport, 'scrubAgeMs' | 'scrubOverdueMs'>;
+  readonly backlogs: () => NodeReport['backlogs'];
   /** This node's progress on the running plan. */
   readonly plan: () => {
     readonly report: PlanReport | undefined;
@@ -113,6 +114,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       repairMarkedSlots: parts.hints.marks.count,
       damage: parts.damage(),
       ...parts.scrub(),
+      backlogs: parts.backlogs(),
       throttling: throttlingOf(parts.background?.report()),
       log: store.engine.logFigures(),
       security: parts.securityReport(),

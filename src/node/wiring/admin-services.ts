@@ -45,6 +45,7 @@ export function wireReport(
     repairReport: () => repair.cycle.report(),
     damage: () => storage.damage(),
     scrub: () => storage.scrubber.report(),
+    backlogs: () => storage.backlogs.report(),
     pinned: () => storage.pinned.all(),
     jobs: () => {
       const rows = [

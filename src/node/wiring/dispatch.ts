@@ -8,9 +8,10 @@ import type {
   MetaReply,
   MetaRequest,
 } from '../../core/messages.js';
-import { BUDGET } from '../../core/pace-limits.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js';
+import { UpkeepPacer } from '../../env/upkeep-pacer.js';
 import { inTurn } from '../../env/work-scheduler.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { NoteReplica } from '../feed/note-replica.js';
@@ -37,9 +38,12 @@ export interface DispatchParts extends NodeContext {
 /** Routes each peer request to the service that handles it. */
 export class Dispatch implements PeerHandler {
   readonly #parts: DispatchParts;
+  /** The longer hints keep arriving, the more time they get here too. */
+  readonly #hintPace: UpkeepPacer;
 
   constructor(parts: DispatchParts) {
     this.#parts = parts;
+    this.#hintPace = new UpkeepPacer(parts, PACE.hints);
   }
 
   admit(remote: Hello): KvError | undefined {
@@ -66,6 +70,7 @@ export class Dispatch implements PeerHandler {
   #paidFor({ remainingMs }: DataCall, done: (reply: DataReply) => void): typeof done {
     const { background, clock } = this.#parts;
     if (background?.isYielding !== true) return done;
+    this.#hintPace.advance(1);
     const start = background.begin();
     return (reply) => {
       background.charge('hints', start);

@@ -1,4 +1,6 @@
+import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
+import { UpkeepPacer } from '../../env/upkeep-pacer.js';
 import { DirtySlotRepair } from '../repair/dirty-slot-repair.js';
 import { GroupRepairs } from '../repair/group-repair.js';
 import { HintWait } from '../repair/hint-wait.js';
@@ -32,6 +34,7 @@ export interface RepairServices {
   readonly repairs: GroupRepairs;
   /** Repairs requested by operators. */
   readonly jobs: RepairJobs;
+  readonly purgePace: UpkeepPacer;
   /** Starts background repair and resumes unfinished jobs. */
   start(): void;
 }
@@ -48,6 +51,8 @@ export function wireRepair(
   const { times, recovery, scans, clients } = parts;
   const { hints, serial, heal } = parts.data;
   const limit = hashTree.readLimit;
+  const added = (): number => store.added.counts.tombstones;
+  const purgePace = new UpkeepPacer(node, PACE.purge, { added });
   const hintWait = new HintWait({
     ...node,
     hintTraffic: {
@@ -65,7 +70,7 @@ export function wireRepair(
     clients,
     scans,
     boot: opened.directory.boot.boot,
-    purge: purgeOf({ ...node, store, limit }, node.tasks.signal),
+    purge: purgeOf({ ...node, store, limit, pace: purgePace }, node.tasks.signal),
     hasHints: (namespace, runs) => hintWait.hasHints(namespace, runs),
     abstains: () => node.liveness.abstains?.(node.ownId) === true,
     hasLost: (namespace, runs) => recovery.hasLost(namespace, runs),
@@ -90,5 +95,5 @@ export function wireRepair(
     dirtySlots.start();
     jobs.resume();
   };
-  return { replica, cycle, times, repairs, jobs, start };
+  return { replica, cycle, times, repairs, jobs, purgePace, start };
 }

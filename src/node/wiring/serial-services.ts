@@ -84,6 +84,7 @@ export function wireSerial(
   });
   const upkeep = new Upkeep({
     ...node,
+    added: () => opened.store.added.counts.tombstones,
     hlc,
     settings,
     state,

@@ -8,6 +8,7 @@ import {
   Sweeper,
   type ScrubberParts,
 } from '../../store/api/open.js';
+import { BacklogWatch } from '../alerts/backlog-watch.js';
 import { StorageAdmin } from '../changes/storage-admin.js';
 import { DroppedCleaner } from '../cleanup/dropped-cleaner.js';
 import { UnownedRangeCleaner } from '../cleanup/unowned-range-cleaner.js';
@@ -29,6 +30,7 @@ export interface StorageServices {
   readonly dropped: DroppedCleaner;
   /** Deletes local data in unowned ranges. */
   readonly clearing: UnownedRangeCleaner;
+  readonly backlogs: BacklogWatch;
   readonly pinned: PinnedSpaceWatch;
   readonly admin: StorageAdmin;
   /** Reports the known unreadable data in the store. */
@@ -42,7 +44,7 @@ export function wireStorage(
   { data, repair }: StorageParts,
 ): StorageServices {
   const { ownId, name, metadata, events, tasks } = node;
-  const { store, hashTree, reserve, hlc, expiry, options } = opened;
+  const { store, hashTree, reserve, options } = opened;
   const { engine, counts } = store;
   const namespaces = (): readonly number[] =>
     metadata.current()?.metadata.namespaces.map(({ id }) => id) ?? [];
@@ -66,10 +68,6 @@ export function wireStorage(
     metadata,
     forgetTimes: (namespace, runs) => repair.times.forget(namespace, runs),
   });
-  const dropped = new DroppedCleaner({ env: node, tasks, store, view: () => metadata.current() });
-  const { settings } = opened.late;
-  const isCompared = (): boolean => hlc.isCompared();
-  const sweeper = new Sweeper({ env: node, tasks, store, hlc, expiry, isCompared, settings });
   const pinned = new PinnedSpaceWatch({
     env: node,
     nodeId: ownId,
@@ -96,7 +94,44 @@ export function wireStorage(
     // Take the maximum, not the sum, because the scrub also counts a damaged table as unreadable.
     unreadable: Math.max(scrubber.view().unreadable, Number(store.isIndexDamaged)),
   });
-  return { scrubber, sweeper, dropped, clearing, pinned, admin, damage };
+  return {
+    scrubber,
+    clearing,
+    pinned,
+    admin,
+    damage,
+    ...wireUpkeep(node, opened, { data, repair }),
+  };
+}
+
+function wireUpkeep(
+  node: NodeContext,
+  { store, hlc, expiry, late }: OpenedNode,
+  { data, repair }: StorageParts,
+): Pick<StorageServices, 'sweeper' | 'dropped' | 'backlogs'> {
+  const { counts } = store.added;
+  const shared = { env: node, tasks: node.tasks, store };
+  const dropped = new DroppedCleaner({
+    ...shared,
+    added: () => counts.records,
+    view: () => node.metadata.current(),
+  });
+  const sweeper = new Sweeper({
+    ...shared,
+    hlc,
+    expiry,
+    added: () => counts.expiring,
+    isCompared: () => hlc.isCompared(),
+    settings: late.settings,
+  });
+  const backlogs = new BacklogWatch(node, {
+    expiry: () => sweeper.backlog(),
+    purge: () => ({ size: repair.purgePace.owed, urgency: repair.purgePace.urgency }),
+    hints: () => ({ size: data.hints.dueCount }),
+    cleanup: () => dropped.backlog(),
+    collector: () => ({ size: store.engine.logUpkeep().excessBytes() }),
+  });
+  return { sweeper, dropped, backlogs };
 }
 
 function wireScrubber(

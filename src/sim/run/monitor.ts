@@ -5,6 +5,7 @@ import type { Fault, ScheduledFault } from '../faults/fault.js';
 import { newestViewOf } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';
 import type { SimClient } from '../workload/sim-client.js';
+import { checkBacklogs } from './backlog-rule.js';
 import type { Findings } from './findings.js';
 import { WorkWatch } from './work-watch.js';
 import type { World } from './world.js';
@@ -31,6 +32,7 @@ export class Monitor {
   /** When the last fault on each machine ends. */
   readonly #faultEndMs = new Map<string, number>();
   #globalFaultEndMs = 0;
+  #faultSeenMs = 0;
   readonly #clientPausedMs = new Map<string, number>();
   readonly #work = new WorkWatch();
   #stopped = false;
@@ -75,6 +77,10 @@ export class Monitor {
     for (const client of this.#clients) this.#checkClient(client);
     this.#checkClocks(running);
     const faultFree = running.filter((run) => this.#isFaultFree(run.machine.name));
+    // A fault on one node can feed the hints of all others.
+    if (faultFree.length < running.length) this.#faultSeenMs = this.#nowMs();
+    for (const run of running)
+      checkBacklogs(run, this.#findings, this.#nowMs() - this.#faultSeenMs);
     // A removed node exits as soon as it learns of its removal, which its peers may learn later.
     const members = newestViewOf(this.#world.cluster)?.metadata.members ?? [];
     const names = new Set(faultFree.map((run) => run.machine.name));

@@ -127,6 +127,7 @@ export type RuleName =
   | 'queue-over-bound'
   | 'work-over-budget'
   | 'work-starved'
+  | 'backlog-grows'
   | 'waits-for-ever'
   | 'works-for-ever'
   | 'assertion'

@@ -136,6 +136,13 @@ export class Collector {
     return this.#isCollecting ? this.#throttle.batchBytes : Infinity;
   }
 
+  /** The garbage above the limit at which writers wait for the collector. */
+  get excessBytes(): number {
+    const { table, limits } = this.#parts;
+    if (this.#ratioPressure() < 1) return 0;
+    return Math.max(0, Math.floor(this.#garbageBytes() - limits.garbage.to * table.totals.bytes));
+  }
+
   get borrowedBytes(): number {
     return this.#space.borrowedBytes;
   }

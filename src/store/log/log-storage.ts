@@ -211,6 +211,10 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     return this.#collector.batchBytes;
   }
 
+  excessBytes(): number {
+    return this.#collector.excessBytes;
+  }
+
   borrowedBytes(): number {
     return this.#collector.borrowedBytes;
   }

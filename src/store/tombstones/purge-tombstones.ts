@@ -1,16 +1,11 @@
-import { decodeDataKey } from '../../core/version/data-key.js';
-import { decodeRecord, type DecodedRecord } from '../../core/version/record-codec.js';
 import type { RecordHead } from '../../core/version/record.js';
 import type { Clock } from '../../env/clock.js';
 import type { Pacer } from '../../env/pacer.js';
-import type { StorageEntry } from '../../env/storage.js';
+import type { KeyRange, StorageEntry } from '../../env/storage.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import {
   backgroundDeadline,
   dropEntry,
-  keyAfter,
-  swapCopy,
-  takeEntries,
   writeSystemKeys,
   type BackgroundStore,
 } from '../background-store.js';
@@ -24,13 +19,17 @@ import { tombstoneRanges, type TombstoneScope } from './tombstone-ranges.js';
 const PAGE_ENTRIES = 256;
 /** How long a page waits for the read limit. */
 const TURN_MS = 4_000;
+/** What an entry that is only read counts for, beside one that is purged. */
+const KEPT_WORTH = 1 / 4;
 
 export interface PurgeParts {
   readonly store: BackgroundStore;
   readonly clock: Clock;
   readonly pace: Pacer;
   /** Set for the purges of repair, whose pages count as its reading. */
-  readonly limit?: ReadLimit | undefined;
+  readonly limit?: Pick<ReadLimit, 'read'> | undefined;
+  /** Called after each page with the work done, in records. */
+  readonly onPage?: (records: number) => void;
 }
 
 export interface TombstonePurge extends TombstoneScope {
@@ -55,8 +54,8 @@ export interface PurgeCount {
 }
 
 /**
- * Purges the tombstones in a scope up to a watermark. A tombstone is removed only if it is
- * unchanged since it was read, so concurrent overwrites survive. The caller must ensure that no
+ * Purges the tombstones in a scope up to a watermark. The writer checks each record when it
+ * decides its removal, so concurrent overwrites survive. The caller must ensure that no
  * older record can return from any source.
  * @throws KvError KV_STORE_FAILED, KV_OVERLOADED
  */
@@ -69,12 +68,15 @@ export async function purgeTombstones(
   const visit = async (entries: readonly StorageEntry[]): Promise<number> => {
     const ends = await Promise.all(entries.map((entry) => purgeEntry(parts, entry, purge.upToMs)));
     const undone = ends.indexOf('again');
+    let records = 0;
     for (const [at, end] of ends.entries()) {
+      if (end !== 'again') records += end === 'kept' ? KEPT_WORTH : 1;
       if (end === 'kept' && (undone < 0 || at < undone)) total.kept += 1;
       if (typeof end !== 'number') continue;
       total.purged += 1;
       total.purgedBytes += end;
     }
+    parts.onPage?.(records);
     return undone;
   };
   for (const { gte, lt } of tombstoneRanges(purge)) {
@@ -102,7 +104,7 @@ type PurgeEnd = number | 'kept' | 'gone' | 'again';
 
 async function readPage(
   { store, clock, limit }: PurgeParts,
-  range: Parameters<typeof takeEntries>[1],
+  range: KeyRange & { readonly limit: number },
 ): Promise<WalkedPage<StorageEntry>> {
   if (limit === undefined) return await pageOf(store.scan(range), range);
   return await limit.read(clock.monotonicMs() + TURN_MS, async (cost) => {
@@ -122,27 +124,17 @@ async function purgeEntry(
   if (stamp !== undefined && stamp.ms > upToMs) return 'kept';
   const dataKey = readTombstoneKey(key);
   if (dataKey === undefined) return await drop(parts, key);
-  const copy = await copyOf(parts, dataKey);
-  if (typeof copy === 'string') return 'gone';
-  if (copy?.tombstone !== true) {
-    const stale = { entry: key, belongsTo: isTombstone, deadlineMs: backgroundDeadline(parts) };
-    return endOf(await dropEntry(parts.store, dataKey, stale));
-  }
-  if (copy.version.ms > upToMs) return 'kept';
-  const deadlineMs = backgroundDeadline(parts);
-  const change = { expected: copy, by: undefined, deadlineMs, ...decodeDataKey(dataKey) };
-  const outcome = await swapCopy(parts.store, change);
-  if (outcome.kind === 'written') return dataKey.length + copy.encoded.length;
-  return outcome.kind === 'superseded' ? 'gone' : endOf(outcome);
-}
-
-/** Reads the stored record with a scan, because a normal read hides purgeable tombstones. */
-async function copyOf(
-  { store }: PurgeParts,
-  dataKey: Uint8Array,
-): Promise<DecodedRecord | undefined> {
-  const [entry] = await takeEntries(store, { gte: dataKey, lt: keyAfter(dataKey), limit: 1 });
-  return entry && decodeRecord(dataKey, entry.value);
+  let end: PurgeEnd = 'gone';
+  const outcome = await dropEntry(parts.store, dataKey, {
+    entry: key,
+    belongsTo: isTombstone,
+    replace: (held) => {
+      end = held.version.ms > upToMs ? 'kept' : dataKey.length + held.encodedBytes;
+      return end === 'kept' ? 'keep' : undefined;
+    },
+    deadlineMs: backgroundDeadline(parts),
+  });
+  return outcome.kind === 'written' ? end : endOf(outcome);
 }
 
 function isTombstone({ tombstone }: RecordHead): boolean {

@@ -26,6 +26,7 @@ function withoutLog(tables: Storage): RecordStorage {
   const upkeep: Partial<LogUpkeep> = {
     indexDamage: () => new Promise(() => undefined),
     batchBytes: () => Infinity,
+    excessBytes: () => 0,
   };
   return {
     ...replacing(tables, {

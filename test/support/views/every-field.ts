@@ -98,6 +98,9 @@ const report: NodeReport = {
     ...{ freedSegments: 12, freedBytes: 3_000_000, stuckSegments: 2, stuckBytes: 4_000_000 },
     ...{ migration: { leftBytes: 5_000_000, waitsFor: 'space' }, rebuilt: 'a table was missing' },
   },
+  backlogs: {
+    rows: [{ name: 'expiry', size: 19, unit: 'seconds', growingMs: 60_000, slowsWriters: true }],
+  },
   throttling: { rows: [{ work: 'backup', share: 0.25, clients: 'late' }] },
   gossipRound: 99,
   sightings: [liveness, unseen],

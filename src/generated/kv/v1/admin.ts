@@ -154,6 +154,22 @@ export interface ThrottledWork {
   readonly clients: string;
 }
 
+export interface Backlogs {
+  readonly rows: readonly Backlog[];
+}
+
+/** A backlog of upkeep on one node. */
+export interface Backlog {
+  /** expiry, purge, hints, cleanup or collector. Later releases may add names. */
+  readonly name: string;
+  readonly size: number;
+  /** seconds, records or bytes. */
+  readonly unit: string;
+  /** 0 unless it grows. */
+  readonly growingMs: number;
+  readonly slowsWriters: boolean;
+}
+
 export interface ClientLimitReport {
   readonly sessions: number;
   readonly limit: number;
@@ -661,6 +677,10 @@ export interface NodeReport {
   /** Present while background work yields to the node's clients. Absent before 0.7.0. */
   readonly throttling?:
     | Throttling
+    | undefined;
+  /** Present while a backlog of upkeep grows or slows the writers. Absent before 0.7.0. */
+  readonly backlogs?:
+    | Backlogs
     | undefined;
   /** Absent unless the node listens for Redis clients. */
   readonly redis?:
@@ -2722,6 +2742,142 @@ export const ThrottledWork: MessageFns<ThrottledWork> = {
             }
 
             message.clients = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBacklogs(): Backlogs {
+  return { rows: [] };
+}
+
+export const Backlogs: MessageFns<Backlogs> = {
+  encode(message: Backlogs, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.rows) {
+      Backlog.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Backlogs {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBacklogs() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.rows.push(Backlog.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBacklog(): Backlog {
+  return { name: "", size: 0, unit: "", growingMs: 0, slowsWriters: false };
+}
+
+export const Backlog: MessageFns<Backlog> = {
+  encode(message: Backlog, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.size !== 0) {
+      writer.uint32(17).double(message.size);
+    }
+    if (message.unit !== "") {
+      writer.uint32(26).string(message.unit);
+    }
+    if (message.growingMs !== 0) {
+      writer.uint32(33).double(message.growingMs);
+    }
+    if (message.slowsWriters !== false) {
+      writer.uint32(40).bool(message.slowsWriters);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Backlog {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBacklog() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.size = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.unit = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.growingMs = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.slowsWriters = reader.bool();
             continue;
           }
         }
@@ -5704,6 +5860,7 @@ function createBaseNodeReport(): NodeReport {
     scrubAgeMs: undefined,
     scrubOverdueMs: undefined,
     throttling: undefined,
+    backlogs: undefined,
     redis: undefined,
     hotKey: undefined,
     slowness: undefined,
@@ -5878,6 +6035,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.throttling !== undefined) {
       Throttling.encode(message.throttling, writer.uint32(1282).fork()).join();
+    }
+    if (message.backlogs !== undefined) {
+      Backlogs.encode(message.backlogs, writer.uint32(1362).fork()).join();
     }
     if (message.redis !== undefined) {
       RedisReport.encode(message.redis, writer.uint32(570).fork()).join();
@@ -6348,6 +6508,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.throttling = Throttling.decode(reader, reader.uint32());
+            continue;
+          }
+          case 170: {
+            if (tag !== 1362) {
+              break;
+            }
+
+            message.backlogs = Backlogs.decode(reader, reader.uint32());
             continue;
           }
           case 71: {
