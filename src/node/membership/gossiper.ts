@@ -32,6 +32,8 @@ export interface GossiperOptions extends ContextParts<'clock' | 'log' | 'buggify
   readonly clocks: ClockOffsets;
   readonly contacts: ContactLog;
   readonly candidates: () => Candidates;
+  /** Returns the time that a step of an exchange may take now. */
+  readonly exchangeMs: () => number;
   readonly linkTo: (nodeId: NodeId) => PeerLink | undefined;
   /** Called after the deltas from a peer have been merged into the table. */
   readonly onDeltas: (applied: AppliedDeltas, from: NodeId) => void;
@@ -166,12 +168,12 @@ export class Gossiper {
   }
 
   async #exchange(peer: NodeId, link: PeerLink): Promise<void> {
-    const { table, clock, clocks, metrics, contacts } = this.#options;
+    const { table, clock, clocks, metrics, contacts, exchangeMs } = this.#options;
     const sentMonoMs = clock.monotonicMs();
     const digests = this.#digests();
     metrics.sentBytes.inc(gossipBytes(digests.digests, []));
     const request = { kind: 'gossip-digests', wallMs: clock.wallMs(), ...digests } as const;
-    const reply = await link.control(request, GOSSIP_LIMITS.exchangeMs);
+    const reply = await link.control(request, exchangeMs());
     if (this.#stopped) return;
     if (reply.kind !== 'gossip-deltas')
       throw new KvError('KV_INTERNAL', `unexpected reply to digests: ${reply.kind}`);
@@ -188,7 +190,7 @@ export class Gossiper {
     contacts.recordExchange({ peer: from, inbound: false, error: '', tookMs, ...news });
     if (deltas.length === 0) return;
     metrics.sentBytes.inc(gossipBytes([], deltas));
-    await link.control({ kind: 'gossip-deltas', deltas }, GOSSIP_LIMITS.exchangeMs);
+    await link.control({ kind: 'gossip-deltas', deltas }, exchangeMs());
   }
 
   /** A node that gets no replies omits the tags. Its peers would otherwise keep a deaf node up. */

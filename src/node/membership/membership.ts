@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import { GOSSIP_LIMITS, scaledMs } from '../../core/gossip-limits.js';
 import type { ControlReply, ControlRequest, Hello } from '../../core/messages.js';
 import type {
   ClusterMetadata,
@@ -55,6 +55,8 @@ export interface MembershipOptions {
   readonly trustsClock?: boolean | undefined;
   readonly intervalMs?: number | undefined;
   readonly addresses?: AddressStore | undefined;
+  /** Whether this process lacks processor time. */
+  readonly isStarved?: (() => boolean) | undefined;
   /**
    * Called when a peer has a newer epoch than the last one passed to `setMembers`. Repeats every
    * round until this node catches up.
@@ -145,9 +147,8 @@ export class Membership implements LivenessService, PeerDirectory {
       table: this.#table,
       clocks: this.#clocks,
       candidates: () => this.#listCandidates(),
-      onDeltas: (applied, from) => {
-        this.#gossipEvents.onDeltas(applied, from);
-      },
+      exchangeMs: () => this.#exchangeMs(),
+      onDeltas: (applied, from) => this.#gossipEvents.onDeltas(applied, from),
     });
     const known = { addressBook: this.#addressBook, table: this.#table, watch: this.#watch };
     this.#search = new PeerSearch({ ...env, ...known, draw, gossiper: this.#gossiper });
@@ -433,6 +434,16 @@ export class Membership implements LivenessService, PeerDirectory {
       if (this.round() % GOSSIP_LIMITS.downLinkRounds === 0) this.#closeDownLinks();
       if (this.round() % TOMBSTONE_ROUNDS === 0) this.#memberList.dropSpentTombstones();
     });
+  }
+
+  /**
+   * A message needs several turns of the event loop, so a starved node reads every reply late. If it
+   * gave up on them, it would hear of no peer, and would spread its heartbeat no better than a deaf node.
+   */
+  #exchangeMs(): number {
+    const isStarved = this.#options.isStarved?.() === true;
+    const patientMs = isStarved ? scaledMs('downAfterMs', this.intervalMs()) : 0;
+    return Math.max(GOSSIP_LIMITS.exchangeMs, patientMs);
   }
 
   #closeDownLinks(): void {

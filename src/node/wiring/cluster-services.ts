@@ -121,6 +121,7 @@ function wireMembership(
     lead,
     trustsClock: options.trust?.includes('clock'),
     intervalMs: options.gossipIntervalMs,
+    isStarved: () => env.sampler.pauses.isStarved,
     addresses: { storage: directory.meta, stored: directory.addresses, onFailed: failLog },
     onEpochSeen: (epoch, holder) => late.services.cluster.metadata.observeEpoch(epoch, holder),
     onPeerSeen: (seen) => late.services.cluster.admission.onBootClaim(seen),

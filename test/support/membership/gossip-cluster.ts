@@ -8,6 +8,7 @@ import type {
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { EventView } from '../../../src/core/views/event-views.js';
 import type { LivenessState } from '../../../src/core/views/node-views.js';
+import { createMeasures } from '../../../src/env/thread-sampler.js';
 import type { Transport } from '../../../src/env/transport.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { formatAddresses } from '../../../src/node/membership/address-fact.js';
@@ -95,11 +96,14 @@ export class GossipCluster {
     const [events, peersSeen, epochsSeen] = [[] as string[], [] as PeerSeen[], [] as number[]];
     const random = new SeededRandom(this.random.nextU32());
     const { buggify } = this.unlikely;
+    const { sampler } = createMeasures(process);
+    sampler.hold();
     const membership = new Membership({
       env: { clock: process, random, transport, log: log.logger(name), metrics, buggify },
       self: { nodeId: idOf(name), boot, nonce, name },
       events: { emit: (event) => void events.push(textOf(event)) },
       intervalMs: options.intervalMs,
+      isStarved: () => sampler.pauses.isStarved,
       onEpochSeen: (epoch) => void epochsSeen.push(epoch),
       onPeerSeen: (seen) => void peersSeen.push(seen),
     });
