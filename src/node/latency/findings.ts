@@ -186,11 +186,15 @@ function absences(replies: readonly Reply[], sinceMs: number): readonly Suspect[
   });
 }
 
-function isNoise({ suspect, ageMs }: Sighting, all: readonly Sighting[], sinceMs: number): boolean {
-  const { cause, nodes, figures } = suspect;
+function isNoise(sighting: Sighting, all: readonly Sighting[], sinceMs: number): boolean {
+  const { cause, nodes, figures, delayMs } = sighting.suspect;
   const others = all.map((one) => one.suspect).filter((one) => one.cause !== cause);
-  // Cores that all nodes share are short now and then, as at each start. That is no incident.
-  if (cause === 'cpu-shortage') return sinceMs <= DEFAULT_MS && (ageMs ?? 0) > 0;
+  // Cores that all nodes share are short now and then, as at each start. That is no incident,
+  // unless its absence would leave the blame with a lesser cause.
+  const isLesser = ({ evidence, suspect }: Sighting): boolean =>
+    evidence === sighting.evidence && suspect.cause === 'background' && suspect.delayMs < delayMs;
+  if (cause === 'cpu-shortage')
+    return sinceMs <= DEFAULT_MS && (sighting.ageMs ?? 0) > 0 && !all.some(isLesser);
   if (cause === 'slow-peer') return others.some((one) => one.nodes.includes(nodes[0]!));
   // Nodes before 0.7.0 book the wait for an absent node as the replay of its hints.
   const isHints = cause === 'background' && figures?.background[0]?.kind === 'hints';
