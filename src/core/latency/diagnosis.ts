@@ -51,6 +51,7 @@ interface Context {
   readonly p99Ms: number;
   /** How long the median node waits for a core, for each unit of time that it runs. */
   readonly usualWait: number;
+  readonly usualCoreWaitMs: number;
   readonly usualCpu: number;
   /** Fewer slow events than this are chance. */
   readonly eventsMin: number;
@@ -87,6 +88,10 @@ const HIDDEN_SHARE = 0.01;
 const REPLIES_MIN = 10;
 /** A node lacks CPU if it waits for a core for this share of its time. */
 export const SHORTAGE_SHARE = 0.25;
+/** A machine is crowded if a node waits for a core for this multiple of the time that it runs. */
+const CROWDED = 1.5;
+/** About the processor time that a request and its reply take at each end. */
+const REPLY_CPU_MS = 2;
 /** These cost more than their measured steps: in messages, in other threads and in the compiler. */
 const COSTLY_WORK = ['backup', 'restore', 'repair', 'streaming', 'scans', 'feeds'];
 /** A node is named beside the worst one if it has this part of its strength. */
@@ -98,6 +103,14 @@ const waitOf = (one: LatencyFigures): number => one.cpuWaitShare / Math.max(0.02
 const isFull = (one: LatencyFigures): boolean => one.cpuShare + one.cpuWaitShare > 0.85;
 /** The share of a disk's replies that may be late because of the thread alone. */
 const excusedOf = (one: LatencyFigures): number => 1.5 * one.stalledShare + one.cpuWaitShare / 2;
+
+/**
+ * The time for which a reply may wait for a core at one end. The lag understates it, because a timer needs
+ * one short turn. A reply needs several, and on a crowded machine it may meet a stall in each direction.
+ */
+function coreWaitMs(one: LatencyFigures): number {
+  return Math.max(REPLY_CPU_MS * waitOf(one), given(waitOf(one) > CROWDED, 2 * one.longestStallMs));
+}
 
 /** The strength of a kind of operation, which needs this part of a node's operations. */
 function partOf(count: number, one: LatencyFigures, share: number): number {
@@ -158,7 +171,7 @@ function collecting({ gcShare, cpuShare, cpuWaitShare, pausedShare }: LatencyFig
 }
 
 function starved(one: LatencyFigures, { usualWait }: Context): number {
-  return given(waitOf(one) > Math.max(1.5, 2 * usualWait), one.cpuWaitShare / 0.1);
+  return given(waitOf(one) > Math.max(CROWDED, 2 * usualWait), one.cpuWaitShare / 0.1);
 }
 
 /** On cores that are short anyway, a full thread is one that runs far more than the others. */
@@ -218,12 +231,13 @@ const LOAD_RULES: readonly Rule[] = [
   {
     cause: 'distance',
     from: 1,
-    strength: (one, { targetMs, p99Ms }) =>
+    strength: (one, { targetMs, p99Ms, usualCoreWaitMs }) =>
       given(
         // Local levels replicate there too. A level that waits for it makes every operation slow.
         one.slowOperations > Math.min(one.reads || Infinity, one.writes || Infinity) / 2 &&
           one.remoteReplyMs < 1.5 * p99Ms,
-        one.remoteReplyMs / Math.max(targetMs, p99Ms / 4, 4 * one.lagMs),
+        one.remoteReplyMs /
+          Math.max(targetMs, p99Ms / 4, 4 * one.lagMs, coreWaitMs(one) + usualCoreWaitMs),
       ),
   },
   {
@@ -271,6 +285,7 @@ function contextOf(evidence: Evidence, working: readonly MeasuredNode[]): Contex
     targetMs: evidence.targetMs,
     p99Ms: Math.max(0, ...slowKindsOf(evidence).map((kind) => p99MsOf(evidence, kind))),
     usualWait: lowerMedian(working.map(({ figures }) => waitOf(figures))),
+    usualCoreWaitMs: medianOf(working.map(({ figures }) => coreWaitMs(figures))),
     usualCpu: medianOf(working.map(({ figures }) => figures.cpuShare)),
     eventsMin: hasFewRequests(evidence) ? REPLIES_MIN : EVENTS_MIN,
     elsewhere: (one, figure) => {
@@ -409,17 +424,18 @@ function explainedMs(one: LatencyFigures): number {
 }
 
 /**
- * A delay on the link shows in the fastest replies, which a busy machine hardly affects. Lost packets
- * show only in the mean, which counts if neither end lacks CPU.
+ * A delay on the link shows in the fastest replies, which a busy thread hardly affects. Lost packets
+ * show only in the mean, which counts if neither end lacks CPU. A wait for a core slows both.
  */
 function isUnexplained(
   { fastestMs, meanMs }: PeerFigures,
   [from, to]: readonly [LatencyFigures, LatencyFigures],
   targetMs: number,
 ): boolean {
-  if (fastestMs > targetMs / 2 + 2 * (to.syncMeanMs + from.lagMs + to.lagMs)) return true;
+  const waitMs = coreWaitMs(from) + coreWaitMs(to);
+  if (fastestMs - waitMs > targetMs / 2 + 2 * (to.syncMeanMs + from.lagMs + to.lagMs)) return true;
   const isCalm = Math.max(from.cpuWaitShare, to.cpuWaitShare) < SHORTAGE_SHARE;
-  return isCalm && meanMs > targetMs + 2 * (3 * from.lagMs + explainedMs(to));
+  return isCalm && meanMs - waitMs > targetMs + 2 * (3 * from.lagMs + explainedMs(to));
 }
 
 /** Finds replies whose time neither end explains, and blames the node that most of them share. */

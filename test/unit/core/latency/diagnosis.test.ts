@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { bucketOf, BUCKETS, p99Of } from '../../../../src/core/latency/buckets.js';
 import { diagnose } from '../../../../src/core/latency/diagnosis.js';
-import type { LatencyFigures } from '../../../../src/core/latency/latency-views.js';
+import type { LatencyFigures, PeerFigures } from '../../../../src/core/latency/latency-views.js';
 import { blamelessFinding, reasonOf } from '../../../../src/wording/latency-findings.js';
 import { HEALTHY_FIGURES } from '../../../support/latency/figures.js';
 
@@ -111,6 +111,52 @@ describe('the diagnosis', () => {
     const short = { cpuWaitShare: 0.4 };
     expect(blamed(80, lossy)).toEqual(['slow-link n2']);
     expect(blamed(80, { ...lossy, ...short }, short, short)).toEqual(['cpu-shortage n1 n2 n3']);
+  });
+
+  it.each<[Signs, Partial<PeerFigures>]>([
+    [
+      { cpuShare: 0.026, cpuWaitShare: 0.2, longestStallMs: 330 },
+      { meanMs: 490, fastestMs: 370 },
+    ],
+    [
+      { cpuShare: 0.05, cpuWaitShare: 0.46, longestStallMs: 150 },
+      { meanMs: 140, fastestMs: 88 },
+    ],
+    [
+      { cpuShare: 0.05, cpuWaitShare: 0.2, longestStallMs: 40 },
+      { meanMs: 60, fastestMs: 1 },
+    ],
+    [
+      { cpuShare: 0.4, cpuWaitShare: 0.4 },
+      { meanMs: 30, fastestMs: 11 },
+    ],
+  ])('blames no link for a delay that a wait for a core explains: %j', (crowded, times) => {
+    const peers = [{ node: 'n2', replies: 30, meanMs: 0, fastestMs: 0, ...times }];
+    for (const [from, to] of [
+      [crowded, {}],
+      [{}, crowded],
+      [crowded, crowded],
+    ])
+      expect(blamed(80, { peers, ...from }, { ...to }, crowded).join()).not.toContain('slow-link');
+    expect(blamed(80, { peers, cpuWaitShare: 0 }, { cpuWaitShare: 0 })).toEqual(['slow-link n2']);
+  });
+
+  it('blames a link or a distance on a crowded machine only for more than its stalls explain', () => {
+    const crowded = { cpuShare: 0.05, cpuWaitShare: 0.46, longestStallMs: 50 };
+    const causes = (ms: number, signs: Signs): readonly string[] =>
+      blamed(ms, { ...crowded, ...signs }, crowded, crowded).map((one) => one.split(' ')[0]!);
+    const link = (ms: number) => ({
+      peers: [{ node: 'n2', replies: 30, meanMs: ms, fastestMs: ms }],
+    });
+    const far = (ms: number) => ({ remoteReplyMs: ms, slowOperations: 330 });
+    expect([causes(90, link(90)), causes(90, far(90))]).toEqual([
+      ['cpu-shortage'],
+      ['cpu-shortage'],
+    ]);
+    expect([causes(400, link(400))[0], causes(400, far(400))[0]]).toEqual([
+      'slow-link',
+      'distance',
+    ]);
   });
 
   it('blames the node that the slow links share', () => {
