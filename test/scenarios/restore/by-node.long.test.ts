@@ -315,6 +315,10 @@ describe('a restore by node', () => {
     const restored = await RestoredCluster.before(backups, id, YEAR_MS);
     expect(await restored.content()).toEqual(expected);
     expect(restored.keysOn('n2')).toHaveLength(20);
+    // The others would hide a corrupt copy. A large value may wait for a later repair.
+    for (const other of ['n1', 'n3']) restored.kill(other);
+    for (let i = 0; i < 20; i += 2)
+      expect(await restored.heldBy('n2', `k${i}`)).toBe(`value-${i}.`);
   });
 
   describe.each([
