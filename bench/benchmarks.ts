@@ -2,7 +2,19 @@ import { fileURLToPath } from 'node:url';
 
 /** The benchmarks of each folder. A benchmark's name is its command, and the name of its file. */
 const FOLDERS = {
-  requests: ['cluster', 'builds', 'mission', 'node-share', 'peers', 'redis', 'changes', 'wire'],
+  requests: [
+    'cluster',
+    'builds',
+    'mission',
+    'node-share',
+    'peers',
+    'redis',
+    'changes',
+    'serial',
+    'hot-key',
+    'clients',
+    'wire',
+  ],
   faults: ['availability', 'soak', 'latency', 'paused'],
   storage: ['store', 'space', 'compression', 'expiry', 'scale'],
   movement: ['refill', 'repair', 'restore-by-node'],
