@@ -20,6 +20,7 @@ export const WORK = {
 } as const;
 
 export type WorkClass = keyof typeof WORK;
+export const WORK_CLASSES = Object.keys(WORK) as readonly WorkClass[];
 
 /** The time that background work gets beside clients. */
 export const BUDGET = {

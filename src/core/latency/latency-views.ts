@@ -1,6 +1,7 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { badUsage, type KvError } from '../errors.js';
 import type { UncountedNode } from '../hot/hot-views.js';
+import { WORK_CLASSES, type WorkClass } from '../pace-limits.js';
 import type { ErrorCount, Failures } from './failures.js';
 
 export const LATENCY_LIMITS = {
@@ -13,13 +14,13 @@ export const LATENCY_LIMITS = {
   largeValueBytes: 100_000,
 } as const;
 
-/** Work that no get or put waits for. */
-export const WORK_KINDS = [
-  ...['backup', 'restore', 'repair', 'streaming', 'hints', 'scans', 'feeds', 'scripts'],
-  ...['compaction', 'scrub', 'expiry', 'cleanup', 'upkeep'],
-] as const;
+/** Work that no get or put waits for. Admin calls count as upkeep, and scripts take no turns. */
+export type WorkKind = Exclude<WorkClass, 'admin'> | 'scripts';
 
-export type WorkKind = (typeof WORK_KINDS)[number];
+export const WORK_KINDS: readonly WorkKind[] = [
+  ...WORK_CLASSES.filter((work) => work !== 'admin'),
+  'scripts',
+];
 
 export type StallCause =
   | 'long turn'

@@ -1,4 +1,4 @@
-import { WORK, type WorkClass } from '../../core/pace-limits.js';
+import { WORK_CLASSES, type WorkClass } from '../../core/pace-limits.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Metrics } from '../../env/metrics.js';
 import { WorkScheduler, type Budget } from '../../env/work-scheduler.js';
@@ -12,7 +12,7 @@ export function withScheduler(env: NodeEnv, budget: () => Budget | undefined): N
     read: (work: WorkClass) => number,
   ): void =>
     env.metrics.seriesFrom(spec, () =>
-      (Object.keys(WORK) as WorkClass[]).map((work) => ({ labels: [work], value: read(work) })),
+      WORK_CLASSES.map((work) => ({ labels: [work], value: read(work) })),
     );
   byClass(
     {
