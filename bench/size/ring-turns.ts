@@ -9,7 +9,7 @@ import { FRESH_ACCEPTOR } from '../../src/core/paxos/acceptor.js';
 import type { TopologyChange } from '../../src/core/rebalance/topology-views.js';
 import type { NodeReport } from '../../src/core/views/node-views.js';
 import type { Clock } from '../../src/env/clock.js';
-import { inTurns } from '../../src/env/incremental.js';
+import { inForeground } from '../../src/env/incremental.js';
 import { TaskGroup } from '../../src/env/task-group.js';
 import { admitMember } from '../../src/node/metadata/admit-member.js';
 import type { Decide } from '../../src/node/metadata/change-driver.js';
@@ -177,7 +177,7 @@ class ChangingNode {
     for (const { nodeId } of down) reports.delete(nodeId);
     const times = { downMs: 0, steadyMs: 0, wallMs: 0 };
     const facts = { view, down, reports, works: () => true, refuses: () => false, ...times };
-    const obstacle = await inTurns(this.#clock, obstacleOf(facts).steps());
+    const obstacle = await inForeground(this.#clock, obstacleOf(facts).steps());
     assert(obstacle === undefined, `all checks run, but ${String(obstacle)}`);
   }
 

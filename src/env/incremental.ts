@@ -1,6 +1,6 @@
 import { BUDGET } from '../core/pace-limits.js';
 import { memoize } from '../stdx/memoize.js';
-import { eachStep, Lazy, type Steps } from '../stdx/steps.js';
+import { Lazy, type Steps } from '../stdx/steps.js';
 import type { Clock } from './clock.js';
 import type { PacerEnv } from './pacer.js';
 import { inTurn } from './work-scheduler.js';
@@ -17,9 +17,9 @@ export function nextTurn(clock: Clock): Promise<void> {
 export class Incremental<T> extends Lazy<T> {
   #running: Promise<unknown> | undefined;
 
-  /** Does the remaining work, one batch in each turn of the event loop. */
+  /** Does the remaining work in turns. */
   prepare(clock: Clock): Promise<unknown> {
-    return (this.#running ??= eachStep(this.steps(), () => nextTurn(clock)));
+    return (this.#running ??= inForeground(clock, this.steps()));
   }
 }
 
@@ -28,8 +28,8 @@ const TURN = { ms: BUDGET.turnMs, steps: 64 };
 /** Concurrent computations queue for turns, so that their batches do not add up. */
 const queueOf = memoize((_: Clock) => ({ last: Promise.resolve() }));
 
-/** Runs short steps, as many in each turn as fit. Cold code thus gets fewer than compiled code. */
-export async function inTurns<T>(clock: Clock, steps: Steps<T>): Promise<T> {
+/** Runs steps that a request waits for, as many in each turn as fit. They need no budget. */
+export async function inForeground<T>(clock: Clock, steps: Steps<T>): Promise<T> {
   const queue = queueOf(clock);
   for (;;) {
     const step = runTurn(clock, steps);
@@ -50,20 +50,12 @@ function runTurn<T>(clock: Clock, steps: Steps<T>): IteratorResult<undefined, T>
 export async function inBackground<T>(
   { clock, background }: PacerEnv,
   steps: Steps<T>,
-  whenIdle = inTurns,
 ): Promise<T> {
   while (background?.isYielding === true) {
     const step = await inTurn(background, { work: 'admin' }, async () => runTurn(clock, steps));
     if (step.done === true) return step.value;
   }
-  return await whenIdle(clock, steps);
-}
-
-/** Runs a computation, one batch in each turn of the event loop. */
-export async function inBatches<T>(clock: Clock, steps: Steps<T>): Promise<T> {
-  const result = new Incremental(steps);
-  await result.prepare(clock);
-  return result.get();
+  return await inForeground(clock, steps);
 }
 
 /** Maps items, and yields after each batch. A list that fits one batch never yields. */

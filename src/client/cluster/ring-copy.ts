@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { Clock } from '../../env/clock.js';
-import { inTurns } from '../../env/incremental.js';
+import { inForeground } from '../../env/incremental.js';
 import { withinOrFail } from '../../env/within.js';
 import type { RetryLoop } from '../operations/retry-loop.js';
 import type { ClientConnection, Endpoint } from '../transport.js';
@@ -125,7 +125,7 @@ export class RingCopy {
     if (this.#map?.isOf(best) === true) return;
     // Operations use the old map meanwhile. Concurrent refreshes share the work on an equal ring.
     const map = (this.#latest = new TokenMap(best, this.#latest));
-    await inTurns(this.#parts.clock, map.place());
+    await inForeground(this.#parts.clock, map.place());
     // A later refresh may have finished first.
     if (this.#isOlder(best) || this.#map === this.#latest) return;
     this.#map = map;

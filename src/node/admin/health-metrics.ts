@@ -2,7 +2,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import type { AlertView, Health } from '../../core/views/status-views.js';
-import { inBackground, inBatches } from '../../env/incremental.js';
+import { inBackground } from '../../env/incremental.js';
 import type { Metrics, Series } from '../../env/metrics.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
 import { linksOf } from '../reports/brief-report.js';
@@ -65,11 +65,7 @@ export class HealthMetrics {
     const context = this.#buildContext(view);
     const ranges = rangesView(context);
     await ranges.prepare(clock);
-    this.#status = await inBackground(
-      this.#parts,
-      healthView(context, ranges.get(), NO_DETAILS),
-      inBatches,
-    );
+    this.#status = await inBackground(this.#parts, healthView(context, ranges.get(), NO_DETAILS));
   }
 
   #buildContext(view: ClusterView): ViewContext {

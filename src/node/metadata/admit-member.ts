@@ -8,7 +8,7 @@ import { checkDescriptor } from '../../core/metadata/member-rules.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
 import { afterStaged } from '../../core/rebalance/later-changes.js';
 import { duringPlanOf } from '../../core/rebalance/plan-entries.js';
-import { inTurns } from '../../env/incremental.js';
+import { inForeground } from '../../env/incremental.js';
 import type { ContextParts } from '../services.js';
 import type { ChangeDriver, Decide } from './change-driver.js';
 import type { NameClaims } from './name-claims.js';
@@ -44,7 +44,7 @@ export async function admitMember(
     // A staged leave can be cancelled, so the leaving node's tokens stay reserved.
     const taken = metadata.members.map((one) => one.tokens);
     const joiner = { state, known: view.ring, taken, settings: metadata.settings, member, vnodes };
-    return inTurns(clock, chooseTokens(joiner, random)).then((tokens): MetadataChange => {
+    return inForeground(clock, chooseTokens(joiner, random)).then((tokens): MetadataChange => {
       if (!metadata.opened) return { kind: 'join', member, tokens };
       return { kind: 'stage-join', member, tokens, replaces: undefined, ...duringPlanOf(metadata) };
     });

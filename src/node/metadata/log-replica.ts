@@ -31,7 +31,7 @@ import { tokensAfter } from '../../core/ring/rebalance.js';
 import type { NewEvent } from '../../core/views/event-views.js';
 import type { AuditSink } from '../../env/audit.js';
 import type { Clock, Timer } from '../../env/clock.js';
-import { inTurns } from '../../env/incremental.js';
+import { inForeground } from '../../env/incremental.js';
 import type { Storage } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
@@ -295,7 +295,7 @@ export class LogReplica {
     let applied: readonly NewEvent[];
     try {
       applied = await this.#journal.update((state) =>
-        inTurns(this.#options.clock, this.#withView(change(state))),
+        inForeground(this.#options.clock, this.#withView(change(state))),
       );
     } catch (error) {
       // A node that cannot apply a committed entry must not keep running in the cluster.
@@ -312,7 +312,7 @@ export class LogReplica {
     const view = this.view();
     assert(view !== undefined, 'an applied epoch has a view');
     for (const listener of this.#listeners) listener(view);
-    void inTurns(this.#options.clock, placeRings(view));
+    void inForeground(this.#options.clock, placeRings(view));
   }
 }
 

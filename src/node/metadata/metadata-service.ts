@@ -16,7 +16,7 @@ import type { VoteRequest, VoterState } from '../../core/metadata/voter.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { NodeEnv } from '../../env/env.js';
-import { inTurns } from '../../env/incremental.js';
+import { inForeground } from '../../env/incremental.js';
 import type { Storage } from '../../env/storage.js';
 import { TaskGroup } from '../../env/task-group.js';
 import type { PeerLink } from '../../env/transport.js';
@@ -208,7 +208,7 @@ export class LogService implements MetadataService {
       case 'pull': {
         const part = this.#logReplica.after(request.after);
         if (part.snapshot)
-          await inTurns(this.#options.env.clock, snapshotOf(part.snapshot).steps());
+          await inForeground(this.#options.env.clock, snapshotOf(part.snapshot).steps());
         return { kind: 'log', ...part };
       }
       case 'join':

@@ -7,7 +7,7 @@ import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
-import { inBatches, inTurns } from '../../env/incremental.js';
+import { inBackground } from '../../env/incremental.js';
 import { allSteps, each, Lazy, type Steps } from '../../stdx/steps.js';
 import type { ContextParts } from '../services.js';
 import type { GroupRepairEnd } from './group-repair.js';
@@ -19,7 +19,9 @@ import type { LastRepairedReply } from './repair-replica.js';
 import { RepairScheduler, type RepairSchedulerParts } from './repair-scheduler.js';
 
 export interface RepairCycleParts
-  extends ContextParts<'log' | 'metadata' | 'peers' | 'events' | 'tasks'>, RepairSchedulerParts {
+  extends
+    ContextParts<'log' | 'metadata' | 'peers' | 'events' | 'tasks' | 'background'>,
+    RepairSchedulerParts {
   /** During recovery, only repairs made after the data loss count. */
   readonly recovery: Recovery;
   readonly counters: RepairMetrics;
@@ -62,10 +64,11 @@ export class RepairCycle {
    * Reports recovery progress and the age of the least recently repaired range, if there is one.
    */
   report(): RepairReport {
-    const { clock, times, hlc, cycleMs, recovery, metadata } = this.#parts;
+    const { times, hlc, cycleMs, recovery, metadata } = this.#parts;
     // Regrouping in the background may report the previous ring's age for a moment. A recovery must
     // miss no range, so it regroups at once.
-    if (recovery.isOver() && this.#known.length > 0) void inTurns(clock, this.#learnGroups());
+    if (recovery.isOver() && this.#known.length > 0)
+      void inBackground(this.#parts, this.#learnGroups());
     else allSteps(this.#learnGroups());
     const nowMs = hlc.ownMs();
     let oldestAgeMs: number | undefined;
@@ -122,12 +125,12 @@ export class RepairCycle {
     let next: RepairProgress | undefined;
     try {
       await this.#parts.times.recover();
-      await inTurns(this.#parts.clock, this.#learnGroups());
+      await inBackground(this.#parts, this.#learnGroups());
       await this.#advanceRecovery();
       await this.#beginTimes();
       const known = this.#known;
-      next = await inBatches(this.#parts.clock, this.#turns.next(known));
-      await inTurns(this.#parts.clock, this.#learnGroups());
+      next = await inBackground(this.#parts, this.#turns.next(known));
+      await inBackground(this.#parts, this.#learnGroups());
       if (known !== this.#known || this.#parts.tasks.isStopping()) return false;
       return next !== undefined && (await this.#repair(next));
     } catch (error) {

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairJobView, RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
-import { inBatches } from '../../env/incremental.js';
+import { inBackground } from '../../env/incremental.js';
 import type { Random } from '../../env/random.js';
 import { joinedView } from '../joined-view.js';
 import { NOTHING_DONE } from './range-result.js';
@@ -172,20 +172,17 @@ export class RepairJobs {
   }
 
   async #planGroups(scope: RepairScope): Promise<readonly RepairGroup[]> {
-    return await inBatches(
-      this.#parts.clock,
-      groupsInScope(joinedView(this.#parts.metadata), scope),
-    );
+    return await inBackground(this.#parts, groupsInScope(joinedView(this.#parts.metadata), scope));
   }
 
   #planOf(groups: readonly RepairGroup[]): Promise<RepairPlanView> {
-    const { clock, repairs, peers } = this.#parts;
+    const { repairs, peers } = this.#parts;
     const steps = planOf(
       groups,
       (nodeId) => repairs.isAlive(nodeId),
       (nodeId) => peers.nameOf(nodeId),
     );
-    return inBatches(clock, steps);
+    return inBackground(this.#parts, steps);
   }
 
   #drawId(): string {

@@ -7,7 +7,7 @@ import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type { PagedCopy, PageReply, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
-import { inBatches } from '../../env/incremental.js';
+import { inForeground } from '../../env/incremental.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import type { Steps } from '../../stdx/steps.js';
@@ -52,12 +52,12 @@ export class WideRead {
   /** Sends no request after `stopMs`. Returns undefined unless it got past the first token. */
   async query(query: PageQuery, stopMs: number): Promise<readonly PageReply[] | undefined> {
     const { clock, namespace } = this.#parts;
-    if (this.#covered === undefined) await inBatches(clock, this.#findStarts(slotsOf(query)));
+    if (this.#covered === undefined) await inForeground(clock, this.#findStarts(slotsOf(query)));
     const asked = this.#starts.size;
     const { held, ...reply } = await this.#collect(query, stopMs);
     if (this.#covered === undefined || this.#starts.size < asked) {
       const wanted = this.#covered ?? slotsOf({ ...query, lt: reply.until });
-      this.#covered = { ...wanted, to: await inBatches(clock, this.#findCoveredEnd(wanted)) };
+      this.#covered = { ...wanted, to: await inForeground(clock, this.#findCoveredEnd(wanted)) };
     }
     const until = lower(reply.until, dataBound(namespace.id, this.#covered.to * SLOT_SIZE));
     if (!isBelow(query.gte, until)) return undefined;

@@ -7,7 +7,7 @@ import { RING_SIZE } from '../../core/ring/token.js';
 import type { RingView } from '../../core/views/ring-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
-import { Incremental, inTurns } from '../../env/incremental.js';
+import { Incremental, inForeground } from '../../env/incremental.js';
 import type { Steps } from '../../stdx/steps.js';
 import { movesOf } from '../rebalance/plan-preview.js';
 
@@ -34,9 +34,9 @@ export function sharesOf(view: ClusterView): Shares {
 
 /** Computes the shares and moves that views read, without blocking the event loop. */
 export async function prepareShares(view: ClusterView, clock: Clock): Promise<void> {
-  await inTurns(clock, movesOf(view));
+  await inForeground(clock, movesOf(view));
   for (const namespace of view.metadata.namespaces)
-    await inTurns(clock, view.placementOf(namespace).summed.steps());
+    await inForeground(clock, view.placementOf(namespace).summed.steps());
   await sharesIn(view, defaultNamespace(view)).prepare(clock);
 }
 

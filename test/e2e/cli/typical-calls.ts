@@ -10,7 +10,7 @@ import type {
 } from '../../../src/core/repair/repair-views.js';
 import type { AuditPage } from '../../../src/core/security/audit-views.js';
 import type { StorageView, TombstonesView } from '../../../src/core/views/storage-views.js';
-import { inBatches } from '../../../src/env/incremental.js';
+import { inForeground } from '../../../src/env/incremental.js';
 import { groupsInScope, planOf } from '../../../src/node/repair/repair-scope.js';
 import { fakeLatency } from '../../support/tui/fake-latency.js';
 
@@ -28,11 +28,11 @@ export function typicalCalls(
   const { clock } = systemEnv();
   const planFor = async (scope: RepairScope): Promise<RepairPlanView> => {
     const steps = planOf(
-      await inBatches(clock, groupsInScope(cluster.view, scope)),
+      await inForeground(clock, groupsInScope(cluster.view, scope)),
       (id) => byId.get(id)?.liveness !== 'down',
       (id) => byId.get(id)?.name ?? id,
     );
-    return await inBatches(clock, steps);
+    return await inForeground(clock, steps);
   };
   return {
     storage: async () => storageOf(called()),

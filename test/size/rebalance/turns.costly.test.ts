@@ -7,7 +7,7 @@ import { servingView } from '../../../src/core/metadata/cluster-view.js';
 import { Placement } from '../../../src/core/ring/placement.js';
 import { Ring } from '../../../src/core/ring/ring.js';
 import type { Clock } from '../../../src/env/clock.js';
-import { inTurns } from '../../../src/env/incremental.js';
+import { inForeground } from '../../../src/env/incremental.js';
 import { allSteps } from '../../../src/stdx/steps.js';
 import { STILL_CLOCK } from '../../support/ring/still-clock.js';
 
@@ -57,6 +57,6 @@ it('a client keeps a newer ring that overtakes the one that it is still building
   copy.renew();
   copy.renew();
   // Computations take turns, so a longer one ends after both refreshes.
-  await inTurns(clock, servingView(largeCluster(600)));
+  await inForeground(clock, servingView(largeCluster(600)));
   expect(taken).toEqual([older.epoch + 1]);
 });

@@ -1,6 +1,6 @@
 import { setImmediate as immediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { inTurns } from '../../../src/env/incremental.js';
+import { inForeground } from '../../../src/env/incremental.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import type { Steps } from '../../../src/stdx/steps.js';
 
@@ -16,7 +16,7 @@ it('concurrent computations let the event loop poll between any two of their tur
       polls.push(poll);
     }
   }
-  const done = Promise.all([work(), work(), work()].map((steps) => inTurns(clock, steps)));
+  const done = Promise.all([work(), work(), work()].map((steps) => inForeground(clock, steps)));
   for (; polls.length < 15; poll++) await immediate();
   await done;
   expect(new Set(polls).size).toBe(15);
