@@ -50,14 +50,16 @@ export const REPAIR_LIMITS = {
   catchUpPollMs: 100,
   /** Delay before retrying a failed repair. */
   againMs: 15_000,
-  /** Pages that a source reads at once, and a plan's batches in flight to one node. */
+  /** Pages that a source reads at once. */
   sourcePages: { permits: 4, maxWaiting: 64 },
-  streamWrites: { permits: 3, maxWaiting: 4_096 },
   /**
    * The records in flight over one link are what it delivers in `queueMs` and `roundTrips`, or at
    * most in `spanMaxMs`. A burst can hide a link's rate, so they grow by at most `growth` at a time.
+   * Within a data centre they are at most `nearBytes`: pages that wait in memory outlive two
+   * scavenges, and every 64 MiB of them then cause a full garbage collection.
    */
   window: {
+    nearBytes: 2 * 1024 * 1024,
     firstBytes: 256 * 1024,
     queueMs: 300,
     roundTrips: 3,

@@ -14,6 +14,7 @@ import type { HlcService } from '../../core/version/hlc.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
+import { getOrAdd } from '../../stdx/maps.js';
 import type { PurgeWatermarks } from '../../store/api/access.js';
 import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
 import type { ContextParts } from '../services.js';
@@ -100,7 +101,7 @@ export class GroupRepairs {
   readonly #parts: GroupRepairParts;
   readonly pace: RepairPace;
   readonly #streams: StreamPace;
-  /** One for each other data centre, and one for each peer in this one. */
+  /** One for each other data centre, and one for each node in this one. */
   readonly #windows = new Map<string, LinkWindow>();
 
   constructor(parts: GroupRepairParts) {
@@ -110,6 +111,7 @@ export class GroupRepairs {
     this.#streams = new StreamPace({
       ...parts,
       pace: this.pace,
+      stored: this.#windowOf(parts.ownId),
       limit: () => streamRateOf(metadata.current()?.metadata ?? {}),
     });
   }
@@ -296,7 +298,7 @@ export class GroupRepairs {
 
   /** Returns the reachable owners that have not refused. Later refusals are added to `refusals`. */
   #findPartners(
-    { owners, namespace, gainers }: RepairGroup,
+    { owners, namespace }: RepairGroup,
     refusals: Map<NodeId, KvError>,
     { wait, checkpoint }: { wait: (delayMs: number) => Promise<void>; checkpoint: () => void },
   ): ReadonlyMap<NodeId, RepairPartner> {
@@ -306,28 +308,30 @@ export class GroupRepairs {
       if (partner === undefined) continue;
       const limited = this.#withWindow(nodeId, partner, checkpoint);
       const noting = notingRefusals(limited, (refusal) => refusals.set(nodeId, refusal));
-      const watched = this.pace.watch(nodeId, noting, wait);
-      partners.set(
-        nodeId,
-        gainers === undefined ? watched : this.#streams.queueWrites(nodeId, watched),
-      );
+      partners.set(nodeId, this.pace.watch(nodeId, noting, wait));
     }
     return partners;
   }
 
   #withWindow(nodeId: NodeId, partner: RepairPartner, checkpoint: () => void): RepairPartner {
-    const { ownId, clock, liveness } = this.#parts;
-    if (nodeId === ownId) return partner;
-    const dc = this.#dcOf(nodeId) ?? '';
-    const link = dc === this.#dcOf(ownId) ? nodeId : `dc ${dc}`;
-    const window = this.#windows.get(link) ?? new LinkWindow(clock);
-    this.#windows.set(link, window);
-    return window.limit(partner, () => {
+    const { ownId, liveness } = this.#parts;
+    const limited = this.#windowOf(nodeId).limit(partner, () => {
       checkpoint();
       // Otherwise each waiting request would hold up the others until its own timeout.
-      if (liveness.stateOf(nodeId) === 'down')
+      if (nodeId !== ownId && liveness.stateOf(nodeId) === 'down')
         throw new KvError('KV_UNREACHABLE', `${partner.name} is unreachable`);
     });
+    if (nodeId !== ownId) return limited;
+    // Local reads cross no link, and the source's own limit bounds them.
+    return { ...partner, call: (body) => (body.kind === 'apply' ? limited : partner).call(body) };
+  }
+
+  #windowOf(nodeId: NodeId): LinkWindow {
+    const { ownId, clock } = this.#parts;
+    const isNear = nodeId === ownId || this.#dcOf(nodeId) === this.#dcOf(ownId);
+    const maxBytes = isNear ? REPAIR_LIMITS.window.nearBytes : Infinity;
+    const link = isNear ? nodeId : `dc ${this.#dcOf(nodeId) ?? ''}`;
+    return getOrAdd(this.#windows, link, () => new LinkWindow(clock, maxBytes));
   }
 
   #describeAbsent({ owners }: RepairGroup, present: readonly NodeId[]): string {

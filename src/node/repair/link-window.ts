@@ -26,10 +26,12 @@ const MIN_BYTES = PACE.pages.minBytes;
  * and time out although they still cross.
  *
  * Nodes that share a link need not agree: each measures its own share, so together they fill the
- * same time.
+ * same time. The pages that this node stores itself have a window too. A page keeps its room until
+ * it is stored.
  */
 export class LinkWindow {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #maxBytes: number;
   readonly #line = new Semaphore({ permits: 1, maxWaiting: WINDOW.maxWaiting });
   #windowBytes: number = WINDOW.firstBytes;
   #flyingBytes = 0;
@@ -41,8 +43,14 @@ export class LinkWindow {
   /** Wakes the first request in line. */
   #onRoom: (() => void) | undefined;
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(clock: Pick<Clock, 'monotonicMs'>, maxBytes = Infinity) {
     this.#clock = clock;
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Resolves once the requests that now wait for room have got it. */
+  drained(): Promise<void> {
+    return this.#line.run(() => Promise.resolve(), full);
   }
 
   /** @param checkpoint throws if a request that has waited must not be sent any more */
@@ -123,7 +131,9 @@ export class LinkWindow {
   async #takeRoom(fit: Fit): Promise<ReturnType<Fit>> {
     for (;;) {
       const freeBytes = this.#windowBytes - this.#flyingBytes;
-      const [request, bytes] = fit(Math.max(MIN_BYTES, Math.floor(freeBytes / 2)));
+      // A window at its maximum is not bound by the link, so whole pages wait for their room.
+      const roomBytes = this.#windowBytes === this.#maxBytes ? this.#maxBytes : freeBytes;
+      const [request, bytes] = fit(Math.max(MIN_BYTES, Math.floor(roomBytes / 2)));
       if (bytes <= freeBytes || this.#flyingBytes === 0) {
         this.#flyingBytes += bytes;
         return [request, bytes];
@@ -136,7 +146,8 @@ export class LinkWindow {
   #resize(deliveredBytes: number, tookMs: number): void {
     const ratio = Math.min(WINDOW.growth, this.#spanMs() / tookMs);
     const keptBytes = ratio >= 1 ? this.#windowBytes : MIN_BYTES;
-    this.#windowBytes = Math.max(keptBytes, Math.floor(deliveredBytes * ratio));
+    const wantedBytes = Math.max(keptBytes, Math.floor(deliveredBytes * ratio));
+    this.#windowBytes = Math.min(this.#maxBytes, wantedBytes);
   }
 
   /** The time for which the window keeps the link busy. */

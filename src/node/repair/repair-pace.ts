@@ -49,6 +49,7 @@ export class RepairPace {
   readonly #nodes = new Map<NodeId, PaceOfNode & { readonly atMs: number }>();
   /** When each node without a scheduler has rested enough. */
   readonly #restedMs = new Map<NodeId, number>();
+  readonly #pagesOwed = new Map<NodeId, number>();
   readonly #hasPlan: () => boolean;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, hasPlan = (): boolean => true) {
@@ -69,6 +70,10 @@ export class RepairPace {
   /** Whether any of these nodes had clients or was overloaded at its last reply. */
   isAnyBusy(nodeIds: readonly NodeId[]): boolean {
     return nodeIds.some((nodeId) => this.#of(nodeId).why !== '');
+  }
+
+  pagesOwedBy(nodeId: NodeId): number {
+    return this.#pagesOwed.get(nodeId) ?? 0;
   }
 
   /** Returns the node with the lowest share among all tracked nodes. */
@@ -108,7 +113,14 @@ export class RepairPace {
         }
       }
     };
-    return { ...partner, call };
+    const owe = (pages: number): void =>
+      void this.#pagesOwed.set(nodeId, this.pagesOwedBy(nodeId) + pages);
+    const counted = (request: RepairRequestBody): Promise<RepairReply> => {
+      if (request.kind !== 'scan') return call(request);
+      owe(1);
+      return call(request).finally(() => owe(-1));
+    };
+    return { ...partner, call: counted };
   }
 
   /** The bytes that an exchange counts for. Small records cost by their number. */

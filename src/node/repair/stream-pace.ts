@@ -2,12 +2,12 @@ import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
-import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
+import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { repairReplyBytes } from '../../core/repair/repair-size.js';
 import { Pacer, type PacerEnv } from '../../env/pacer.js';
 import { Semaphore } from '../../stdx/semaphore.js';
+import type { LinkWindow } from './link-window.js';
 import type { RepairPace } from './repair-pace.js';
-import type { RepairPartner } from './repair-partner.js';
 
 /** Ends the waits of a repair. `checkpoint` throws once the signal has aborted. */
 interface Abort {
@@ -26,20 +26,17 @@ export interface GroupPace {
 }
 
 export interface StreamPaceParts extends PacerEnv {
-  readonly ownId: NodeId;
-  readonly pace: Pick<RepairPace, 'isAnyBusy'>;
+  readonly pace: RepairPace;
+  /** The window of the pages that this node stores itself. */
+  readonly stored: Pick<LinkWindow, 'drained'>;
   /** The operator's limit for this node. */
   readonly limit: () => number;
 }
 
-/** Applies the rate limits to the copies that this node drives, and bounds their pages in flight. */
+/** Applies the rate limits to the copies that this node drives, and sizes their pages. */
 export class StreamPace {
   readonly #parts: StreamPaceParts;
   readonly #own: Pacer;
-  readonly #writes = new Map<NodeId, Semaphore>();
-  /** The pages that each source has yet to send. */
-  readonly #asked = new Map<NodeId, number>();
-  readonly #backlog = new PageBacklog();
 
   constructor(parts: StreamPaceParts) {
     this.#parts = parts;
@@ -68,29 +65,11 @@ export class StreamPace {
     const pace = (bytes: number): Promise<void> => pass(this.#own, bytes, abort);
     return {
       pace,
-      bulkPace: (bytes) => pace(bytes).then(() => this.#backlog.shortened()),
-      queuedAt: (partnerIndex) => this.#asked.get(partners[partnerIndex]!) ?? 0,
+      bulkPace: (bytes) => pace(bytes).then(() => this.#parts.stored.drained()),
+      queuedAt: (partnerIndex) => this.#parts.pace.pagesOwedBy(partners[partnerIndex]!),
       // Many groups fetch their pages at once.
       ...this.#pageSizes(partners, () => this.#parts.limit() / 4, isFar),
     };
-  }
-
-  /** Wraps a partner so that all streams together keep few batches in flight to it. */
-  queueWrites(nodeId: NodeId, partner: RepairPartner): RepairPartner {
-    const turns = this.#writes.get(nodeId) ?? new Semaphore(REPAIR_LIMITS.streamWrites);
-    this.#writes.set(nodeId, turns);
-    const count = (pages: number): unknown =>
-      this.#asked.set(nodeId, (this.#asked.get(nodeId) ?? 0) + pages);
-    const call = (request: RepairRequestBody): Promise<RepairReply> => {
-      if (request.kind === 'scan') {
-        count(1);
-        return partner.call(request).finally(() => count(-1));
-      }
-      if (request.kind !== 'apply') return partner.call(request);
-      const written = turns.run(() => partner.call(request), full);
-      return nodeId === this.#parts.ownId ? this.#backlog.hold(written) : written;
-    };
-    return { ...partner, call };
   }
 
   #pageSizes(
@@ -117,36 +96,6 @@ export class StreamPace {
 
   #newPacer(rate: () => number): Pacer {
     return new Pacer(this.#parts, () => ({ bytesPerSecond: rate(), burstMs: PACE.source.burstMs }));
-  }
-}
-
-/**
- * Delays further pages while this node has not stored the earlier ones. Pages that wait in memory
- * outlive two scavenges, and every 64 MiB of them then cause a full garbage collection.
- */
-class PageBacklog {
-  #pages = 0;
-  readonly #waiting: (() => void)[] = [];
-
-  /** Counts a page until its write has ended. Each write has a deadline, which bounds the waits. */
-  async hold<T>(written: Promise<T>): Promise<T> {
-    this.#pages += 1;
-    try {
-      return await written;
-    } finally {
-      this.#pages -= 1;
-      // A store without work is not the limit, so all streams go on.
-      const count = this.#pages === 0 ? Infinity : Number(this.#isShort());
-      for (const resume of this.#waiting.splice(0, count)) resume();
-    }
-  }
-
-  async shortened(): Promise<void> {
-    if (!this.#isShort()) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-  }
-
-  #isShort(): boolean {
-    return this.#pages <= REPAIR_LIMITS.streamWrites.permits;
   }
 }
 

@@ -3,6 +3,7 @@ import { LIMITS } from '../../../../src/core/limits.js';
 import { PACE } from '../../../../src/core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { eachTurn } from '../../../../src/host/turn.js';
+import { LinkWindow } from '../../../../src/node/repair/link-window.js';
 import { RepairPace } from '../../../../src/node/repair/repair-pace.js';
 import { SourceLimit, StreamPace } from '../../../../src/node/repair/stream-pace.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
@@ -35,7 +36,7 @@ async function rateOf(
 it("sixteen streams share the operator's limit", async () => {
   const measured = await rateOf(16, (clock) => {
     const pace = new StreamPace({
-      ownId: 'own',
+      stored: new LinkWindow(clock),
       clock,
       pace: new RepairPace(clock),
       limit: () => 64 * MIB,
@@ -76,7 +77,7 @@ it.each([
       .watch('b', { name: 'b', call: async () => reply }, async () => undefined)
       .call({ kind: 'apply', copies: [], drops: [] });
     const streams = new StreamPace({
-      ownId: 'a',
+      stored: new LinkWindow(clock),
       clock,
       pace,
       limit: () => MIB,
@@ -95,33 +96,33 @@ describe('a node that stores pages more slowly than they arrive', () => {
   it('asks for no further page while one waits for its turn', async () => {
     const scheduler = new Scheduler(eachTurn);
     const clock = new SimProcess('n0', scheduler);
-    const pace = new StreamPace({
-      ownId: 'own',
-      clock,
-      pace: { isAnyBusy: () => false },
-      limit: () => LIMITS.planBytesPerSecond,
-    });
+    const { nearBytes } = REPAIR_LIMITS.window;
+    const stored = new LinkWindow(clock, nearBytes);
+    const limit = () => LIMITS.planBytesPerSecond;
+    const pace = new StreamPace({ stored, clock, pace: new RepairPace(clock), limit });
+    const copies = [{ dataKey: new Uint8Array(0), record: new Uint8Array(PACE.pages.nearBytes) }];
     const WRITE_MS = 1_000;
     const applied = {
       kind: 'applied',
       queuedBytes: 0,
       clients: { state: 'none', pressure: 0 },
     } as const;
-    const store = pace.queueWrites('own', {
-      name: 'own',
-      call: () => new Promise((resolve) => clock.after(WRITE_MS, () => resolve(applied))),
-    });
+    const call = () =>
+      new Promise<typeof applied>((resolve) => clock.after(WRITE_MS, () => resolve(applied)));
+    const store = stored.limit({ name: 'own', call }, () => undefined);
     const waitAfter = async (pages: number): Promise<number> => {
       const startMs = clock.monotonicMs();
       const writes = Array.from({ length: pages }, () =>
-        store.call({ kind: 'apply', copies: [], drops: [] }),
+        store.call({ kind: 'apply', copies, drops: [] }),
       );
       await pace.of(['source', 'own'], false, ABORT).bulkPace(1);
       const waitedMs = clock.monotonicMs() - startMs;
       await Promise.all(writes);
       return Math.round(waitedMs / WRITE_MS);
     };
-    const { permits } = REPAIR_LIMITS.streamWrites;
+    const permits = nearBytes / PACE.pages.nearBytes;
+    // The window grows to its maximum.
+    await scheduler.settle(waitAfter(4 * permits), 100 * WRITE_MS);
 
     expect(await scheduler.settle(waitAfter(permits), 10 * WRITE_MS)).toBe(0);
     expect(await scheduler.settle(waitAfter(permits + 1), 10 * WRITE_MS)).toBe(1);
