@@ -27,9 +27,10 @@ export const BUDGET = {
   turnMs: 1,
   /** What each turn costs beyond its measured time: a wake-up, and the messages around it. */
   overheadMs: 0.25,
-  /** What a page of a copy costs on top, for its encoding, its transport and its garbage. */
-  pageMs: 1,
-  /** A class owes at most this, because a paused process makes a step seem long. */
+  /**
+   * A class owes at most this, because a paused process makes a step seem long. It also saves what
+   * it earns in this time, so that a short job never waits.
+   */
   debtMs: 50,
   /** The part of its time for which a request waits for turns. It then goes on without them. */
   waitShare: 1 / 4,
@@ -37,19 +38,21 @@ export const BUDGET = {
   urgentShare: 0.5,
   /** From this urgency of a backlog, a replica spaces clients' writes, at full urgency by `maxGapMs`. */
   slowWrites: { from: 0.75, maxGapMs: 10 },
-  /** The budget's bounds by the setting `favour`. `max` is a share of the time that clients leave. */
+  /** `max` is a share of the time that clients leave. `tolerance` multiplies the latency target. */
   favour: {
-    clients: { min: 0.02, max: 0.1, leastFactor: 0.5 },
-    balanced: { min: 0.05, max: 0.3, leastFactor: 1 },
-    work: { min: 0.5, max: 1, leastFactor: 1 },
+    clients: { min: 0.02, max: 0.1, leastFactor: 0.5, tolerance: 0.5 },
+    balanced: { min: 0.05, max: 1, leastFactor: 1, tolerance: 1 },
+    work: { min: 0.5, max: 1, leastFactor: 1, tolerance: 4 },
   },
-  /** After each sample, the budget halves if clients were late, and otherwise rises by `rise`. */
   sampleMs: 500,
-  rise: 0.02,
-  /** Clients are late if a delay exceeds its usual value by both this factor and this time. */
-  late: { factor: 1.5, ms: 1 },
-  /** The time over which the usual delays are averaged. */
-  usualMs: 30_000,
+  /** The parts of the target that a typical delay may take, and that only `slow` of all may exceed. */
+  allowed: { typical: 0.4, tail: 0.75, slow: 0.01 },
+  /** A delay may also exceed its value without work, averaged over `usualMs`, by `usualFactor`. */
+  usualFactor: 1.5,
+  usualMs: 15_000,
+  /** With the whole budget, a step may take this part of the target, and a page `pageTurns` steps. */
+  stepShare: 0.1,
+  pageTurns: 4,
 } as const;
 
 /** How one kind of background work takes its turns, and the ceiling on its rate. */
@@ -111,9 +114,9 @@ export const PACE = {
   /** The rate for a node of release 0.5.0 or earlier under full pressure, by its clients' state. */
   unscheduled: { none: Infinity, served: 4 * MIB, late: 2 * MIB, slowerOutsidePlans: 8 },
   /**
-   * A page of a copy holds a share of a second's bytes. Beside clients it holds `turnBytes`, and a
-   * record counts for at least `recordBytes`, because small records cost CPU by their number. Within a
-   * data centre it holds at most `nearBytes`: V8 runs a full collection once buffers have grown by 64 MiB.
+   * A page of a copy holds a share of a second's bytes. Beside clients it holds `turnBytes` for each of its
+   * turns, and a record counts for at least `recordBytes`, because small records cost CPU by their number.
+   * Within a data centre it holds at most `nearBytes`: V8 runs a full collection once buffers have grown by 64 MiB.
    */
   pages: {
     perSecond: 32,

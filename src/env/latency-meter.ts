@@ -75,6 +75,7 @@ export class LatencyMeter {
   /** Called at the next request, and then forgotten. */
   onRequest: (() => void) | undefined = undefined;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
+  #tail = { count: 0, slow: 0, slowMs: Infinity };
   readonly #workedUntilMs = new Map<WorkKind, number>();
   readonly #recent = new Map<string, { readonly rate: Rate; readonly latest: ErrorTotals }>();
 
@@ -101,9 +102,23 @@ export class LatencyMeter {
     this.totals[(isWrite ? AT.writes : AT.reads) + bucketOf(tookMs)]! += 1;
     this.lifetime.operations += 1;
     this.lifetime.operationMs += tookMs;
+    this.waited(tookMs);
     if (sizeBytes < LATENCY_LIMITS.largeValueBytes) return;
     this.add('large');
     this.add('largeBytes', sizeBytes);
+  }
+
+  /** Counts a time that a request has taken, or that one would have waited for the thread. */
+  waited(ms: number): void {
+    this.#tail.count += 1;
+    if (ms > this.#tail.slowMs) this.#tail.slow += 1;
+  }
+
+  /** Returns those counts since the last call. From now on, a time above `slowMs` is slow. */
+  takeTail(slowMs: number): { readonly count: number; readonly slow: number } {
+    const tail = this.#tail;
+    this.#tail = { count: 0, slow: 0, slowMs };
+    return tail;
   }
 
   /** Counts the error with which a client's attempt ended. A timeout also goes to `operated`. */

@@ -40,9 +40,16 @@ export class Pacer {
     return this.#env.background?.isYielding === true && this.#pace().ignoresClients !== true;
   }
 
+  /** How many times the smallest step fits into `steps` steps now. Infinite if it takes no turns. */
+  stretch(steps = 1): number {
+    const [{ background }, { work }] = [this.#env, this.#pace()];
+    if (!this.isYielding || !background || !work) return Infinity;
+    return background.stretch(background.shareOf(work), steps);
+  }
+
   /** Returns the size of the next step, given its size on an idle node. */
   step(size: number): number {
-    return this.isYielding ? Math.ceil(size / (this.#pace().smaller ?? 1)) : size;
+    return Math.ceil(size * Math.min(1, this.stretch() / (this.#pace().smaller ?? 1)));
   }
 
   /** How long `bytes` more would wait. */
@@ -80,7 +87,8 @@ export class Pacer {
   ): Promise<T> {
     const start = this.begin();
     const result = await step();
-    await this.rest({ sizeBytes: result.sizeBytes, start, minMs: 1 }, signal);
+    const minMs = this.stretch() === Infinity ? 1 : 0;
+    await this.rest({ sizeBytes: result.sizeBytes, start, minMs }, signal);
     return result;
   }
 

@@ -1,5 +1,6 @@
 import { BUDGET, WORK, type WorkClass } from '../core/pace-limits.js';
 import type { ThrottledWork } from '../core/views/node-views.js';
+import { getOrAdd } from '../stdx/maps.js';
 import { onAbort } from '../stdx/on-abort.js';
 import { Backlogs } from './backlogs.js';
 import type { Clock, Timer } from './clock.js';
@@ -16,7 +17,7 @@ export interface Budget {
   readonly clientShare: number;
   /** The part of the thread's busy time in which it had a core. */
   readonly onCore?: number;
-  /** Whether they wait longer than usual. */
+  /** Whether they wait longer than the latency target allows. */
   readonly isLate?: boolean;
 }
 
@@ -26,14 +27,14 @@ export interface WorkSchedulerParts {
   readonly facts: Pick<ProcessFacts, 'loopBusyMs'>;
   /** Returns undefined while the node has no clients. */
   readonly budget: () => Budget | undefined;
+  /** The latency that clients are to get. Without it, steps never grow. */
+  readonly targetMs?: () => number;
 }
 
 export interface TurnRequest {
   readonly work: WorkClass;
   /** From 0 to 1. It raises the class's least share to `BUDGET.urgentShare`. */
   readonly urgency?: number | undefined;
-  /** What the step's large messages cost before and after it, where nothing measures them. */
-  readonly extraMs?: number | undefined;
   /** See `StepStart`. */
   readonly awaitsOthers?: boolean | undefined;
   /** Either ends the wait early. The caller then goes on without a turn. */
@@ -53,7 +54,7 @@ interface Account {
   readonly work: WorkClass;
   /** Each caller waits for one turn at a time, so the callers' own limits bound this queue. */
   readonly waiting: Set<() => void>;
-  /** Time that the class has used and not yet earned. It gets no turn while this is positive. */
+  /** Time used less time earned. The class gets no turn while this is positive. */
   debtMs: number;
   spentMs: number;
   turns: number;
@@ -66,13 +67,15 @@ interface Account {
 const RECENT_MS = 2_000;
 const RECHECK_MS = 250;
 const ROUNDING_MS = 1e-6;
+/** The rounds of the event loop in which a request is read, answered and written. */
+const REQUEST_ROUNDS = 3;
 
 /**
  * Shares one budget of time among all of a node's background work.
  *
  * A step waits for its class's turn, and pays afterwards for the time that it took. Busy classes
- * earn the budget by their weights, and never less than their least shares. Only one turn starts in
- * each round of the event loop, after the requests that have arrived. Without clients, nobody waits.
+ * earn the budget by their weights, and never less than their least shares. Turns follow each other
+ * without a gap, but the requests that have arrived go first. Without clients, nobody waits.
  */
 export class WorkScheduler {
   readonly backlogs: Backlogs;
@@ -127,6 +130,12 @@ export class WorkScheduler {
     );
   }
 
+  /** How many times the smallest step fits into `steps` steps of work that has this share. */
+  stretch(share: number, steps = 1): number {
+    const stepMs = share * BUDGET.stepShare * (this.#parts.targetMs?.() ?? 0);
+    return Math.max(1, (steps * stepMs) / BUDGET.turnMs);
+  }
+
   urgencyOf(work: WorkClass): number {
     const { urgency, urgentUntilMs } = this.#accountOf(work);
     const asked = this.#parts.clock.monotonicMs() < urgentUntilMs ? urgency : 0;
@@ -145,12 +154,12 @@ export class WorkScheduler {
   /** How long a class needs to earn the time that it has used. */
   delayMs(work: WorkClass): number {
     this.#earn();
-    return this.#accountOf(work).debtMs / this.shareOf(work);
+    return Math.max(0, this.#accountOf(work).debtMs) / this.shareOf(work);
   }
 
   /** Resolves when the next step may start. */
   async turn(request: TurnRequest): Promise<void> {
-    const { work, urgency = 0, extraMs = 0, signal, maxWaitMs = Infinity } = request;
+    const { work, urgency = 0, signal, maxWaitMs = Infinity } = request;
     if (!this.isYielding || signal?.aborted === true) return;
     const { clock } = this.#parts;
     const account = this.#accountOf(work);
@@ -162,7 +171,6 @@ export class WorkScheduler {
     await new Promise<void>((resolve) => {
       const resume = (): void => {
         account.waiting.delete(resume);
-        this.#owe(account, extraMs);
         timer?.cancel();
         forget?.();
         resolve();
@@ -173,6 +181,14 @@ export class WorkScheduler {
       account.waiting.add(resume);
       this.#plan();
     });
+  }
+
+  /** Lets the requests that have arrived go first. Full rounds must not add up and starve the work. */
+  async afterRequests(): Promise<void> {
+    const { clock } = this.#parts;
+    const endMs = clock.monotonicMs() + BUDGET.turnMs;
+    for (let left = REQUEST_ROUNDS; left > 0 && clock.monotonicMs() < endMs; left--)
+      if (clock.afterReads) await new Promise<void>((resolve) => clock.afterReads?.(resolve));
   }
 
   begin(awaitsOthers?: boolean): StepStart {
@@ -215,8 +231,9 @@ export class WorkScheduler {
     const spanMs = this.isYielding ? nowMs - this.#earnedUntilMs : Infinity;
     this.#earnedUntilMs = nowMs;
     for (const account of this.#accounts.values()) {
-      const leftMs = account.debtMs && account.debtMs - spanMs * this.shareOf(account.work);
-      account.debtMs = leftMs > ROUNDING_MS ? leftMs : 0;
+      const share = this.shareOf(account.work);
+      const leftMs = Math.max(-BUDGET.debtMs * share, account.debtMs - spanMs * share);
+      account.debtMs = Math.abs(leftMs) > ROUNDING_MS ? leftMs : 0;
     }
   }
 
@@ -229,8 +246,7 @@ export class WorkScheduler {
     const atMs = clock.monotonicMs() + delayMs;
     if (atMs >= (this.#next?.atMs ?? Infinity)) return;
     this.#next?.timer?.cancel();
-    const grant = (): void =>
-      clock.afterReads ? clock.afterReads(() => this.#grant()) : this.#grant();
+    const grant = (): void => void this.afterRequests().then(() => this.#grant());
     // A real timer takes at least a millisecond.
     const isDue = delayMs === 0 && clock.afterReads !== undefined;
     this.#next = { atMs, timer: isDue ? undefined : clock.after(delayMs, grant) };
@@ -254,21 +270,10 @@ export class WorkScheduler {
   }
 
   #accountOf(work: WorkClass): Account {
-    let account = this.#accounts.get(work);
-    if (account === undefined) {
-      account = {
-        work,
-        waiting: new Set(),
-        debtMs: 0,
-        spentMs: 0,
-        turns: 0,
-        urgency: 0,
-        urgentUntilMs: 0,
-        askedMs: -Infinity,
-      };
-      this.#accounts.set(work, account);
-    }
-    return account;
+    return getOrAdd(this.#accounts, work, () => ({
+      ...{ work, waiting: new Set<() => void>(), debtMs: -BUDGET.debtMs, spentMs: 0, turns: 0 },
+      ...{ urgency: 0, urgentUntilMs: 0, askedMs: -Infinity },
+    }));
   }
 }
 

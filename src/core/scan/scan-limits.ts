@@ -50,6 +50,8 @@ export const SCAN_LIMITS = {
   unreadMs: { min: 1_000, max: 5_000, alike: 30_000 },
   /** The client pressure from which the pages of one hash tag are small too. */
   busyPressure: 0.25,
+  /** A scan is a request, and waits for no turn, until it is this old. */
+  requestMs: 500,
   /** The longest pause before a page. */
   restMs: 500,
 } as const;
@@ -60,9 +62,10 @@ export interface PageBudget {
   readonly bytes: number;
 }
 
-/** Beside clients, a page fits in one short turn. */
-export function pageBudget(hasClients: boolean): PageBudget {
-  return hasClients
-    ? { records: 128, bytes: PACE.pages.turnBytes }
-    : { records: 2_000, bytes: SCAN_LIMITS.pageBytes };
+/** Returns what fits into some short turns, and at most what an idle node reads. */
+export function pageBudget(turns: number): PageBudget {
+  return {
+    records: Math.min(2_000, Math.floor(128 * turns)),
+    bytes: Math.min(SCAN_LIMITS.pageBytes, Math.floor(PACE.pages.turnBytes * turns)),
+  };
 }

@@ -16,9 +16,19 @@ export interface ClientLoadMonitorParts extends Pick<NodeEnv, 'probe'> {
   readonly servedWithoutFeeds: () => number;
   /** The time that background work has taken since startup. */
   readonly backgroundMs: () => number;
-  /** Each returns one kind of delay that clients have met since its last call, if they met any. */
-  readonly delaysMs: readonly (() => number | undefined)[];
-  readonly favour: () => keyof typeof BUDGET.favour;
+  /** Returns the clients' delays since its last call. From now on, one above `slowMs` is slow. */
+  readonly delays: (slowMs: number) => Delays;
+  readonly settings: () => {
+    readonly favour: keyof typeof BUDGET.favour;
+    readonly targetMs: number;
+  };
+}
+
+interface Delays {
+  /** One for each kind of delay, if clients have met it. */
+  readonly typicalMs: readonly (number | undefined)[];
+  readonly count: number;
+  readonly slow: number;
 }
 
 type Totals = Readonly<Record<'atMs' | 'served' | 'withoutFeeds' | 'busyMs' | 'workMs', number>>;
@@ -27,14 +37,15 @@ type Totals = Readonly<Record<'atMs' | 'served' | 'withoutFeeds' | 'busyMs' | 'w
 const AVERAGE_MS = 2_000;
 
 /**
- * Measures what a node's clients suffer, and sets the budget of background work from it.
+ * Gives background work all the time that the latency target allows.
  *
- * Each delay is compared with its usual value, which is learnt only while the work takes no more
- * than the lowest budget. So the work is not blamed for a slow disk or for a rise in load.
+ * The budget starts at its highest, and follows the delay that is nearest to its limit. A limit is
+ * a part of the target, or somewhat more than the delay's usual value, which is learnt while the work
+ * takes no more than the lowest budget. So the work is not blamed for a slow disk or a rise in load.
  */
 export class ClientLoadMonitor {
   readonly #parts: ClientLoadMonitorParts;
-  readonly #usualMs: number[] = [];
+  readonly #usual: number[] = [];
   readonly #onCore: () => number | undefined;
   #last: Totals;
   #budget: Budget | undefined;
@@ -56,6 +67,11 @@ export class ClientLoadMonitor {
   budget(): Budget | undefined {
     if (this.#parts.clock.monotonicMs() - this.#last.atMs >= BUDGET.sampleMs) this.#sample();
     return this.#budget;
+  }
+
+  targetMs(): number {
+    const { favour, targetMs } = this.#parts.settings();
+    return targetMs * BUDGET.favour[favour].tolerance;
   }
 
   /** The event loop's busy share, or undefined if the only clients are consumers of feeds. */
@@ -82,40 +98,43 @@ export class ClientLoadMonitor {
       this.#budget = undefined;
       return;
     }
-    const delaysMs = this.#parts.delaysMs.map((read) => read());
-    const { min, max, leastFactor } = BUDGET.favour[this.#parts.favour()];
-    const before = this.#budget?.share ?? min;
+    const delays = this.#parts.delays(this.targetMs() * BUDGET.allowed.tail);
+    const { min, max, leastFactor } = BUDGET.favour[this.#parts.settings().favour];
+    const before = this.#budget?.share ?? max;
     const workShare = perMs('workMs');
-    const isUsual = before <= min || workShare < min / 2;
-    const weight = isUsual ? Math.min(1 / 2, spanMs / BUDGET.usualMs) : 0;
+    const isUnused = workShare < min / 2;
+    const weight = isUnused || before <= min ? Math.min(1 / 2, spanMs / BUDGET.usualMs) : 0;
     // The first delays cover the whole time without clients.
-    const isLate = this.#budget !== undefined && this.#judge(delaysMs, weight);
+    const excess = this.#budget === undefined ? 0 : this.#excessOf(delays, weight);
     // Both overestimate: the first on a fast machine, and the second by work that nobody charged.
     const clientShare = Math.min(
       perMs('served') * LIMITS.clientRequestMs,
       Math.max(0, perMs('busyMs') - workShare),
     );
-    // An unused budget shrinks, because nothing has shown that clients can bear it.
-    const isUnused = spanMs > 4 * BUDGET.sampleMs || workShare < before / 8;
-    const wanted = isLate || isUnused ? before / 2 : before + BUDGET.rise;
+    const isLate = excess > 0;
+    const rise = isUnused ? spanMs / BUDGET.sampleMs : -excess;
+    const wanted = isLate ? before / (1 + Math.min(3, excess)) : before * (1 + rise);
     const share = Math.max(min, Math.min(wanted, max * (1 - clientShare)));
     const onCore = Math.min(1, this.#onCore() ?? 1) || 1;
     this.#budget = { share, leastFactor, clientShare, onCore, isLate };
   }
 
-  /** Returns whether any delay is unusually long, and moves the usual ones towards them by `weight`. */
-  #judge(delaysMs: readonly (number | undefined)[], weight: number): boolean {
-    let isLate = false;
-    for (const [at, delayMs] of delaysMs.entries()) {
-      if (delayMs === undefined) continue;
-      const usualMs = this.#usualMs[at] ?? delayMs;
-      const limitMs = Math.max(usualMs * BUDGET.late.factor, usualMs + BUDGET.late.ms);
-      isLate ||= delayMs > limitMs;
-      // Neither one stall nor a slow start must pass for usual.
-      const gapMs = Math.min(delayMs, 2 * limitMs) - usualMs;
-      this.#usualMs[at] = usualMs + gapMs * (usualMs > 2 * delayMs ? 1 / 2 : weight);
-    }
-    return isLate;
+  /** Returns by which part of its limit the worst delay exceeds it, from -1. Learns by `weight`. */
+  #excessOf({ typicalMs, count, slow }: Delays, weight: number): number {
+    const limitOf = (at: number, value: number, allowed: number): number => {
+      const usual = this.#usual[at] ?? (weight > 0 ? value : 0);
+      const limit = Math.max(allowed, usual * BUDGET.usualFactor);
+      // One stall must not pass for usual.
+      if (weight > 0) this.#usual[at] = usual + weight * (Math.min(value, 4 * limit) - usual);
+      return limit;
+    };
+    const expected = count * limitOf(0, slow / (count || 1), BUDGET.allowed.slow);
+    // A few requests say little about the tail, so they move the budget little.
+    let excess = (slow - expected) / Math.max(2, expected);
+    const allowedMs = this.targetMs() * BUDGET.allowed.typical;
+    for (const [at, ms] of typicalMs.entries())
+      if (ms !== undefined) excess = Math.max(excess, ms / limitOf(at + 1, ms, allowedMs) - 1);
+    return excess;
   }
 
   #totals(): Totals {
@@ -135,11 +154,14 @@ const OPERATION_CPU_MS = 4;
 
 /** The clients' delays: for the thread, in whole operations, for the disk, and for a core. */
 export function clientDelays({
-  meter: { lifetime },
+  meter,
   sampler,
   probe,
-}: Pick<NodeEnv, 'meter' | 'sampler' | 'probe'>): ClientLoadMonitorParts['delaysMs'] {
-  return [
+}: Pick<NodeEnv, 'meter' | 'sampler' | 'probe'>): ClientLoadMonitorParts['delays'] {
+  const { lifetime } = meter;
+  // An operation's time lacks its wait for the thread, and a replica sees no whole operations.
+  sampler.onDelay((delayMs) => meter.waited(delayMs));
+  const typical = [
     () => sampler.recentDelayMs(),
     recentMean(() => [lifetime.operationMs, lifetime.operations]),
     recentMean(() => [lifetime.syncMs, lifetime.syncs]),
@@ -148,6 +170,7 @@ export function clientDelays({
       return [waitMs, cpuMs / OPERATION_CPU_MS];
     }),
   ];
+  return (slowMs) => ({ typicalMs: typical.map((read) => read()), ...meter.takeTail(slowMs) });
 }
 
 /** Turns running totals into the mean since the last call. */

@@ -82,7 +82,7 @@ export class UnownedRangeCleaner {
     };
     const shared = { store, clock, onRemoved, forgetTimes };
     // A plan waits for the cleanup that it requests, so that one gets more time.
-    this.#requested = { pace: new Pacer(parts.env, { urgency: 0.2, ...PACE.cleanup }), ...shared };
+    this.#requested = { pace: new Pacer(parts.env, { urgency: 0.5, ...PACE.cleanup }), ...shared };
     this.#automatic = { pace, ...shared };
     parts.tasks.onStop(() => {
       this.#rest.abort();

@@ -187,7 +187,10 @@ export class PlanFollower {
     let lastStartedMs = this.#parts.clock.monotonicMs();
     let started = 0;
     const work = async (): Promise<void> => {
-      const gapMs = START_GAP_MS[this.#parts.background?.isYielding === true ? 'busy' : 'idle'];
+      const gapMs = Math.max(
+        START_GAP_MS.min,
+        START_GAP_MS.max * (1 - (this.#parts.background?.shareOf('streaming') ?? 1)),
+      );
       if (started++ > 0) await pause(this.#parts.clock, started * gapMs, idle);
       while (!idle.aborted) {
         const group = queue.pop();
@@ -378,7 +381,7 @@ interface MovingRuns {
 }
 
 /** Groups start one after another, because their first steps run code that is not compiled yet. */
-const START_GAP_MS = { idle: 5, busy: 400 };
+const START_GAP_MS = { min: 5, max: 400 };
 
 /** Maximum slot runs per group. It bounds the work between the points at which a move can stop. */
 const MAX_RUNS = 64;

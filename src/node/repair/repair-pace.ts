@@ -34,15 +34,15 @@ const KNOWN_MS = 60_000;
 const NONE = { copies: [] } as const;
 const FULL_SPEED = { bytesPerSecond: PACE.repair.max, share: 1, why: '' };
 
-/** The rate that a share of a node's time pays for, at one page in each turn. */
+/** The rate that a share of a node's time pays for, if a page's transport costs as much as its turn. */
 function rateAt(share: number): number {
-  const turnsPerSecond = (1000 * share) / (BUDGET.turnMs + BUDGET.pageMs + BUDGET.overheadMs);
+  const turnsPerSecond = (1000 * share) / (2 * BUDGET.turnMs + BUDGET.overheadMs);
   return Math.min(PACE.repair.max, Math.max(1, Math.floor(turnsPerSecond)) * PACE.pages.turnBytes);
 }
 
 /**
  * Remembers what each node, including this one, has said about its clients. A busy node slows a
- * repair by answering later, so the driver only chooses small pages and reports the reason.
+ * repair by answering later, so the driver only chooses smaller pages and reports the reason.
  */
 export class RepairPace {
   readonly #clock: Pick<Clock, 'monotonicMs'>;

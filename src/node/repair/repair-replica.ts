@@ -169,8 +169,7 @@ export class RepairReplica {
     const urgency = isFilling ? 1 : lacksReplica === true ? 0.5 : 0;
     const restores = body.kind === 'apply' && body.restores === true;
     const work = restores ? 'restore' : isMoving ? 'streaming' : 'repair';
-    const isPage = body.kind === 'scan' || body.kind === 'apply';
-    return { work, urgency, extraMs: isPage && isMoving && !isFilling ? BUDGET.pageMs : 0 };
+    return { work, urgency };
   }
 
   #load(isMoving: boolean): ClientLoad {
@@ -453,7 +452,7 @@ function tokensOf(body: RepairRequest['body']): readonly number[] {
   }
 }
 
-/** Restores, other data centres and older releases send batches that are too long for one turn. */
+/** A page on the wire may be too long for one turn. */
 function exceedsTurn(copies: readonly SentCopy[]): boolean {
   const { turnBytes, recordBytes } = PACE.pages;
   const bytes = Math.max(sentBytes(copies), copies.length * recordBytes);

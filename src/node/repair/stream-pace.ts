@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { PACE } from '../../core/pace-limits.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { repairReplyBytes } from '../../core/repair/repair-size.js';
@@ -82,9 +82,17 @@ export class StreamPace {
     // Small pages would starve a copy between data centres.
     const isSmall = (): boolean =>
       !isFar && (background?.isYielding === true || pace.isAnyBusy(nodeIds));
+    const smallBytes = (): number => {
+      const share = Math.min(
+        background?.shareOf('streaming') ?? 1,
+        pace.slowest(nodeIds)?.share ?? 1,
+      );
+      return Math.floor(turnBytes * (background?.stretch(share, BUDGET.pageTurns) ?? 1));
+    };
     const pageBytes = (): number =>
       Math.min(
-        isSmall() ? turnBytes : isFar ? REPAIR_LIMITS.batchBytes : nearBytes,
+        isSmall() ? smallBytes() : Infinity,
+        isFar ? REPAIR_LIMITS.batchBytes : nearBytes,
         Math.max(minBytes, Math.ceil(rate() / perSecond)),
       );
     return {

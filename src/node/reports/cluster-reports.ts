@@ -140,9 +140,10 @@ export class ClusterReports {
       for (const id of ids.slice(results.length, results.length + count))
         results.push(id === own.report.nodeId ? Promise.resolve(own) : this.#fetchOne(id, round));
     };
-    // Replicas that all report at the same moment would delay every quorum.
-    const isStaggered = background?.isYielding === true && !isLargeCluster(round.members);
-    if (background?.isYielding !== true) send(VIEW_LIMITS.completeMembers);
+    // Replicas that all report at the same moment would delay every quorum of a busy cluster.
+    const isTight = (background?.shareOf('admin') ?? 1) < 1 / 2;
+    const isStaggered = isTight && !isLargeCluster(round.members);
+    if (!isTight) send(VIEW_LIMITS.completeMembers);
     if (results.length < ids.length) {
       const sendRest = async (): Promise<void> => {
         while (results.length < ids.length) {

@@ -50,6 +50,8 @@ interface AdmittedScan extends Pick<ScanRequest, 'level' | 'keysOnly'> {
   readonly range: DataRange;
   readonly limit: number;
   readonly isFirst: boolean;
+  /** The scan has gone on for so long that it is background work. */
+  readonly isLong: boolean;
 }
 
 interface FilledPage {
@@ -100,8 +102,9 @@ export class ScanCoordinator {
         const startedMs = await cutClocks(context, scan.namespace, remainingMs / 4);
         scan = { ...scan, cursor: { ...scan.cursor, startedMs } };
       }
-      // A short range of one hash tag is itself live traffic, so first pages are not paced.
-      if (!scan.isFirst && this.#restUntilMs > startMs)
+      // Cached pages need no I/O, so a scan would otherwise hold the thread until its end.
+      if (!scan.isFirst) await background?.afterRequests();
+      if (scan.isLong && this.#restUntilMs > startMs)
         await pause(clock, Math.min(this.#restUntilMs - startMs, remainingMs / 4), stopping);
       const turn = {
         work: 'scans',
@@ -110,7 +113,7 @@ export class ScanCoordinator {
         awaitsOthers: true,
       } as const;
       const read = (): Promise<FilledPage> => this.#read(scan, startMs + remainingMs);
-      const result = resultOf(scan, await (scan.isFirst ? read() : inTurn(background, turn, read)));
+      const result = resultOf(scan, await (scan.isLong ? inTurn(background, turn, read) : read()));
       this.#counters.pages.inc();
       this.#counters.keys.inc(result.entries.length);
       context.metrics.byNamespace.count('scan', request, 'ok');
@@ -171,6 +174,10 @@ export class ScanCoordinator {
       range,
       limit,
       isFirst: cursor === first && fromToken === undefined,
+      // A scan that starts at a token continues one of unknown age.
+      isLong:
+        fromToken !== undefined ||
+        Math.abs(context.hlc.ownMs() - cursor.startedMs) > SCAN_LIMITS.requestMs,
     };
   }
 
@@ -199,7 +206,7 @@ export class ScanCoordinator {
         formerMs: scan.namespace.mode === 'serial' ? 0 : expiry.formerMs(),
         leadMs: hlc.leadMs(),
       });
-      if (!scan.isFirst) this.#rest(gathered.restMs);
+      if (scan.isLong) this.#rest(gathered.restMs);
       return filled;
     }, overloaded);
   }

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { BUDGET } from '../../core/pace-limits.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
@@ -45,7 +46,9 @@ export class ScanReplica {
     const { state, pressure } = clients();
     // The range of one hash tag is itself live traffic, which only a busy node cuts short.
     const isOneTag = (tokenOfData(request.body.lt) - tokenOfData(request.body.gte)) >>> 0 <= 1;
-    const budget = pageBudget(isOneTag ? pressure >= SCAN_LIMITS.busyPressure : state !== 'none');
+    const isCut = isOneTag ? pressure >= SCAN_LIMITS.busyPressure : state !== 'none';
+    const turns = background?.stretch(background.shareOf('scans'), BUDGET.pageTurns) ?? 1;
+    const budget = pageBudget(isCut ? turns : Infinity);
     const start = background?.begin();
     this.#running += 1;
     const { copies, until, failure } = await this.#read(
@@ -59,7 +62,7 @@ export class ScanReplica {
     if ((metadata.current()?.metadata.placementEpoch ?? 0) > request.epoch)
       throw new KvError('KV_EPOCH_CHANGED', 'the owners changed during the scan');
     if (failure !== undefined && !isBelow(request.body.gte, until)) throw failure;
-    // Only the coordinator knows whether this is a first page, which must not wait.
+    // Only the coordinator knows whether the scan is still a request, which must not wait.
     if (start !== undefined) background?.charge('scans', start);
     const restMs = background?.delayMs('scans') ?? 0;
     return { kind: 'paged', copies, until, restMs, clockMs: expiry.watermarkMs() };

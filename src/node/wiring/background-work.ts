@@ -1,11 +1,16 @@
 import { WORK_CLASSES, type WorkClass } from '../../core/pace-limits.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Metrics } from '../../env/metrics.js';
-import { WorkScheduler, type Budget } from '../../env/work-scheduler.js';
+import { WorkScheduler } from '../../env/work-scheduler.js';
+import type { ClientLoadMonitor } from '../admission/client-load-monitor.js';
 
 /** Adds the scheduler of background work to a node's environment, and registers its metrics. */
-export function withScheduler(env: NodeEnv, budget: () => Budget | undefined): NodeEnv {
-  const background = new WorkScheduler({ budget, ...env });
+export function withScheduler(env: NodeEnv, monitor: () => ClientLoadMonitor | undefined): NodeEnv {
+  const background = new WorkScheduler({
+    budget: () => monitor()?.budget(),
+    targetMs: () => monitor()?.targetMs() ?? 0,
+    ...env,
+  });
   const labelNames = ['work'];
   const byClass = (
     spec: Parameters<Metrics['seriesFrom']>[0],

@@ -55,8 +55,11 @@ function wireLoadMonitor(
     // takes about two replicas.
     servedWithoutFeeds: () => replica.written() + 2 * coordinator.clientReads(),
     backgroundMs: () => node.background?.usedMs ?? 0,
-    delaysMs: clientDelays(node),
-    favour: () => settingOf(node.metadata.current()?.metadata.settings, 'favour'),
+    delays: clientDelays(node),
+    settings: () => {
+      const all = node.metadata.current()?.metadata.settings;
+      return { favour: settingOf(all, 'favour'), targetMs: settingOf(all, 'latency-target') };
+    },
   });
 }
 

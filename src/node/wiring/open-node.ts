@@ -58,7 +58,7 @@ export interface OpenedNode {
  */
 export async function openNode(given: NodeOptions): Promise<OpenedNode> {
   const late = new LateBindings();
-  const env = withScheduler(given.env, () => late.ifWired?.loadMonitor.budget());
+  const env = withScheduler(given.env, () => late.ifWired?.loadMonitor);
   const options = { ...given, env };
   const hung = env.clock.after(STORE_LIMITS.diskStallMs, () =>
     env.log.error(`cannot start yet: ${stallText(env.disk)}`),

@@ -43,7 +43,8 @@ export async function compact(
     await engine.compact(part);
     job.step(part.sizeBytes);
     // A part cannot be cut short, and can take longer than a class may owe.
-    const minMs = pace.isYielding && part !== parts.at(-1) ? clock.monotonicMs() - start.atMs : 0;
+    const restShare = part === parts.at(-1) ? 0 : 1 - (background?.shareOf('compaction') ?? 1);
+    const minMs = (clock.monotonicMs() - start.atMs) * restShare;
     await pace.rest({ sizeBytes: 0, start, usesDisk: true, minMs }, job.signal);
   }
   job.note({ afterBytes: await storeBytes(engine) });

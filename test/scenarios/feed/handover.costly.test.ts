@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { pause } from '../../../src/env/pause.js';
+import { favourClients } from '../../support/cluster/favour.js';
 import { faultyLinks } from '../../support/cluster/link-faults.js';
 import { FeedCluster } from '../../support/feed/feed-cluster.js';
 
@@ -20,6 +21,7 @@ it.each([
   }));
   const cluster: FeedCluster = await FeedCluster.withFeed(2, { replication: { dc1: 1 } }, slowHeir);
   await cluster.create({ name: 'load', replication: { dc1: 2 }, changesMs: undefined });
+  await favourClients(cluster);
   await cluster.write('k', 30);
   await cluster.change('n1', { action: 'leave', node: 'n2' }, { commit: true, checks: 'skip' });
   await cluster.stepped('n1', 'write-both');

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { FeedPace, type FeedPaceParts } from '../../../src/node/feed/feed-pace.js';
+import { favourClients } from '../../support/cluster/favour.js';
 import { faultyLinks } from '../../support/cluster/link-faults.js';
 import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
 import { collect } from '../../support/scan/scan-cluster.js';
@@ -16,6 +17,7 @@ async function withBacklog(
   prepare?: Parameters<typeof FeedCluster.withFeed>[2],
 ): Promise<{ cluster: FeedCluster; cursor: string }> {
   const cluster = await FeedCluster.withFeed(3, {}, prepare);
+  await favourClients(cluster);
   const cursor = await cluster.mark();
   await cluster.write('k', 1_000, 'all');
   for (let times = 0; times < 2; times++) {

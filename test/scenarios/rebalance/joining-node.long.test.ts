@@ -4,6 +4,7 @@ import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import { favourClients } from '../../support/cluster/favour.js';
 
 /** Starts n4, and 100 writes a second to a namespace that holds `keys` keys. */
 async function beforeJoin(namespace: string, keys = 0): Promise<ChangingCluster> {
@@ -11,6 +12,7 @@ async function beforeJoin(namespace: string, keys = 0): Promise<ChangingCluster>
   await createNamespace(cluster, {});
   for (let i = 0; i < keys; i++)
     await cluster.execute('n1', { kind: 'put', key: `old${i}`, namespace, level: '' });
+  await favourClients(cluster);
   await cluster.join('n4');
   const write = (i: number): void => {
     const key = utf8Encode(`new${i}`);

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import type { WorkClass } from '../../../src/core/pace-limits.js';
+import { favourClients } from '../../support/cluster/favour.js';
 import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
 import { collect } from '../../support/scan/scan-cluster.js';
 
@@ -9,6 +10,7 @@ const WRITES = { kind: 'writes', keys: 1 } as const;
 async function watched(cluster: FeedCluster, work: WorkClass, run: () => Promise<unknown>) {
   const read = (name: string): number =>
     cluster.at('n2').metrics.series(`kv_background_${name}`)[work] ?? NaN;
+  await favourClients(cluster);
   return await cluster.beside(WRITES, async () => {
     await cluster.scheduler.advance(11_000);
     const before = read('turns_total');

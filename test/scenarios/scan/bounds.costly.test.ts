@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { pageBudget } from '../../../src/core/scan/scan-limits.js';
+import { pageBudget, SCAN_LIMITS } from '../../../src/core/scan/scan-limits.js';
+import { favourClients } from '../../support/cluster/favour.js';
 import { keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const MIB = 1024 * 1024;
-const IDLE = pageBudget(false);
-const BUSY = pageBudget(true);
+const IDLE = pageBudget(Infinity);
 
 /** Reads through n1 at the given rate for a second, after the node has forgotten earlier load. */
 async function serve(cluster: ScanCluster, perSecond: number, key?: string): Promise<void> {
@@ -66,16 +66,17 @@ it('a small namespace over 512 ranges takes eight pages, and leaves the cache al
 
 it('pages are as small as the node is busy with other clients', async () => {
   const cluster = await ScanCluster.of(1);
-  await cluster.fill(keysOf(300, '{p}'));
+  await cluster.fill(keysOf(600, '{p}'));
   await cluster.fill(['large'], 'x'.repeat(MIB));
   const sizeBeside = async (perSecond: number, key?: string): Promise<number | undefined> => {
     await serve(cluster, perSecond, key);
     return (await cluster.pages('n1', { tag: 'p' }))[0]?.entries.length;
   };
-  expect(await sizeBeside(50)).toBe(300);
-  expect(await sizeBeside(1_000)).toBe(BUSY.records);
-  expect(await sizeBeside(30, 'large')).toBe(BUSY.records);
-  expect(await sizeBeside(0)).toBe(300);
+  expect(await sizeBeside(50)).toBe(600);
+  // A thousand requests a second leave half of the thread.
+  expect(await sizeBeside(1_000)).toBeLessThanOrEqual(pageBudget(2).records);
+  expect(await sizeBeside(30, 'large')).toBeLessThan(400);
+  expect(await sizeBeside(0)).toBe(600);
 });
 
 it('a local level reads only in the data centre of the client', async () => {
@@ -94,18 +95,29 @@ it('a local level reads only in the data centre of the client', async () => {
   }
 });
 
-it('a scan rests between pages only while the node has clients', async () => {
+it('a scan rests between pages only once it has gone on, and only if the budget is low', async () => {
   const cluster = await ScanCluster.of(1);
-  await cluster.fill(keysOf(100));
+  const { scheduler } = cluster;
+  await cluster.fill(keysOf(400));
   await cluster.keys('n1');
   cluster.diskDelayMs = () => 2;
-  const timeBeside = async (perSecond: number): Promise<number> => {
-    await serve(cluster, perSecond);
-    const startMs = cluster.scheduler.nowMs();
-    await cluster.keys('n1');
-    return cluster.scheduler.nowMs() - startMs;
+  const timeOf = async (pageSize: number): Promise<number> => {
+    await scheduler.advance(11_000);
+    const startMs = scheduler.nowMs();
+    await cluster.keys('n1', { pageSize });
+    return scheduler.nowMs() - startMs;
   };
-  const idleMs = await timeBeside(0);
-  expect(await timeBeside(5)).toBeLessThan(1.5 * idleMs);
-  expect(await timeBeside(1_000)).toBeGreaterThan(3 * idleMs);
+  const [shortMs, longMs] = [await timeOf(0), await timeOf(1)];
+  expect([shortMs < SCAN_LIMITS.requestMs, longMs > SCAN_LIMITS.requestMs]).toEqual([true, true]);
+  const client = cluster.via('n1');
+  const read = (n: number): void => {
+    void client.get(`k${n}`);
+    scheduler.after(1_000 / 50, () => read(n + 1));
+  };
+  read(0);
+  expect(await timeOf(0)).toBeLessThan(1.5 * shortMs);
+  expect(await timeOf(1)).toBeLessThan(1.5 * longMs);
+  await favourClients(cluster);
+  expect(await timeOf(0)).toBeLessThan(1.5 * shortMs);
+  expect(await timeOf(1)).toBeGreaterThan(3 * longMs);
 });

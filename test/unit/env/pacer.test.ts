@@ -12,7 +12,7 @@ const YIELDING = { work: 'scrub', bytesPerSecond: 50_000 } as const;
 it.each<[Pace, boolean, number]>([
   [{}, true, 11],
   [YIELDING, false, 20],
-  [YIELDING, true, 24.5],
+  [YIELDING, true, 25],
   [{ urgency: 1, ...YIELDING }, true, 20],
   [{ ignoresClients: true, ...YIELDING }, true, 20],
 ])('at %j, with clients %s, a step recurs every %i ms', async (pace, hasClients, everyMs) => {
@@ -21,8 +21,8 @@ it.each<[Pace, boolean, number]>([
   const { signal } = new AbortController();
   const pacer = new Pacer({ clock, background: lowestBudget(clock, () => hasClients) }, pace);
   const step = () => pause(clock, 10, signal).then(() => ({ sizeBytes: 1_000 }));
-  for (let i = 0; i < 10; i++) await scheduler.settle(pacer.work(signal, step), 1_000);
-  expect(scheduler.nowMs() / 10).toBeCloseTo(everyMs, 0);
+  for (let i = 0; i < 200; i++) await scheduler.settle(pacer.work(signal, step), 1_000);
+  expect(scheduler.nowMs() / 200).toBeCloseTo(everyMs, 0);
 });
 
 describe('at one byte a millisecond', () => {

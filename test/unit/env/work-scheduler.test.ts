@@ -51,6 +51,30 @@ it('without a budget, each class keeps its least share, which grows with its urg
   expect(await sharesOf(0, requests)).toEqual(near(WORK.scrub.least, BUDGET.urgentShare / 2));
 });
 
+it('with the whole budget, steps that take their time follow each other without a gap', async () => {
+  const { time, node, clock, background } = start(0.99);
+  const run = async (): Promise<void> => {
+    for (let i = 0; i < 100; i++)
+      await inTurn(background, { work: 'backup' }, async () => {
+        await pause(clock, 10);
+        node.busyMs += 10 - 2 * BUDGET.overheadMs;
+      });
+  };
+  await time.settle(run(), 5_000);
+  expect(time.nowMs()).toBe(1_000);
+});
+
+it('a small admin call waits for no budget, and one that goes on does', async () => {
+  const { time, step } = start(0);
+  const timeOf = async (steps: number): Promise<number> => {
+    const startMs = time.nowMs();
+    for (let i = 0; i < steps; i++) await time.settle(step({ work: 'admin' }, 1), 1_000);
+    return time.nowMs() - startMs;
+  };
+  expect(await timeOf(10)).toBe(0);
+  expect(await timeOf(100)).toBeGreaterThan(300);
+});
+
 it('without clients, work never waits, and its time still counts', async () => {
   const { background, step } = start(undefined);
   for (let i = 0; i < 10; i++) await step({ work: 'scrub' }, 100);
@@ -72,8 +96,8 @@ it("a step's wait for another node is not shown as work", async () => {
 it('a step does not pay for its wait for a core', async () => {
   const { time, node, background, step } = start(0.5);
   node.onCore = 0.1;
-  await time.settle(step({ work: 'scans' }, 20), 1);
-  expect(background.delayMs('scans')).toBeCloseTo((2 + BUDGET.overheadMs) / 0.5);
+  await time.settle(step({ work: 'scans' }, 400), 1);
+  expect(background.delayMs('scans')).toBeCloseTo((40 + BUDGET.overheadMs) / 0.5 - BUDGET.debtMs);
 });
 
 it('steps that overlap pay for their time once', async () => {

@@ -69,10 +69,11 @@ it('a read whose turn would come too late is refused without reading', async () 
 
 it('beside clients, small reads that arrive together are spread out', async () => {
   hasClients = true;
-  const reads = Array.from({ length: 16 }, () =>
+  const reads = Array.from({ length: 24 }, () =>
     limit.read(Infinity, async () => clock.monotonicMs()),
   );
-  expect(new Set(await scheduler.settle(Promise.all(reads), 1_000)).size).toBe(16);
+  // The first few spend the time that their class has saved.
+  expect(new Set((await scheduler.settle(Promise.all(reads), 1_000)).slice(8)).size).toBe(16);
 });
 
 it('beside clients, a span takes many turns, and a billion entries less than a cycle', async () => {

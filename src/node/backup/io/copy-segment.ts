@@ -1,6 +1,7 @@
 import { constants, lstat, open, rename, rm, stat } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { KvError } from '../../../core/errors.js';
+import { BUDGET } from '../../../core/pace-limits.js';
 import type { Transfer } from '../../../env/backup-files.js';
 import { COPY_SUFFIX, PRIVATE_FILE } from '../../../host/backup/layout.js';
 import { UncachedFile } from '../../../host/backup/uncached-file.js';
@@ -65,10 +66,11 @@ async function copyFrom(
     original = await checksumOf(source, { ...reading, newFrom: position }, async (chunk, end) => {
       await file.writeFile(chunk);
       transfer.count('copiedBytes', chunk.length);
-      // On the data disk, sync after each chunk while clients are served. A client's sync waits for
-      // all the data that another sync on the same file system is writing.
-      const isShared = isDataDisk && transfer.pacer?.isYielding === true;
-      if (!isShared && end - synced < SYNC_BYTES) return;
+      // On the data disk, sync often while clients are served. A client's sync waits for all the
+      // data that another sync on the same file system is writing.
+      const chunks = isDataDisk ? transfer.pacer?.stretch(BUDGET.pageTurns) : undefined;
+      if (end - synced < Math.min(SYNC_BYTES, Math.floor(chunks ?? Infinity) * chunk.length))
+        return;
       await file.datasync();
       synced = end;
     });

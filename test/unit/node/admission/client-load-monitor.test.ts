@@ -5,25 +5,32 @@ import {
   type ClientLoadMonitorParts,
 } from '../../../../src/node/admission/client-load-monitor.js';
 
-const { min, max } = BUDGET.favour.balanced;
+const { min } = BUDGET.favour.balanced;
+/** What 400 requests a second leave. */
+const ALL = 0.8;
 
 /** A node whose requests take 0.5 ms each, and whose work uses all of its budget. */
-function start(favour: keyof typeof BUDGET.favour = 'balanced') {
+function start(favour: keyof typeof BUDGET.favour = 'balanced', targetMs = 10) {
   const total = { ms: 0, served: 0, workMs: 0 };
-  let delaysMs = [0, 0];
+  let met = { typicalMs: [0, 0], count: 0, slow: 0 };
   const parts: Omit<ClientLoadMonitorParts, 'tasks'> = {
     clock: { monotonicMs: () => total.ms },
     facts: { loopBusyMs: () => total.workMs + total.served / 2 },
     served: () => total.served,
     servedWithoutFeeds: () => total.served,
     backgroundMs: () => total.workMs,
-    delaysMs: [() => delaysMs[0], () => delaysMs[1]],
-    favour: () => favour,
+    delays: () => met,
+    settings: () => ({ favour, targetMs }),
   };
   const monitor = new ClientLoadMonitor(parts as ClientLoadMonitorParts);
-  const run = (seconds: number, { perSecond = 400, delays = [0, 0], works = true } = {}) => {
-    delaysMs = delays;
+  const run = (
+    seconds: number,
+    { perSecond = 400, delays = [0, 0], works = true, slowAt = (_share: number): number => 0 } = {},
+  ) => {
     for (let ms = 0; ms < 1000 * seconds; ms += BUDGET.sampleMs) {
+      const count = (perSecond * BUDGET.sampleMs) / 1000;
+      const slow = count * slowAt(works ? (monitor.budget()?.share ?? 0) : 0);
+      met = { typicalMs: delays, count, slow };
       if (works) total.workMs += (monitor.budget()?.share ?? 0) * BUDGET.sampleMs;
       total.served += (perSecond * BUDGET.sampleMs) / 1000;
       total.ms += BUDGET.sampleMs;
@@ -41,32 +48,55 @@ it('sets no budget without clients, however long the delays', () => {
   expect(monitor.load()).toEqual({ state: 'none', pressure: 0 });
 });
 
-it('starts low, and rises to a share of the time that clients leave', () => {
+it('gives the work at once all the time that clients leave', () => {
   const { run } = start();
-  expect(run(60, { works: false })).toBe(min);
-  expect(run(60)).toBeCloseTo(max * 0.8);
-  expect(run(1, { perSecond: 1_200 })).toBeCloseTo(max * 0.4);
+  expect(run(0.5)).toBeCloseTo(ALL);
+  expect(run(1, { perSecond: 1_200 })).toBeCloseTo(0.4);
 });
 
 it.each([
-  [5, 0],
-  [0, 5],
-])('falls to the lowest budget within two seconds of delays of %i and %i ms', (...delays) => {
+  [20, 0],
+  [0, 20],
+])('falls to the lowest budget within a second of delays of %i and %i ms', (...delays) => {
   const { monitor, run } = start();
   run(60);
-  expect(run(2, { delays })).toBe(min);
+  expect(run(1, { delays })).toBeCloseTo(min);
   expect(monitor.load().state).toBe('late');
+  expect(run(3)).toBeCloseTo(ALL);
 });
 
-it('does not blame the work for a delay that remains at the lowest budget', () => {
-  const { run } = start();
-  run(5);
-  expect(run(180, { delays: [0, 20] })).toBeCloseTo(max * 0.8);
+it.each([
+  [10, 3],
+  [100, 30],
+])('with a target of %i ms, accepts delays that rise to %i ms', (targetMs, delayMs) => {
+  const { run } = start('balanced', targetMs);
+  run(60, { works: false });
+  expect(run(2, { delays: [delayMs, delayMs] })).toBeCloseTo(ALL);
 });
+
+it.each([30, 1_000])(
+  'finds the share at which 1 %% of %i requests a second are slow',
+  (perSecond) => {
+    const { run } = start();
+    expect(run(120, { perSecond, slowAt: (share) => share / 30 })).toBeCloseTo(0.3, 1);
+  },
+);
+
+it.each([{ delays: [0, 20] }, { slowAt: () => 0.3 }])(
+  'does not blame the work for a target that is missed without it: %o',
+  (missed) => {
+    const known = start();
+    known.run(30, { works: false, ...missed });
+    expect(known.run(1, missed)).toBeCloseTo(ALL);
+    const sudden = start();
+    sudden.run(5);
+    expect(sudden.run(60, missed)).toBeCloseTo(ALL);
+  },
+);
 
 it('follows the setting', () => {
   const { run } = start('work');
-  run(5);
+  expect(run(5, { delays: [10, 10] })).toBeCloseTo(ALL);
   expect(run(2, { delays: [50, 50] })).toBe(0.5);
   expect(start('clients').run(60)).toBeLessThan(0.1);
 });

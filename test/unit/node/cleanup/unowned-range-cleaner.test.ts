@@ -72,7 +72,7 @@ describe('the unowned range cleaner', () => {
     const clears = (): Promise<number> =>
       under.cleaner.clear(1, slots, new AbortController().signal);
     const sentMs = await timeOf(false, clears);
-    expect(await timeOf(true, clears)).toBeLessThan(20 * sentMs);
+    expect(await timeOf(true, clears)).toBeLessThan(5 * sentMs);
     await under.scheduler.advance(5_000);
     const lateMs = await timeOf(true, () => {
       under.cleaner.start();
