@@ -44,6 +44,8 @@ export const BUDGET = {
     balanced: { min: 0.05, max: 1, leastFactor: 1, tolerance: 1 },
     work: { min: 0.5, max: 1, leastFactor: 1, tolerance: 4 },
   },
+  /** Commands call work throttled below this share. */
+  throttledBelow: 0.9,
   sampleMs: 500,
   /** The parts of the target that a typical delay may take, and that only `slow` of all may exceed. */
   allowed: { typical: 0.4, tail: 0.75, slow: 0.01 },

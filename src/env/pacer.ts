@@ -72,12 +72,8 @@ export class Pacer {
   }
 
   begin(awaitsOthers?: boolean): StepStart {
-    return (
-      this.#env.background?.begin(awaitsOthers) ?? {
-        atMs: this.#env.clock.monotonicMs(),
-        unpaidMs: 0,
-      }
-    );
+    const { background, clock } = this.#env;
+    return background?.begin(awaitsOthers) ?? { atMs: clock.monotonicMs(), unpaidMs: 0 };
   }
 
   /** Runs one step, then rests. It always gives up the event loop, even if the step had no I/O. */

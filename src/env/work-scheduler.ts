@@ -56,12 +56,15 @@ interface Account {
   readonly waiting: Set<() => void>;
   /** Time used less time earned. The class gets no turn while this is positive. */
   debtMs: number;
+  /** The main thread's time since startup, and the turns beside clients. */
   spentMs: number;
   turns: number;
   urgency: number;
   urgentUntilMs: number;
   askedMs: number;
 }
+
+const UNUSED = { spentMs: 0, turns: 0, urgency: 0, urgentUntilMs: 0, askedMs: -Infinity };
 
 /** How long a request and its urgency count, and how often waiting work reads the budget again. */
 const RECENT_MS = 2_000;
@@ -102,15 +105,8 @@ export class WorkScheduler {
     return this.#usedMs;
   }
 
-  /** The main thread's time that a class has taken since startup. */
-  spentMs(work: WorkClass): number {
-    return this.#accounts.get(work)?.spentMs ?? 0;
-  }
-
-  /** The turns that a class has had beside clients, and the steps that wait for one. */
-  turnsOf(work: WorkClass): { readonly taken: number; readonly waiting: number } {
-    const account = this.#accounts.get(work);
-    return { taken: account?.turns ?? 0, waiting: account?.waiting.size ?? 0 };
+  figuresOf(work: WorkClass): Readonly<Pick<Account, 'spentMs' | 'turns' | 'waiting'>> {
+    return this.#accountOf(work);
   }
 
   /** The share of the time that a class may take now. */
@@ -175,8 +171,7 @@ export class WorkScheduler {
         forget?.();
         resolve();
       };
-      const timer =
-        maxWaitMs === Infinity ? undefined : clock.after(Math.max(0, maxWaitMs), resume);
+      const timer = maxWaitMs < Infinity ? clock.after(Math.max(0, maxWaitMs), resume) : undefined;
       const forget = signal && onAbort(signal, resume);
       account.waiting.add(resume);
       this.#plan();
@@ -193,11 +188,8 @@ export class WorkScheduler {
 
   begin(awaitsOthers?: boolean): StepStart {
     const { clock, facts } = this.#parts;
-    return {
-      atMs: clock.monotonicMs(),
-      unpaidMs: facts.loopBusyMs() - this.#totalMs,
-      awaitsOthers,
-    };
+    const unpaidMs = facts.loopBusyMs() - this.#totalMs;
+    return { atMs: clock.monotonicMs(), unpaidMs, awaitsOthers };
   }
 
   /**
@@ -270,10 +262,8 @@ export class WorkScheduler {
   }
 
   #accountOf(work: WorkClass): Account {
-    return getOrAdd(this.#accounts, work, () => ({
-      ...{ work, waiting: new Set<() => void>(), debtMs: -BUDGET.debtMs, spentMs: 0, turns: 0 },
-      ...{ urgency: 0, urgentUntilMs: 0, askedMs: -Infinity },
-    }));
+    const open = (): Account => ({ work, waiting: new Set(), debtMs: -BUDGET.debtMs, ...UNUSED });
+    return getOrAdd(this.#accounts, work, open);
   }
 }
 

@@ -1,6 +1,6 @@
 import type { KvClient } from '../../client/client.js';
 import { expected, KvError } from '../../core/errors.js';
-import type { WorkClass } from '../../core/pace-limits.js';
+import { BUDGET, type WorkClass } from '../../core/pace-limits.js';
 import { isActive, type JobView } from '../../core/views/job-views.js';
 import type { ThrottledWork } from '../../core/views/node-views.js';
 import { yieldText } from '../../wording/repair-text.js';
@@ -32,6 +32,7 @@ export async function throttleOf(
       (report?.throttling?.rows ?? []).map((one) => ({ node: name, ...one })),
     )
     .filter((one) => one.work === work && (!isLocal || one.node === job.node))
+    .filter(({ share }) => share < BUDGET.throttledBelow)
     .sort((a, b) => a.share - b.share)[0];
 }
 

@@ -1,6 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { BUDGET } from '../../core/pace-limits.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
+import { settingOf } from '../../core/settings.js';
 import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
@@ -18,10 +19,7 @@ export interface ClientLoadMonitorParts extends Pick<NodeEnv, 'probe'> {
   readonly backgroundMs: () => number;
   /** Returns the clients' delays since its last call. From now on, one above `slowMs` is slow. */
   readonly delays: (slowMs: number) => Delays;
-  readonly settings: () => {
-    readonly favour: keyof typeof BUDGET.favour;
-    readonly targetMs: number;
-  };
+  readonly settings: () => Parameters<typeof settingOf>[0];
 }
 
 interface Delays {
@@ -70,8 +68,8 @@ export class ClientLoadMonitor {
   }
 
   targetMs(): number {
-    const { favour, targetMs } = this.#parts.settings();
-    return targetMs * BUDGET.favour[favour].tolerance;
+    const { tolerance } = BUDGET.favour[settingOf(this.#parts.settings(), 'favour')];
+    return tolerance * settingOf(this.#parts.settings(), 'latency-target');
   }
 
   /** The event loop's busy share, or undefined if the only clients are consumers of feeds. */
@@ -99,7 +97,7 @@ export class ClientLoadMonitor {
       return;
     }
     const delays = this.#parts.delays(this.targetMs() * BUDGET.allowed.tail);
-    const { min, max, leastFactor } = BUDGET.favour[this.#parts.settings().favour];
+    const { min, max, leastFactor } = BUDGET.favour[settingOf(this.#parts.settings(), 'favour')];
     const before = this.#budget?.share ?? max;
     const workShare = perMs('workMs');
     const isUnused = workShare < min / 2;

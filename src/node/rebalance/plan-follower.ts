@@ -35,7 +35,7 @@ export interface PlanFollowerParts
   /** The newest epoch that a node is known to have applied. */
   readonly epochOf: (nodeId: NodeId) => number;
   readonly repairs: Pick<GroupRepairs, 'run'> & {
-    readonly pace: Pick<GroupRepairs['pace'], 'slowestOfAll'>;
+    readonly pace: Pick<GroupRepairs['pace'], 'slowest'>;
   };
   /** Durably deletes this node's stale data in the given slots. */
   readonly clear: (slots: GainedSlots, signal: AbortSignal) => Promise<unknown>;
@@ -97,7 +97,7 @@ export class PlanFollower {
 
   #describeSlowest(): string {
     const { repairs, peers } = this.#parts;
-    return slownessOf(repairs.pace.slowestOfAll(), (nodeId) => peers.nameOf(nodeId));
+    return slownessOf(repairs.pace.slowest(), (nodeId) => peers.nameOf(nodeId));
   }
 
   async #followPlan(): Promise<void> {

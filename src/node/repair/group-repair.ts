@@ -111,7 +111,7 @@ export class GroupRepairs {
     this.#streams = new StreamPace({
       ...parts,
       pace: this.pace,
-      stored: this.#windowOf(parts.ownId),
+      windowOf: (nodeId) => this.#windowOf(nodeId),
       limit: () => streamRateOf(metadata.current()?.metadata ?? {}),
     });
   }

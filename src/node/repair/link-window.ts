@@ -35,6 +35,7 @@ export class LinkWindow {
   readonly #line = new Semaphore({ permits: 1, maxWaiting: WINDOW.maxWaiting });
   #windowBytes: number = WINDOW.firstBytes;
   #flyingBytes = 0;
+  #flying = 0;
   #deliveredBytes = 0;
   /** The average size of the latest records. A reply holds one, however little was asked for. */
   #recordBytes: number = REPAIR_LIMITS.batchBytes;
@@ -48,6 +49,10 @@ export class LinkWindow {
     this.#maxBytes = maxBytes;
   }
 
+  get requests(): number {
+    return this.#flying + this.#line.waiting;
+  }
+
   /** Resolves once the requests that now wait for room have got it. */
   drained(): Promise<void> {
     return this.#line.run(() => Promise.resolve(), full);
@@ -59,29 +64,25 @@ export class LinkWindow {
       checkpoint();
       return partner.call(request, timeoutMs);
     };
-    const call: Call = (request) => {
-      if (request.kind === 'apply' && request.copies.length > 0) return this.#apply(send, request);
+    const call: Call = async (request) => {
+      if (request.kind === 'apply' && request.copies.length > 0)
+        return await this.#apply(send, request);
       if (request.kind === 'scan')
-        return this.#move(send, (maxBytes) => {
+        return await this.#move(send, (maxBytes) => {
           const pageBytes = Math.min(request.pageBytes, maxBytes);
           return [{ ...request, pageBytes }, Math.max(pageBytes, this.#recordBytes)];
         });
       if (request.kind === 'fetch')
-        return this.#move(send, (maxBytes) => {
+        return await this.#move(send, (maxBytes) => {
           const dataKeys = request.dataKeys.slice(0, Math.ceil(maxBytes / this.#recordBytes));
           return [{ kind: 'fetch', dataKeys }, dataKeys.length * this.#recordBytes];
         });
-      const reply = partner.call(request);
-      return this.#latencyMs === undefined ? this.#timeFirst(reply) : reply;
+      const startMs = this.#clock.monotonicMs();
+      const reply = await partner.call(request);
+      this.#latencyMs ??= this.#clock.monotonicMs() - startMs;
+      return reply;
     };
     return { ...partner, call };
-  }
-
-  async #timeFirst(pending: Promise<RepairReply>): Promise<RepairReply> {
-    const startMs = this.#clock.monotonicMs();
-    const reply = await pending;
-    this.#latencyMs ??= this.#clock.monotonicMs() - startMs;
-    return reply;
   }
 
   /** Sends a batch in parts. It counts as forwarded only to the nodes that got every part. */
@@ -123,6 +124,7 @@ export class LinkWindow {
       throw error;
     } finally {
       this.#flyingBytes -= bytes;
+      this.#flying -= 1;
       this.#onRoom?.();
     }
   }
@@ -136,6 +138,7 @@ export class LinkWindow {
       const [request, bytes] = fit(Math.max(MIN_BYTES, Math.floor(roomBytes / 2)));
       if (bytes <= freeBytes || this.#flyingBytes === 0) {
         this.#flyingBytes += bytes;
+        this.#flying += 1;
         return [request, bytes];
       }
       await new Promise<void>((resolve) => (this.#onRoom = resolve));

@@ -26,7 +26,7 @@ export function slownessOf(
   pace: PaceOfNode | undefined,
   nameOf: (nodeId: NodeId) => string,
 ): string {
-  return pace === undefined || pace.why === '' ? '' : `${nameOf(pace.nodeId)} ${pace.why}`;
+  return pace && pace.share < BUDGET.throttledBelow ? `${nameOf(pace.nodeId)} ${pace.why}` : '';
 }
 
 /** A node's last reply counts for this long. */
@@ -49,7 +49,6 @@ export class RepairPace {
   readonly #nodes = new Map<NodeId, PaceOfNode & { readonly atMs: number }>();
   /** When each node without a scheduler has rested enough. */
   readonly #restedMs = new Map<NodeId, number>();
-  readonly #pagesOwed = new Map<NodeId, number>();
   readonly #hasPlan: () => boolean;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, hasPlan = (): boolean => true) {
@@ -57,28 +56,10 @@ export class RepairPace {
     this.#clock = clock;
   }
 
-  /** Returns the node with the lowest share among `nodeIds`. */
-  slowest(nodeIds: Iterable<NodeId>): PaceOfNode | undefined {
-    let slowest: PaceOfNode | undefined;
-    for (const nodeId of nodeIds) {
-      const pace = this.#of(nodeId);
-      if (slowest === undefined || pace.share < slowest.share) slowest = pace;
-    }
-    return slowest;
-  }
-
-  /** Whether any of these nodes had clients or was overloaded at its last reply. */
-  isAnyBusy(nodeIds: readonly NodeId[]): boolean {
-    return nodeIds.some((nodeId) => this.#of(nodeId).why !== '');
-  }
-
-  pagesOwedBy(nodeId: NodeId): number {
-    return this.#pagesOwed.get(nodeId) ?? 0;
-  }
-
-  /** Returns the node with the lowest share among all tracked nodes. */
-  slowestOfAll(): PaceOfNode | undefined {
-    return this.slowest(this.#nodes.keys());
+  /** Returns the node with the lowest share. One with clients comes before one without. */
+  slowest(nodeIds: Iterable<NodeId> = this.#nodes.keys()): PaceOfNode | undefined {
+    const rankOf = ({ share, why }: PaceOfNode): number => (why === '' ? 2 : share);
+    return Array.from(nodeIds, (id) => this.#of(id)).sort((a, b) => rankOf(a) - rankOf(b))[0];
   }
 
   /**
@@ -113,14 +94,7 @@ export class RepairPace {
         }
       }
     };
-    const owe = (pages: number): void =>
-      void this.#pagesOwed.set(nodeId, this.pagesOwedBy(nodeId) + pages);
-    const counted = (request: RepairRequestBody): Promise<RepairReply> => {
-      if (request.kind !== 'scan') return call(request);
-      owe(1);
-      return call(request).finally(() => owe(-1));
-    };
-    return { ...partner, call: counted };
+    return { ...partner, call };
   }
 
   /** The bytes that an exchange counts for. Small records cost by their number. */

@@ -7,6 +7,7 @@ import { repairReplyBytes } from '../../core/repair/repair-size.js';
 import { Pacer, type PacerEnv } from '../../env/pacer.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import type { LinkWindow } from './link-window.js';
+import type { RangeRepairParts } from './range-repair.js';
 import type { RepairPace } from './repair-pace.js';
 
 /** Ends the waits of a repair. `checkpoint` throws once the signal has aborted. */
@@ -15,20 +16,16 @@ interface Abort {
   readonly checkpoint: () => void;
 }
 
-/** The pace of one group of ranges, in the terms of `RangeRepairParts`. */
-export interface GroupPace {
-  readonly pace: (bytes: number) => Promise<void>;
-  readonly bulkPace: (bytes: number) => Promise<void>;
-  readonly minRecordBytes: () => number;
-  readonly pageBytes: () => number;
-  readonly fetchBytes: () => number;
-  readonly queuedAt?: (partnerIndex: number) => number;
-}
+/** The pace of one group of ranges. */
+type GroupPace = Pick<RangeRepairParts, 'pace' | 'bulkPace' | 'pageBytes' | 'queuedAt'> &
+  Readonly<Record<'fetchBytes' | 'minRecordBytes', () => number>>;
+
+type RepairRates = Readonly<{ rate: number; bulkRate: () => number; isFar: boolean }>;
 
 export interface StreamPaceParts extends PacerEnv {
+  readonly ownId: NodeId;
   readonly pace: RepairPace;
-  /** The window of the pages that this node stores itself. */
-  readonly stored: Pick<LinkWindow, 'drained'>;
+  readonly windowOf: (nodeId: NodeId) => LinkWindow;
   /** The operator's limit for this node. */
   readonly limit: () => number;
 }
@@ -43,61 +40,42 @@ export class StreamPace {
     this.#own = this.#newPacer(parts.limit);
   }
 
-  /** Returns the pace of a repair outside a plan. */
-  ofRepair(
-    owners: readonly NodeId[],
-    max: { readonly rate: number; readonly bulkRate: () => number; readonly isFar: boolean },
-    abort: Abort,
-  ): GroupPace {
-    const single = this.#newPacer(() => max.rate);
-    const bulk = this.#newPacer(max.bulkRate);
+  /** Returns the pace of a repair outside a plan. The stream limit applies only to its bulk copies. */
+  ofRepair(owners: readonly NodeId[], max: RepairRates, abort: Abort): GroupPace {
+    const [single, bulk] = [this.#newPacer(() => max.rate), this.#newPacer(max.bulkRate)];
     return {
       pace: (bytes) => pass(single, bytes, abort),
       bulkPace: (bytes) => pass(bulk, bytes, abort),
       ...this.#pageSizes(owners, max.bulkRate, max.isFar),
-      // The stream limit applies only to bulk copies.
-      fetchBytes: this.#pageSizes(owners, () => Infinity, max.isFar).fetchBytes,
+      fetchBytes: this.#pageSizes(owners, () => Infinity, max.isFar).pageBytes,
     };
   }
 
   /** Returns the pace of a plan's group with these partners. All groups share one limit. */
   of(partners: readonly NodeId[], isFar: boolean, abort: Abort): GroupPace {
+    const { ownId, windowOf, limit } = this.#parts;
     const pace = (bytes: number): Promise<void> => pass(this.#own, bytes, abort);
-    return {
-      pace,
-      bulkPace: (bytes) => pace(bytes).then(() => this.#parts.stored.drained()),
-      queuedAt: (partnerIndex) => this.#parts.pace.pagesOwedBy(partners[partnerIndex]!),
-      // Many groups fetch their pages at once.
-      ...this.#pageSizes(partners, () => this.#parts.limit() / 4, isFar),
-    };
+    const bulkPace = (bytes: number) => pace(bytes).then(() => windowOf(ownId).drained());
+    const queuedAt = (at: number): number => windowOf(partners[at]!).requests;
+    // Many groups fetch their pages at once.
+    const sizes = this.#pageSizes(partners, () => limit() / 4, isFar);
+    return { pace, bulkPace, queuedAt, fetchBytes: sizes.pageBytes, ...sizes };
   }
 
-  #pageSizes(
-    nodeIds: readonly NodeId[],
-    rate: () => number,
-    isFar: boolean,
-  ): Pick<GroupPace, 'pageBytes' | 'fetchBytes' | 'minRecordBytes'> {
+  #pageSizes(nodeIds: readonly NodeId[], rate: () => number, isFar: boolean) {
     const { pace, background } = this.#parts;
     const { perSecond, minBytes, turnBytes, nearBytes, recordBytes } = PACE.pages;
     // Small pages would starve a copy between data centres.
     const isSmall = (): boolean =>
-      !isFar && (background?.isYielding === true || pace.isAnyBusy(nodeIds));
-    const smallBytes = (): number => {
-      const share = Math.min(
-        background?.shareOf('streaming') ?? 1,
-        pace.slowest(nodeIds)?.share ?? 1,
-      );
-      return Math.floor(turnBytes * (background?.stretch(share, BUDGET.pageTurns) ?? 1));
+      !isFar && (background?.isYielding === true || Boolean(pace.slowest(nodeIds)?.why));
+    const maxBytes = (): number => {
+      if (!isSmall()) return isFar ? REPAIR_LIMITS.batchBytes : nearBytes;
+      const shares = [background?.shareOf('streaming') ?? 1, pace.slowest(nodeIds)?.share ?? 1];
+      const turns = background?.stretch(Math.min(...shares), BUDGET.pageTurns) ?? 1;
+      return Math.min(nearBytes, Math.floor(turnBytes * turns));
     };
-    const pageBytes = (): number =>
-      Math.min(
-        isSmall() ? smallBytes() : Infinity,
-        isFar ? REPAIR_LIMITS.batchBytes : nearBytes,
-        Math.max(minBytes, Math.ceil(rate() / perSecond)),
-      );
     return {
-      pageBytes,
-      fetchBytes: pageBytes,
+      pageBytes: () => Math.min(maxBytes(), Math.max(minBytes, Math.ceil(rate() / perSecond))),
       minRecordBytes: () => (isSmall() ? recordBytes : 0),
     };
   }

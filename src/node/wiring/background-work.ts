@@ -25,7 +25,7 @@ export function withScheduler(env: NodeEnv, monitor: () => ClientLoadMonitor | u
       help: "The main thread's time that each class of background work has taken.",
       labelNames,
     },
-    (work) => background.spentMs(work) / 1000,
+    (work) => background.figuresOf(work).spentMs / 1000,
   );
   byClass(
     {
@@ -41,7 +41,7 @@ export function withScheduler(env: NodeEnv, monitor: () => ClientLoadMonitor | u
       help: 'Turns that background work has had beside clients.',
       labelNames,
     },
-    (work) => background.turnsOf(work).taken,
+    (work) => background.figuresOf(work).turns,
   );
   byClass(
     {
@@ -49,7 +49,7 @@ export function withScheduler(env: NodeEnv, monitor: () => ClientLoadMonitor | u
       help: 'Steps of background work that wait for a turn.',
       labelNames,
     },
-    (work) => background.turnsOf(work).waiting,
+    (work) => background.figuresOf(work).waiting.size,
   );
   return { ...env, background };
 }

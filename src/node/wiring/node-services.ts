@@ -1,5 +1,4 @@
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
-import { settingOf } from '../../core/settings.js';
 import type { AdminService } from '../admin/admin-service.js';
 import { HealthMetrics } from '../admin/health-metrics.js';
 import { ClusterLatency } from '../latency/cluster-latency.js';
@@ -56,10 +55,7 @@ function wireLoadMonitor(
     servedWithoutFeeds: () => replica.written() + 2 * coordinator.clientReads(),
     backgroundMs: () => node.background?.usedMs ?? 0,
     delays: clientDelays(node),
-    settings: () => {
-      const all = node.metadata.current()?.metadata.settings;
-      return { favour: settingOf(all, 'favour'), targetMs: settingOf(all, 'latency-target') };
-    },
+    settings: () => node.metadata.current()?.metadata.settings,
   });
 }
 

@@ -82,7 +82,7 @@ export function wireRepair(
   const repairs = new GroupRepairs({ ...node, hlc, replica, watermarks, handover });
   const counters = repairMetrics(node.metrics, {
     report: () => late.services.repair.cycle.report(),
-    slowest: () => repairs.pace.slowestOfAll(),
+    slowest: () => repairs.pace.slowest(),
     limit,
   });
   const cycleMs = opened.options.repairCycleMs ?? REPAIR_LIMITS.cycleMs;

@@ -5,6 +5,7 @@ import { ClientLoadMonitor } from '../../../src/node/admission/client-load-monit
 import { WorkWatch } from '../../../src/sim/run/work-watch.js';
 import { idlePlanJob } from '../../../src/wording/job-progress.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { favourClients } from '../../support/cluster/favour.js';
 import { FeedCluster } from '../../support/feed/feed-cluster.js';
 import { keysOf } from '../../support/scan/scan-cluster.js';
 import { inMethod } from '../../support/sim/find-violation.js';
@@ -12,13 +13,14 @@ import { inMethod } from '../../support/sim/find-violation.js';
 const JOB = { ...idlePlanJob('p-1', 'done', ''), state: 'running' } as const;
 
 /** Runs a decommission beside 100 reads a second, on nodes whose work takes processor time. */
-async function leaveBesideReads(plant?: () => () => void, bytesPerMs = 50_000) {
+async function leaveBesideReads(plant?: () => () => void, bytesPerMs = 50_000, isBalanced = false) {
   const cluster = await FeedCluster.withFeed(3, {}, (sim) => {
     sim.cpu = { eventMs: 0.1, bytesPerMs: 50_000 };
   });
   const { scheduler, kv } = cluster;
   for (const part of 'abcdef') await cluster.fill(keysOf(100, part), 'v'.repeat(30_000));
   await cluster.addNode('n4');
+  if (!isBalanced) await favourClients(cluster);
   const seen = { rules: new Set<string>(), readMs: [] as number[], share: 1 };
   const watch = new WorkWatch();
   const every = (ms: number, run: () => Promise<void>): void =>
@@ -49,15 +51,21 @@ async function leaveBesideReads(plant?: () => () => void, bytesPerMs = 50_000) {
     );
     // A few reads meet a change of the ring, and are retried.
     const p99Ms = seen.readMs.sort((a, b) => b - a)[Math.floor(seen.readMs.length / 100)] ?? NaN;
-    return { isDone, slowdown: p99Ms / atRestMs, rules: [...seen.rules], share: seen.share };
+    return { isDone, p99Ms, slowdown: p99Ms / atRestMs, rules: [...seen.rules], share: seen.share };
   } finally {
     undo?.();
   }
 }
 
-it('a decommission ends, shows its share, and at most doubles the p99 of reads', async () => {
+it('a decommission ends, and keeps the p99 of reads within the latency target', async () => {
+  const { p99Ms, ...rest } = await leaveBesideReads(undefined, undefined, true);
+  expect(rest).toMatchObject({ isDone: true, rules: [] });
+  expect(p99Ms).toBeLessThan(10);
+});
+
+it('with clients favoured, it shows its share, and at most doubles the p99 of reads', async () => {
   const { slowdown, share, ...rest } = await leaveBesideReads();
-  expect(rest).toEqual({ isDone: true, rules: [] });
+  expect(rest).toMatchObject({ isDone: true, rules: [] });
   expect(slowdown).toBeLessThan(2);
   expect(share).toBeLessThan(0.5);
 });

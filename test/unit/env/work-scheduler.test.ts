@@ -78,7 +78,7 @@ it('a small admin call waits for no budget, and one that goes on does', async ()
 it('without clients, work never waits, and its time still counts', async () => {
   const { background, step } = start(undefined);
   for (let i = 0; i < 10; i++) await step({ work: 'scrub' }, 100);
-  expect(background.spentMs('scrub')).toBe(1_000);
+  expect(background.figuresOf('scrub').spentMs).toBe(1_000);
 });
 
 it("a step's wait for another node is not shown as work", async () => {
@@ -103,7 +103,9 @@ it('a step does not pay for its wait for a core', async () => {
 it('steps that overlap pay for their time once', async () => {
   const { background, step } = start(undefined);
   await inTurn(background, { work: 'scans' }, () => step({ work: 'repair' }, 5));
-  expect([background.spentMs('scans'), background.spentMs('repair')]).toEqual([0, 5]);
+  expect([background.figuresOf('scans').spentMs, background.figuresOf('repair').spentMs]).toEqual([
+    0, 5,
+  ]);
 });
 
 it('a wait ends at its limit, at an abort, and when the clients leave', async () => {

@@ -4,6 +4,7 @@ import {
   ClientLoadMonitor,
   type ClientLoadMonitorParts,
 } from '../../../../src/node/admission/client-load-monitor.js';
+import { clusterOfSize } from '../../../support/metadata/states.js';
 
 const { min } = BUDGET.favour.balanced;
 /** What 400 requests a second leave. */
@@ -13,6 +14,7 @@ const ALL = 0.8;
 function start(favour: keyof typeof BUDGET.favour = 'balanced', targetMs = 10) {
   const total = { ms: 0, served: 0, workMs: 0 };
   let met = { typicalMs: [0, 0], count: 0, slow: 0 };
+  const settings = { ...clusterOfSize(1).settings, chosen: { favour, 'latency-target': targetMs } };
   const parts: Omit<ClientLoadMonitorParts, 'tasks'> = {
     clock: { monotonicMs: () => total.ms },
     facts: { loopBusyMs: () => total.workMs + total.served / 2 },
@@ -20,7 +22,7 @@ function start(favour: keyof typeof BUDGET.favour = 'balanced', targetMs = 10) {
     servedWithoutFeeds: () => total.served,
     backgroundMs: () => total.workMs,
     delays: () => met,
-    settings: () => ({ favour, targetMs }),
+    settings: () => settings,
   };
   const monitor = new ClientLoadMonitor(parts as ClientLoadMonitorParts);
   const run = (

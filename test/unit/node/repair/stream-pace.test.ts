@@ -36,7 +36,8 @@ async function rateOf(
 it("sixteen streams share the operator's limit", async () => {
   const measured = await rateOf(16, (clock) => {
     const pace = new StreamPace({
-      stored: new LinkWindow(clock),
+      ownId: 'own',
+      windowOf: () => new LinkWindow(clock),
       clock,
       pace: new RepairPace(clock),
       limit: () => 64 * MIB,
@@ -77,7 +78,8 @@ it.each([
       .watch('b', { name: 'b', call: async () => reply }, async () => undefined)
       .call({ kind: 'apply', copies: [], drops: [] });
     const streams = new StreamPace({
-      stored: new LinkWindow(clock),
+      ownId: 'own',
+      windowOf: () => new LinkWindow(clock),
       clock,
       pace,
       limit: () => MIB,
@@ -99,7 +101,13 @@ describe('a node that stores pages more slowly than they arrive', () => {
     const { nearBytes } = REPAIR_LIMITS.window;
     const stored = new LinkWindow(clock, nearBytes);
     const limit = () => LIMITS.planBytesPerSecond;
-    const pace = new StreamPace({ stored, clock, pace: new RepairPace(clock), limit });
+    const pace = new StreamPace({
+      ownId: 'own',
+      windowOf: () => stored,
+      clock,
+      pace: new RepairPace(clock),
+      limit,
+    });
     const copies = [{ dataKey: new Uint8Array(0), record: new Uint8Array(PACE.pages.nearBytes) }];
     const WRITE_MS = 1_000;
     const applied = {
