@@ -49,9 +49,8 @@ export const BUDGET = {
   sampleMs: 500,
   /** The parts of the target that a typical delay may take, and that only `slow` of all may exceed. */
   allowed: { typical: 0.4, tail: 0.75, slow: 0.01 },
-  /** A delay may also exceed its value without work, averaged over `usualMs`, by `usualFactor`. */
-  usualFactor: 1.5,
-  usualMs: 15_000,
+  /** A delay may also exceed by `factor` its mean over `ms` at a budget within `margin` of `min`. */
+  usual: { factor: 1.5, ms: 15_000, margin: 0.05 },
   /** With the whole budget, a step may take this part of the target, and a page `pageTurns` steps. */
   stepShare: 0.1,
   pageTurns: 4,

@@ -31,12 +31,10 @@ export interface WorkSchedulerParts {
   readonly targetMs?: () => number;
 }
 
-export interface TurnRequest {
+export interface TurnRequest extends Pick<StepStart, 'awaitsOthers'> {
   readonly work: WorkClass;
   /** From 0 to 1. It raises the class's least share to `BUDGET.urgentShare`. */
   readonly urgency?: number | undefined;
-  /** See `StepStart`. */
-  readonly awaitsOthers?: boolean | undefined;
   /** Either ends the wait early. The caller then goes on without a turn. */
   readonly signal?: AbortSignal | undefined;
   readonly maxWaitMs?: number | undefined;

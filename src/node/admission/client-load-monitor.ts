@@ -4,31 +4,22 @@ import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import { settingOf } from '../../core/settings.js';
 import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
-import type { ProcessFacts } from '../../env/process-facts.js';
 import type { TaskGroup } from '../../env/task-group.js';
 import type { Budget } from '../../env/work-scheduler.js';
 
 export interface ClientLoadMonitorParts extends Pick<NodeEnv, 'probe'> {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly tasks: TaskGroup;
-  readonly facts: Pick<ProcessFacts, 'loopBusyMs'>;
-  /** Requests that this node has served since startup, and an estimate of those without feeds' reads. */
-  readonly served: () => number;
-  readonly servedWithoutFeeds: () => number;
-  /** The time that background work has taken since startup. */
-  readonly backgroundMs: () => number;
+  readonly totals: () => Totals;
   /** Returns the clients' delays since its last call. From now on, one above `slowMs` is slow. */
   readonly delays: (slowMs: number) => Delays;
   readonly settings: () => Parameters<typeof settingOf>[0];
 }
 
-interface Delays {
-  /** One for each kind of delay, if clients have met it. */
-  readonly typicalMs: readonly (number | undefined)[];
-  readonly count: number;
-  readonly slow: number;
-}
+/** `typicalMs` has a value for each kind of delay that clients have met. */
+type Delays = Readonly<{ typicalMs: readonly (number | undefined)[]; count: number; slow: number }>;
 
+/** Since startup: requests, those without feeds' reads, and the time of the thread and of the work. */
 type Totals = Readonly<Record<'atMs' | 'served' | 'withoutFeeds' | 'busyMs' | 'workMs', number>>;
 
 /** Feeds react to the utilisation that they cause. Unaveraged, that would oscillate. */
@@ -39,7 +30,7 @@ const AVERAGE_MS = 2_000;
  *
  * The budget starts at its highest, and follows the delay that is nearest to its limit. A limit is
  * a part of the target, or somewhat more than the delay's usual value, which is learnt while the work
- * takes no more than the lowest budget. So the work is not blamed for a slow disk or a rise in load.
+ * takes about the lowest budget. So the work is not blamed for a slow disk or a rise in load.
  */
 export class ClientLoadMonitor {
   readonly #parts: ClientLoadMonitorParts;
@@ -52,8 +43,8 @@ export class ClientLoadMonitor {
 
   constructor(parts: ClientLoadMonitorParts) {
     this.#parts = parts;
-    this.#onCore = recentMean(() => [parts.probe?.thread().cpuMs ?? 0, parts.facts.loopBusyMs()]);
-    this.#last = this.#totals();
+    this.#onCore = recentMean(() => [parts.probe?.thread().cpuMs ?? 0, parts.totals().busyMs]);
+    this.#last = parts.totals();
   }
 
   /** Samples also while no work asks, to learn the usual delays. */
@@ -86,7 +77,7 @@ export class ClientLoadMonitor {
   }
 
   #sample(): void {
-    const [last, now] = [this.#last, this.#totals()];
+    const [last, now] = [this.#last, this.#parts.totals()];
     const spanMs = now.atMs - last.atMs;
     const perMs = (name: keyof Totals): number => (now[name] - last[name]) / spanMs;
     this.#last = now;
@@ -101,7 +92,8 @@ export class ClientLoadMonitor {
     const before = this.#budget?.share ?? max;
     const workShare = perMs('workMs');
     const isUnused = workShare < min / 2;
-    const weight = isUnused || before <= min ? Math.min(1 / 2, spanMs / BUDGET.usualMs) : 0;
+    const isUsual = isUnused || before <= min + BUDGET.usual.margin;
+    const weight = isUsual ? Math.min(1 / 2, spanMs / BUDGET.usual.ms) : 0;
     // The first delays cover the whole time without clients.
     const excess = this.#budget === undefined ? 0 : this.#excessOf(delays, weight);
     // Both overestimate: the first on a fast machine, and the second by work that nobody charged.
@@ -109,19 +101,18 @@ export class ClientLoadMonitor {
       perMs('served') * LIMITS.clientRequestMs,
       Math.max(0, perMs('busyMs') - workShare),
     );
-    const isLate = excess > 0;
     const rise = isUnused ? spanMs / BUDGET.sampleMs : -excess;
-    const wanted = isLate ? before / (1 + Math.min(3, excess)) : before * (1 + rise);
+    const wanted = excess > 0 ? before / (1 + Math.min(3, excess)) : before * (1 + rise);
     const share = Math.max(min, Math.min(wanted, max * (1 - clientShare)));
     const onCore = Math.min(1, this.#onCore() ?? 1) || 1;
-    this.#budget = { share, leastFactor, clientShare, onCore, isLate };
+    this.#budget = { share, leastFactor, clientShare, onCore, isLate: excess > 0 };
   }
 
   /** Returns by which part of its limit the worst delay exceeds it, from -1. Learns by `weight`. */
   #excessOf({ typicalMs, count, slow }: Delays, weight: number): number {
     const limitOf = (at: number, value: number, allowed: number): number => {
-      const usual = this.#usual[at] ?? (weight > 0 ? value : 0);
-      const limit = Math.max(allowed, usual * BUDGET.usualFactor);
+      const usual = this.#usual[at] ?? 0;
+      const limit = Math.max(allowed, usual * BUDGET.usual.factor);
       // One stall must not pass for usual.
       if (weight > 0) this.#usual[at] = usual + weight * (Math.min(value, 4 * limit) - usual);
       return limit;
@@ -133,17 +124,6 @@ export class ClientLoadMonitor {
     for (const [at, ms] of typicalMs.entries())
       if (ms !== undefined) excess = Math.max(excess, ms / limitOf(at + 1, ms, allowedMs) - 1);
     return excess;
-  }
-
-  #totals(): Totals {
-    const { clock, facts, served, servedWithoutFeeds, backgroundMs } = this.#parts;
-    return {
-      atMs: clock.monotonicMs(),
-      served: served(),
-      withoutFeeds: servedWithoutFeeds(),
-      busyMs: facts.loopBusyMs(),
-      workMs: backgroundMs(),
-    };
   }
 }
 

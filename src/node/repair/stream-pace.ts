@@ -11,10 +11,7 @@ import type { RangeRepairParts } from './range-repair.js';
 import type { RepairPace } from './repair-pace.js';
 
 /** Ends the waits of a repair. `checkpoint` throws once the signal has aborted. */
-interface Abort {
-  readonly signal: AbortSignal;
-  readonly checkpoint: () => void;
-}
+type Abort = Readonly<{ signal: AbortSignal; checkpoint: () => void }>;
 
 /** The pace of one group of ranges. */
 type GroupPace = Pick<RangeRepairParts, 'pace' | 'bulkPace' | 'pageBytes' | 'queuedAt'> &

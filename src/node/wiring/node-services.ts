@@ -49,11 +49,15 @@ function wireLoadMonitor(
 ): ClientLoadMonitor {
   return new ClientLoadMonitor({
     ...node,
-    served: () => replica.served(),
-    // A replica cannot tell a feed's read from a client's, so count those where they arrive. Each
-    // takes about two replicas.
-    servedWithoutFeeds: () => replica.written() + 2 * coordinator.clientReads(),
-    backgroundMs: () => node.background?.usedMs ?? 0,
+    totals: () => ({
+      atMs: node.clock.monotonicMs(),
+      served: replica.served(),
+      // A replica cannot tell a feed's read from a client's, so count those where they arrive. Each
+      // takes about two replicas.
+      withoutFeeds: replica.written() + 2 * coordinator.clientReads(),
+      busyMs: node.facts.loopBusyMs(),
+      workMs: node.background?.usedMs ?? 0,
+    }),
     delays: clientDelays(node),
     settings: () => node.metadata.current()?.metadata.settings,
   });

@@ -107,7 +107,7 @@ it('a scan rests between pages only once it has gone on, and only if the budget 
     await cluster.keys('n1', { pageSize });
     return scheduler.nowMs() - startMs;
   };
-  const [shortMs, longMs] = [await timeOf(0), await timeOf(1)];
+  const [shortMs, longMs] = [await timeOf(1_000), await timeOf(1)];
   expect([shortMs < SCAN_LIMITS.requestMs, longMs > SCAN_LIMITS.requestMs]).toEqual([true, true]);
   const client = cluster.via('n1');
   const read = (n: number): void => {
@@ -115,9 +115,9 @@ it('a scan rests between pages only once it has gone on, and only if the budget 
     scheduler.after(1_000 / 50, () => read(n + 1));
   };
   read(0);
-  expect(await timeOf(0)).toBeLessThan(1.5 * shortMs);
+  expect(await timeOf(1_000)).toBeLessThan(1.5 * shortMs);
   expect(await timeOf(1)).toBeLessThan(1.5 * longMs);
   await favourClients(cluster);
-  expect(await timeOf(0)).toBeLessThan(1.5 * shortMs);
+  expect(await timeOf(1_000)).toBeLessThan(1.5 * shortMs);
   expect(await timeOf(1)).toBeGreaterThan(3 * longMs);
 });

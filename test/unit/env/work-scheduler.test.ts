@@ -31,10 +31,10 @@ async function sharesOf(share: number, requests: readonly TurnRequest[]): Promis
   const { time, step } = start(share);
   const loops = requests.map(async (request) => {
     let turns = 0;
-    for (; time.nowMs() < 4_000; turns++) await step(request, 4 - BUDGET.overheadMs);
-    return turns / 1_000;
+    for (; time.nowMs() < 8_000; turns++) await step(request, 4 - BUDGET.overheadMs);
+    return turns / 2_000;
   });
-  return await time.settle(Promise.all(loops), 10_000);
+  return await time.settle(Promise.all(loops), 20_000);
 }
 
 const near = (...shares: number[]): unknown[] =>

@@ -17,10 +17,12 @@ function start(favour: keyof typeof BUDGET.favour = 'balanced', targetMs = 10) {
   const settings = { ...clusterOfSize(1).settings, chosen: { favour, 'latency-target': targetMs } };
   const parts: Omit<ClientLoadMonitorParts, 'tasks'> = {
     clock: { monotonicMs: () => total.ms },
-    facts: { loopBusyMs: () => total.workMs + total.served / 2 },
-    served: () => total.served,
-    servedWithoutFeeds: () => total.served,
-    backgroundMs: () => total.workMs,
+    totals: () => ({
+      ...total,
+      atMs: total.ms,
+      withoutFeeds: total.served,
+      busyMs: total.workMs + total.served / 2,
+    }),
     delays: () => met,
     settings: () => settings,
   };
