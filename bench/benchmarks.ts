@@ -17,7 +17,7 @@ const FOLDERS = {
   ],
   faults: ['availability', 'soak', 'latency', 'paused'],
   storage: ['store', 'space', 'compression', 'expiry', 'scale'],
-  movement: ['refill', 'repair', 'restore-by-node'],
+  movement: ['refill', 'beside', 'repair', 'restore-by-node'],
   ring: ['allocation', 'many-nodes'],
   size: ['size'],
   cli: ['start', 'dashboard'],
