@@ -67,7 +67,7 @@ it('a node with clients pays for the hints that it receives', async () => {
   cluster.diskDelayMs = () => 2;
   await watched(cluster, 'hints', async () => {
     await hints('resume');
-    await cluster.until(() => cluster.keysOn('n2').length >= 200);
+    await cluster.until(() => cluster.running().every(({ node }) => node.hints.count === 0));
   });
   const seconds = cluster.at('n2').metrics.series('kv_background_thread_seconds_total');
   expect(seconds['hints']).toBeGreaterThan(0);
