@@ -1,6 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { PACE } from '../../../../src/core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
+import { UpkeepPacer } from '../../../../src/env/upkeep-pacer.js';
 import { purgeOf, type PurgeEnd } from '../../../../src/node/repair/purge-run.js';
 import { ReadLimit } from '../../../../src/store/read-limit.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';
@@ -50,6 +52,19 @@ describe('a tombstone purge during repair', () => {
     expect(ends.length).toBeGreaterThan(1);
     expect(ends.reduce((sum, { dropped }) => sum + dropped, 0)).toBe(KEYS.length);
     expect(await under.textOf('k599')).toBe('(missing)');
+  });
+
+  it('leaves its read limit while deletes outrun it, and owes nothing at its end', async () => {
+    const { store, clock } = under;
+    const { signal } = new AbortController();
+    let deletes = 0;
+    const pace = new UpkeepPacer({ clock }, PACE.purge, { added: () => (deletes += 20_000) });
+    const limit = new ReadLimit({ clock }, signal);
+    const request = { watermarks: [ALL], after: undefined };
+    const purge = purgeOf({ store, clock, limit, pace }, signal)(1, request);
+    expect((await under.scheduler.settle(purge, 600_000)).dropped).toBe(KEYS.length);
+    expect(limit.total.entries).toBeLessThan(KEYS.length);
+    expect(pace.urgency).toBe(0);
   });
 
   it('asserts that the watermark covers what it purges', async () => {
