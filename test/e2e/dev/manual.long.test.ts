@@ -95,6 +95,8 @@ const FIGURES_VARY = [
   'docs/operating/tls.md#tls',
 ];
 
+const NEEDS_TRAFFIC = ['docs/tutorial.md#7-find-a-frozen-node'];
+
 const ALL = USER_PAGES.flatMap(examplesOf);
 const pageOf = ({ id }: Example): string => id.replace(/#.*/, '');
 const remaining = new Set(ALL.filter((one) => !(one.id in NOT_RUN || pageOf(one) in NOT_RUN)));
@@ -127,7 +129,11 @@ const reader = new Reader();
 
 function run(examples: readonly Example[]): void {
   it.each(examples.map((one) => [one.id, one] as const))('%s', async (id, example) => {
-    await reader.run(example, { setUp: SET_UP[id], figuresVary: FIGURES_VARY.includes(id) });
+    await reader.run(example, {
+      setUp: SET_UP[id],
+      figuresVary: FIGURES_VARY.includes(id),
+      needsTraffic: NEEDS_TRAFFIC.includes(id),
+    });
   });
 }
 
@@ -143,7 +149,7 @@ afterAll(() => reader.leave());
 
 it('the tables name only examples and pages that exist', () => {
   const names = [...USER_PAGES, ...ALL.map(({ id }) => id)];
-  const listed = [...Object.keys({ ...NOT_RUN, ...SET_UP }), ...FIGURES_VARY];
+  const listed = [...Object.keys({ ...NOT_RUN, ...SET_UP }), ...FIGURES_VARY, ...NEEDS_TRAFFIC];
   expect(listed.filter((name) => !names.includes(name))).toEqual([]);
 });
 

@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, vi } from 'vitest';
+import { expect, onTestFinished, vi } from 'vitest';
 import { connect } from '../../../src/client/grpc/connect.js';
 import { shellQuote } from '../../../src/stdx/shell-words.js';
 import { defined } from '../../support/defined.js';
@@ -26,7 +26,8 @@ const SCRIPT_CHANGES: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** These change nothing, and the reader waits a moment for the state that they show. */
-const VIEW = /^kv (?:status|hints list|ring owners|dc list|security status)|^curl|--dry-run/;
+const VIEW =
+  /^kv (?:status|latency|hints list|ring owners|dc list|security status)|^curl|--dry-run/;
 const START = 'kv dev up --fresh';
 const PATIENCE = { timeout: 40_000, interval: 1000 };
 export const PASSWORD = 'correct-horse';
@@ -35,6 +36,8 @@ interface RunOptions {
   /** Commands that bring about what the text around the example assumes. */
   readonly setUp: string | undefined;
   readonly figuresVary: boolean;
+  /** Whether the text says to press `L` in the dashboard first. */
+  readonly needsTraffic: boolean;
 }
 
 /** Someone who has installed the package in a project, and follows the manual with `kv dev`. */
@@ -70,8 +73,9 @@ export class Reader {
     expect(await finish(this.#stage, [...tsc, '-p', project])).toMatchObject({ code: 0 });
   }
 
-  async run(example: Example, { setUp, figuresVary }: RunOptions): Promise<void> {
+  async run(example: Example, { setUp, figuresVary, needsTraffic }: RunOptions): Promise<void> {
     const { language } = example;
+    if (needsTraffic) await this.#startTraffic();
     // A script's set-up shares its shell, so that it can set variables.
     if (setUp !== undefined && language !== 'sh') await this.shell(setUp);
     if (language === 'sh') await this.#runScript(example, setUp ?? '');
@@ -104,6 +108,15 @@ export class Reader {
 
   get #node(): string {
     return recordedState(this.#devDir).nodes[0]?.listen ?? '';
+  }
+
+  /** Sends what `L` does, until the test ends. */
+  async #startTraffic(): Promise<void> {
+    const traffic = this.#start('exec kv dev --load');
+    onTestFinished(async () => {
+      await traffic.stop();
+    });
+    await traffic.line(/^sending \d+ operations a second/);
   }
 
   /** Stops at a line whose exit code is not 0, or not the one that its comment announces. */
