@@ -258,6 +258,12 @@ const SHORTAGE: Rule = {
   strength: (one) => one.cpuWaitShare / 0.3,
 };
 
+/** A node with few requests waits for a small share of its time, however crowded its machine is. */
+const CROWDING: Rule = {
+  ...SHORTAGE,
+  strength: (one) => given(waitOf(one) > 2 * CROWDED, one.cpuWaitShare / 0.1),
+};
+
 const p99MsOf = (evidence: Evidence, kind: OperationKind): number =>
   (kind === 'reads' ? evidence.readP99Ms : evidence.writeP99Ms) ?? 0;
 
@@ -329,7 +335,7 @@ export function diagnose(evidence: Evidence): readonly Suspect[] {
   for (const node of busy) blamed.delete(node);
   apply(busy.length > 0 ? { ...SHORTAGE, from: 1 } : SHORTAGE, 1);
   if (signs.length === 0 && context.p99Ms > WEAK_FROM * targetMs)
-    for (const rule of [...OWN_RULES, ...LOAD_RULES]) apply(rule, 1);
+    for (const rule of [...OWN_RULES, ...LOAD_RULES, CROWDING]) apply(rule, 1);
   // Hints are the effect of another node's fault.
   return signs
     .filter(

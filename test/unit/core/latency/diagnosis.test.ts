@@ -159,6 +159,12 @@ describe('the diagnosis', () => {
     ]);
   });
 
+  it('names crowded cores beside few requests, if those are slow', () => {
+    const crowded = { cpuShare: 0.038, cpuWaitShare: 0.19 };
+    expect(blamed(80, crowded, crowded, crowded)).toEqual(['cpu-shortage n1 n2 n3']);
+    expect(blamed(12, crowded, crowded, crowded)).toEqual([]);
+  });
+
   it('blames the node that the slow links share', () => {
     expect(blamed(80, hears('n2'), hears('n1', 'n3'), hears('n2'))).toEqual(['slow-link n2']);
     expect(blamed(80, {}, hears('n1', 'n3'))).toEqual(['slow-link n2']);
