@@ -19,7 +19,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import { mergeErrors } from '../cluster/merge-errors.js';
 import { DirectAttempt, type DirectOwner } from '../direct/direct-attempt.js';
-import { mayHedge } from '../policies/hedge-policy.js';
+import { furtherHedgeRoute, isWorthHedging, mayHedge } from '../policies/hedge-policy.js';
 import {
   allRoutes,
   firstRoute,
@@ -41,22 +41,17 @@ const WAITING_BYTES_MAX = 256 * 1024 * 1024;
 const WAITING_BYTES_PER_MS = 24 * 1024;
 /** An operation stops waiting for a rate limit at most this long before its deadline. */
 const LAST_ATTEMPT_MS = 500;
-/** Errors that may pass at any moment, and whose retries add little load. */
-const TURNED_AWAY: ReadonlySet<KvError['code']> = new Set([
-  'KV_UNAVAILABLE',
-  'KV_UNREACHABLE',
-  'KV_NOT_READY',
-  'KV_EPOCH_CHANGED',
-]);
+/** The most attempts of one operation that may await a reply at once. */
+const IN_FLIGHT_MAX = 4;
 
 /**
  * Runs one operation to completion once the window has room. Each attempt goes to a different node,
  * and all share one deadline. `done` is called exactly once.
  *
- * Attempts are sequential, but each can have a hedge: if a node stalls, its request also goes to another
- * node. Either success ends the operation. A failure waits for the other attempt, which may still
- * apply, but a hedge that a node turned away is retried meanwhile. If both fail, the operation
- * continues as if the hedge had been a retry of the first.
+ * Attempts are sequential, but each can have hedges: if a node stalls, its request also goes to another
+ * node, and to a further one if that stays silent too. Any success ends the operation. A failure waits
+ * for the other attempts, which may still apply, but a hedge that was turned away or timed out is
+ * retried meanwhile. If all fail, the operation continues as if the last hedge had been a retry.
  * `RetryState` has the rules for retrying and restamping.
  */
 export function runOperation(
@@ -86,12 +81,13 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
   #unreached: Map<ClientConnection, KvError> | undefined;
   /** The latest KV_NOT_READY, until its node fails in another way. */
   #notReady: { readonly connection: ClientConnection; readonly error: KvError } | undefined;
-  /** Attempts that await a reply: two while a hedge runs. */
+  /** Attempts that await a reply: several while a hedge runs. */
   #inFlight = 0;
+  /** The latest hedge. */
   #hedge: Attempt | undefined;
-  /** The connection of the attempt beside the hedge. */
-  #stalled: ClientConnection | undefined;
-  /** The hedge's error, until the attempt beside it has ended too. */
+  /** The connections of the attempts in flight, while there is a hedge. */
+  #awaited: Set<ClientConnection> | undefined;
+  /** The latest hedge's error, until the attempts beside it have ended too. */
   #hedgeError: KvError | undefined;
   #direct: DirectAttempt | undefined;
   /** Why the next attempt goes to a coordinator. */
@@ -192,29 +188,51 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
     const [from, to] = [formatAddress(connection.endpoint), formatAddress(other.endpoint)];
     this.#trace('hedge', `to ${to}, because ${from} was silent for ${silence}`);
     this.#state.markAsRetry();
-    this.#stalled = connection;
+    this.#awaited = new Set([connection]);
     this.#sendHedge(other);
     return false;
   }
 
   #sendHedge(connection: ClientConnection): void {
     this.#tried = this.#tried.concat(connection);
+    this.#awaited?.add(connection);
     this.#hedgeError = undefined;
     this.#hedge = this.#watch(connection);
+    this.#hedgeAgainLater(this.#hedge);
     this.#send(this.#hedge);
+  }
+
+  /** The hedge's node may be paused or cut off too. A router leaves that case to its caller. */
+  #hedgeAgainLater(hedge: Attempt, sinceMs = hedge.sentMs): void {
+    const { clock, hedgeBudget, isClosed, patience, sources } = this.#context;
+    if (patience === 'relay') return;
+    const atMs = sinceMs + Math.max(LIMITS.stallFailoverMs, hedge.replyTime.lateMs);
+    this.#timer = clock.after(Math.max(0, atMs - clock.monotonicMs()), () => {
+      const nowMs = clock.monotonicMs();
+      if (isClosed() || nowMs >= this.#state.deadlineMs || this.#inFlight >= IN_FLIGHT_MAX) return;
+      const used = { tried: this.#tried, awaited: this.#awaited };
+      const other = furtherHedgeRoute(hedge.request, sources, used);
+      if (other === undefined || hedgeBudget?.take(nowMs) !== true) {
+        this.#hedgeAgainLater(hedge, nowMs);
+        return;
+      }
+      this.#trace('hedge', `to ${formatAddress(other.endpoint)}, because no node has replied`);
+      this.#sendHedge(other);
+    });
   }
 
   /** Retries beside the stalled attempt, which may take the rest of the operation's time. */
   #retryHedge(hedge: Attempt, error: KvError): void {
     const { clock, isClosed, sources } = this.#context;
-    if (!TURNED_AWAY.has(error.code) || !this.#state.hasRoomForHedge) return;
+    if (!isWorthHedging(error) || !this.#state.hasRoomForHedge) return;
     const step = this.#stepAfter(hedge, error);
     if (step.kind !== 'retry') return;
     this.#timer = clock.after(step.delayMs, () => {
       if (isClosed() || clock.monotonicMs() >= this.#state.deadlineMs) return;
-      const tried = this.#tried.concat(this.#stalled ?? []);
+      const awaited = [...(this.#awaited ?? [])];
+      const tried = this.#tried.concat(awaited);
       const other = retryRoute(hedge.request, sources, { tried, isWaiting: true });
-      this.#sendHedge(other === undefined || other === this.#stalled ? hedge.connection : other);
+      this.#sendHedge(other === undefined || awaited.includes(other) ? hedge.connection : other);
     });
   }
 
@@ -348,14 +366,16 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
     }
     const hedge = this.#hedge;
     if (attempt === hedge) this.#hedgeError = error;
-    if (this.#inFlight > 0) {
+    const hedgeError = this.#hedgeError;
+    this.#awaited?.delete(attempt.connection);
+    if (hedge !== undefined && this.#inFlight > 0) {
       if (error.supersededBy !== undefined && !this.#state.ownsVersion)
         this.#returnInTime(attempt, error);
-      else if (attempt === hedge) this.#retryHedge(hedge, error);
+      else if (hedgeError !== undefined) this.#retryHedge(hedge, hedgeError);
+      else if (isWorthHedging(error)) this.#hedgeAgainLater(hedge);
       return;
     }
     // The hedge's error decides. A refusal of the first attempt does not rule out the hedge.
-    const hedgeError = this.#hedgeError;
     this.#hedge = this.#hedgeError = undefined;
     if (hedge === undefined || hedgeError === undefined) this.#continueAfter(attempt, error);
     else this.#continueAfter(hedge, hedgeError);

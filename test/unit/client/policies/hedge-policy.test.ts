@@ -127,12 +127,35 @@ describe('an operation on a stalled node', () => {
     expect(nodes.client.stats().hedges).toBe(0);
   });
 
-  it('is hedged only once', async () => {
+  it('is hedged only once during a short stall', async () => {
     const stage = await new HedgingClient().warm(put);
-    const { asked, result } = await stage.run(put, { afterMs: 500 }, NEVER);
+    const { asked, result } = await stage.run(put, { afterMs: LIMITS.stallFailoverMs }, NEVER);
     expect(asked).toHaveLength(2);
     expect(result).toMatchObject({ coordinator: asked[0]!.node });
     expect(stage.nodes.client.stats()).toMatchObject({ hedges: 1, hedgesWon: 0 });
+  });
+
+  const TIMED_OUT = new KvError('KV_WRITE_TIMEOUT', 'timed out', { outcome: 'unknown' });
+
+  it.each<[string, Reply[]]>([
+    ['is silent too', [NEVER, NEVER]],
+    ['is silent after the first attempt has failed', [{ afterMs: 20, result: TIMED_OUT }, NEVER]],
+    ['times out', [NEVER, { afterMs: 100, result: TIMED_OUT }]],
+  ])('soon makes a third attempt if its hedge %s', async (_, replies) => {
+    for (const call of [put, serialPut, putIfAbsent]) {
+      const stage = await new HedgingClient().warm(call);
+      const { asked, result, tookMs } = await stage.run(call, ...replies);
+      expect(result).toMatchObject({ version: versionOf(asked[0]!.request) });
+      expect(asked).toHaveLength(3);
+      expect(tookMs).toBeLessThan(2 * LIMITS.stallFailoverMs);
+    }
+  });
+
+  it('awaits at most four attempts at once, on different nodes', async () => {
+    const stage = await new HedgingClient({}, ['a1', 'a2', 'a3', 'a4', 'a5', 'a6']).warm(put);
+    const { asked } = await stage.run(put, { afterMs: 1_900 }, NEVER, NEVER, NEVER);
+    expect(asked).toHaveLength(4);
+    expect(new Set(asked.map(({ node }) => node)).size).toBe(4);
   });
 
   it.each(['KV_UNAVAILABLE', 'KV_NOT_READY', 'KV_UNREACHABLE', 'KV_EPOCH_CHANGED'] as const)(
