@@ -9,7 +9,7 @@ import { NO_STAMP, READS_AT_ONCE, type MirrorSide } from './mirror-side.js';
 import { lossText } from './render-verify.js';
 import { isEmpty, scanShare, verify, type Difference } from './verify.js';
 
-/** The id of a source follows. That source made the copy, unless `OTHER` is newer. */
+/** The id of a source and a prefix follow. It made the copy of those keys, unless `OTHER` is newer. */
 const OWNER = `${MARK_PREFIX}owner `;
 /** A mirror began to write among keys that it had not made. */
 const OTHER = `${MARK_PREFIX}other`;
@@ -66,10 +66,15 @@ const isAhead = (one: Difference, sinceMs = 0): boolean =>
 export async function claimTarget(claim: Claim): Promise<void> {
   const { source, target, prefix, worker, mends, cursor } = claim;
   const standing = await standingOf(claim);
-  const { isUnmarked, isOwner } = standing;
+  const { begun, covers, isUnmarked, isOwner } = standing;
   const isResumed = !mends && cursor !== 'none';
-  if (isOwner && !mends) return;
-  const isBare = !isResumed && (await isEmpty(claim));
+  if (isOwner && !mends) {
+    // Under a new prefix, the keys may be another source's.
+    if (covers.length === 0 && begun !== NO_STAMP && !(await isEmpty(claim)))
+      await target.markInOrder(OTHER);
+    return;
+  }
+  const isBare = !isResumed && (await isEmpty(judgedPart(claim, standing)));
   const doubt = isResumed || isBare ? undefined : await doubtOf(claim, standing);
   const asked = mends ? doubt : doubt && overwriteDoubt(source, standing);
   const isConfirmed = asked !== undefined && (await confirmLosses(claim, asked));
@@ -85,7 +90,18 @@ export async function claimTarget(claim: Claim): Promise<void> {
     (isUnmarked && doubt === undefined);
   if (isResumed ? !isUnmarked && cursor !== 'verified' : !isUnmarked || doubt !== undefined)
     await target.markInOrder(OTHER);
-  if (owns) await target.markInOrder(`${OWNER}${source.id}`);
+  if (!owns) return;
+  const isFirst = isUnmarked && isBare && (await isEmpty({ source, target, warn: claim.warn }));
+  await target.markInOrder(ownerMark(source, isFirst ? '' : prefixText(claim)));
+}
+
+function ownerMark({ id }: MirrorSide, prefix: string): string {
+  return `${OWNER}${id}:${prefix}`;
+}
+
+/** The first worker claims the target for all of them, so it looks at their shares too. */
+function judgedPart(pair: MirrorPair, { isUnmarked }: Standing): MirrorPair {
+  return isUnmarked ? { ...pair, worker: undefined } : pair;
 }
 
 async function standingOf(claim: Claim): Promise<Standing> {
@@ -94,16 +110,19 @@ async function standingOf(claim: Claim): Promise<Standing> {
     mends ? target.markOf(mark) : target.markOf(mark, target.ownLevel);
   // A mirror writes this mark after its origin, so it is read first.
   const begun = await read(BEGUN);
-  const [owner, other] = await Promise.all([read(`${OWNER}${source.id}`), read(OTHER)]);
+  const other = await read(OTHER);
   const own = prefixText(claim);
   const covers = cursor === 'verified' ? [own] : [];
   const prefixes = Array.from({ length: own.length / 2 + 1 }, (_, at) => own.slice(0, 2 * at));
+  const owners: Stamp[] = [];
   await eachAtOnce(prefixes, READS_AT_ONCE, async (one) => {
+    owners.push(await read(ownerMark(source, one)));
     if ((await read(originMark(source, one))) !== NO_STAMP) covers.push(one);
   });
   const isMixed = other !== NO_STAMP;
   // Mirrors before release 0.7.0 left only their origin.
-  const isOwner = compareStamps(owner, other) > 0 || (!isMixed && covers.length > 0);
+  const isOwner =
+    owners.some((one) => compareStamps(one, other) > 0) || (!isMixed && covers.length > 0);
   const isUnmarked = begun === NO_STAMP && !isMixed && !isOwner;
   return { begun, isUnmarked, isMixed, isOwner, covers };
 }
@@ -124,7 +143,7 @@ async function doubtOf(claim: Claim, standing: Standing): Promise<Doubt | undefi
   const isMaker = isOwner && covers.length > 0;
   if (isMaker && cursor === 'verified') return undefined;
   const isCertain = isMaker && !isMixed && cursor === 'none';
-  if (!isCertain && !(await resemblesSource(claim)))
+  if (!isCertain && !(await resemblesSource(judgedPart(claim, standing))))
     return { why: "has little in common with the target's keys", endangers: isLoss };
   if (!isUnmarked && !isMaker)
     return { why: 'never had some keys of the target: check --prefix', endangers: isUnknown };

@@ -261,6 +261,42 @@ describe('a mend', () => {
     }
   });
 
+  it.each<[string, Partial<MirrorPair>]>([
+    ['prefix', only('z')],
+    ['share', { worker: { index: 1, count: 64 } }],
+  ])(
+    'asks after a wrong source began in an empty %s of a target without marks',
+    async (_, part) => {
+      await boot();
+      await set('copy', 'v', ['k0', 'k1']);
+      await set('third', 'w', some('x'));
+      await new Mirror('third', 'copy', part).once();
+      await new Mirror('third').once();
+      expect(await new Mirror('third').mend()).toContain('deletes 2 keys');
+    },
+  );
+
+  it('asks about the other keys after a loss under one prefix was confirmed', async () => {
+    await boot();
+    await set('copy', 'v', ['a', 'b', 'c']);
+    await set('third', 'w', some('a'));
+    expect(await new Mirror('third', 'copy', only('a')).mend(true)).toContain('deletes 1 key');
+    await set('copy', 'stray', ['ax']);
+    expect(await new Mirror('third', 'copy', only('a')).mend()).toBeUndefined();
+    await new Mirror('third').once();
+    expect(await new Mirror('third').mend()).toContain('deletes 2 keys');
+  });
+
+  it("asks about another source's keys after a mirror ran without its prefix", async () => {
+    await boot();
+    await set('shop', 'v', some('a'));
+    await set('third', 'v', ['b']);
+    await new Mirror('shop', 'copy', only('a')).once();
+    await new Mirror('third', 'copy', only('b')).once();
+    await new Mirror().once();
+    expect(await new Mirror().mend()).toContain('deletes 1 key');
+  });
+
   /** The state of a cursor file whose position differs from the node's present one. */
   async function stateWith(change: (now: MemberPosition['position']) => object) {
     const pair = await cluster.run(new Mirror().pair(false));
