@@ -1,5 +1,6 @@
 import { badUsage, KvError } from '../../core/errors.js';
 import { decodeFeedCursor, feedIdentity, type FeedCursor } from '../../core/feed/feed-cursor.js';
+import { FIRST_LOSS_CHAIN } from '../../core/feed/feed-messages.js';
 import type { Advice, CursorFile } from './cursor-file.js';
 import type { MirrorPair } from './loop-guard.js';
 import type { CursorState } from './ownership.js';
@@ -93,8 +94,9 @@ function lossOfHistory(saved: FeedCursor, now: FeedCursor): CursorState | undefi
   const verdicts = saved.members.flatMap(({ member, position: old }) => {
     const own = positions.get(member);
     if (!old || !own) return [];
-    return own.chain !== old.chain ? 'unchained' : own.number < old.number ? 'stale' : 'kept';
+    if (own.chain === old.chain) return own.number < old.number ? 'stale' : 'kept';
+    return own.chain >= FIRST_LOSS_CHAIN ? 'lost' : 'unchained';
   });
   if (verdicts.length === 0 || verdicts.includes('kept')) return undefined;
-  return verdicts.includes('stale') ? 'stale' : 'unchained';
+  return (['stale', 'lost'] as const).find((one) => verdicts.includes(one)) ?? 'unchained';
 }

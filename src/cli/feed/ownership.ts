@@ -21,9 +21,10 @@ const TELLING_KEYS = 16;
 /**
  * What a cursor file says of the target. A `verified` copy was made with this source and share. The
  * source of a `stale` cursor has since been dropped, restored or rolled back. That of an `unchained`
- * one has begun new chains of notes, which a rollback does, but so does the rebuild of an index.
+ * one has begun new chains of notes, as after the rebuild of an index, or a rollback under an older
+ * release. With a `lost` one, those chains also show that a node has accepted a loss or a rollback.
  */
-export type CursorState = 'none' | 'unverified' | 'verified' | 'stale' | 'unchained';
+export type CursorState = 'none' | 'unverified' | 'verified' | 'stale' | 'unchained' | 'lost';
 
 interface Claim extends MirrorPair {
   readonly mends: boolean;
@@ -134,7 +135,7 @@ async function doubtOf(claim: Claim, standing: Standing): Promise<Doubt | undefi
   const isSharing = covers.some((prefix) => prefix !== '');
   if (restore !== undefined && !isOwner && !isSharing)
     return { why: restoredText(restore), endangers: isLoss };
-  if (cursor === 'stale')
+  if (cursor === 'stale' || cursor === 'lost')
     return { why: 'has lost the history that this copy was made from', endangers: isLoss };
   if (!isUnmarked && !isOwner && !isSharing)
     return { why: 'is not the one that made this copy', endangers: isLoss };

@@ -51,6 +51,12 @@ export interface ChangesResult {
   readonly clusterId: string;
 }
 
+/**
+ * Chains from this id on began on a store that has lost data or was rolled back, and not only rebuilt
+ * its index. Releases before 0.7.0 draw such ids by chance.
+ */
+export const FIRST_LOSS_CHAIN = 0xf000_0000;
+
 /** A place in one node's notes: just after the entry `number`. */
 export interface NotePosition {
   /** Changes when the node loses its notes. It is 0 until then. */

@@ -1,7 +1,11 @@
 import { KvError } from '../../core/errors.js';
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import { hasMarkPrefix } from '../../core/feed/mirror-marks.js';
-import type { NoteEntry, NotePosition } from '../../core/feed/feed-messages.js';
+import {
+  FIRST_LOSS_CHAIN,
+  type NoteEntry,
+  type NotePosition,
+} from '../../core/feed/feed-messages.js';
 import { readNotes, writeNote, type Note } from '../../core/feed/note.js';
 import type { NoteOrigin } from '../../core/metadata/cluster-metadata.js';
 import { DATA_KEY_HEADER, namespaceOfData, tokenOfData } from '../../core/version/data-key.js';
@@ -325,7 +329,7 @@ export class NoteLog implements Derivation {
   }
 
   #begin(feed: number, number: number, isAfterLoss: boolean): Chain {
-    const id = isAfterLoss ? Math.max(1, this.#env.random.nextU32()) : 0;
+    const id = isAfterLoss ? this.#drawId() : 0;
     const oldest = { number, run: 0, endBytes: 0 };
     const chain = {
       id,
@@ -340,6 +344,11 @@ export class NoteLog implements Derivation {
     this.#chains.set(feed, chain);
     this.#moveOldest(feed, chain, oldest);
     return chain;
+  }
+
+  #drawId(): number {
+    const [from, to] = this.#hasLostData ? [FIRST_LOSS_CHAIN, 2 ** 32] : [1, FIRST_LOSS_CHAIN];
+    return from + (this.#env.random.nextU32() % (to - from));
   }
 
   #moveOldest(feed: number, chain: Chain, { number, run, endBytes }: Chain['oldest']): void {

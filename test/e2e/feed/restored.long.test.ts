@@ -91,6 +91,9 @@ it('a mirror loses nothing when either side goes back in time', { timeout: 360_0
   await first.rollBackAfter(write('new'));
   expect(await mirror()).toMatchObject({ code: 65, ...says('ahead') });
   expect(await mirror('--mend')).toMatchObject({ code: 7, ...says('--confirm shop') });
+  // A newer version does not mean that its writer has seen the value that was lost.
+  await first.must('put -n shop k rewritten');
+  expect(await mirror('--mend')).toMatchObject({ code: 7, ...says('overwrites 1 key') });
 
   const forgetful = await first.kv(`mirror --to ${copy.address} --to-namespace shop --mend`);
   expect(forgetful).toMatchObject({ code: 7, ...says('namespace default') });
