@@ -18,6 +18,7 @@ import { chooseDestination, type Destination } from './security/destination.js';
 import { LOGIN_FLAGS } from './security/login-flags.js';
 import type { SharedConnection, ShellStart } from './shell/shared-connection.js';
 import { variableNotes } from './variables.js';
+import { formatAddress } from '../stdx/address.js';
 
 const NOTICE_MS = 5_000;
 
@@ -149,6 +150,13 @@ export abstract class ClientCommand extends BaseCommand {
     const choice = chooseEndpoints(this.#destination.endpoint, process.env);
     this.#endpointsNamed = choice.named;
     return this.#shared?.endpoints ?? choice.endpoints;
+  }
+
+  /** Says where a bulk write is about to go, because a forgotten -n or -e leads elsewhere. */
+  async noteTarget(action: string, namespace = 'default'): Promise<void> {
+    const address = this.endpoints().slice(0, 1).map(formatAddress).join();
+    if (!this.wantsJson)
+      await this.note(cleanText(`${action} namespace ${namespace} at ${address}`));
   }
 
   /**

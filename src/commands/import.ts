@@ -167,8 +167,9 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     const line = new ProgressLine(live, 'row', this.noteOptions.width);
     return await settleFirst<ImportReport>(
       (use) => this.withClient(flags, use),
-      (client, signal) =>
-        runImport(client, parts, {
+      async (client, signal) => {
+        await this.noteTarget('importing into', flags.namespace);
+        return await runImport(client, parts, {
           namespace: flags.namespace ?? 'default',
           level: flags.consistency,
           ttlMs: flags['no-default-ttl'] ? 'never' : flags.ttl,
@@ -181,7 +182,8 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
             await this.note(cleanText(text));
           },
           progress: (rows, share) => line.update(rows, share, performance.now()),
-        }),
+        });
+      },
     ).finally(() => line.end());
   }
 }

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { Args, Flags } from '@oclif/core';
 import { badUsage, KvError } from '../../core/errors.js';
 import type { Printer } from '../base-command.js';
@@ -46,6 +47,14 @@ export const UP_FLAGS = {
     summary: 'also run a router [default: same as the last run]',
   }),
 };
+
+/** Names the data that --fresh is about to delete, because --dir may have been forgotten. */
+export async function noteFresh(printer: Printer, dir: string): Promise<void> {
+  const { stateFile, socket } = devPaths(dir);
+  // The supervisor rejects --fresh if a cluster is running.
+  if (existsSync(stateFile) && (await callSupervisor(socket, { op: 'status' })) === undefined)
+    await printer.note(`deleting the data of the local cluster in ${dir}`);
+}
 
 const COLUMNS: readonly Column<DevProcessView & { readonly peer?: string }>[] = [
   { title: 'NODE', cell: (node) => node.name },

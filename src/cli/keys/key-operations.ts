@@ -113,7 +113,7 @@ async function runEach<T extends ReadResult | WriteResult>(
 
 /** Runs `--batch` on the file in `files`, or on standard input. */
 export async function runBatch(
-  caller: Caller,
+  caller: Caller & Pick<ClientCommand, 'noteTarget'>,
   {
     flags,
     files,
@@ -133,7 +133,11 @@ export async function runBatch(
   process.exitCode = job.kind === 'get' ? EXIT.done : EXIT.unread;
   const { exit, note } = await settleFirst<BatchEnd>(
     (use) => caller.withClient(flags, use),
-    (client, signal) => new Batch(job, { client, signal, write, nowMs: Date.now }).run(input),
+    async (client, signal) => {
+      const action = job.kind === 'put' ? 'writing keys to' : 'deleting keys from';
+      if (job.kind !== 'get') await caller.noteTarget(action, job.options.namespace);
+      return await new Batch(job, { client, signal, write, nowMs: Date.now }).run(input);
+    },
   ).finally(async () => {
     input.close();
     for (const warning of input.warnings) await caller.note(cleanText(`warning: ${warning}`));

@@ -6,7 +6,7 @@ import { renderStatus } from '../../cli/cluster/render-status.js';
 import { clusterProbe } from '../../cli/dev/cluster-probe.js';
 import { callSupervisor } from '../../cli/dev/control-socket.js';
 import { requireSecure } from '../../cli/dev/dev-certificates.js';
-import { clusterDir, UP_FLAGS } from '../../cli/dev/dev-calls.js';
+import { clusterDir, noteFresh, UP_FLAGS } from '../../cli/dev/dev-calls.js';
 import { devLogin, devPaths, isSecure } from '../../cli/dev/dev-dir.js';
 import { devHint, localFlags, nodesHint } from '../../cli/dev/dev-hint.js';
 import type { DevProcessView, DevState } from '../../host/dev-state.js';
@@ -112,6 +112,7 @@ If the local cluster is already running, this command opens its dashboard and le
 
   /** Runs the cluster until the user quits or the signal aborts. */
   async #serve(supervisor: Supervisor, wanted: DevRequest, signal: AbortSignal): Promise<void> {
+    if (wanted.fresh) await noteFresh(this, wanted.dir);
     await this.note(`starting a local cluster in ${wanted.dir}`);
     try {
       await supervisor.start();

@@ -3,7 +3,7 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { BaseCommand } from '../../cli/base-command.js';
 import { callSupervisor } from '../../cli/dev/control-socket.js';
 import { requireSecure } from '../../cli/dev/dev-certificates.js';
-import { clusterDir, printDevState, UP_FLAGS } from '../../cli/dev/dev-calls.js';
+import { clusterDir, noteFresh, printDevState, UP_FLAGS } from '../../cli/dev/dev-calls.js';
 import { devPaths } from '../../cli/dev/dev-dir.js';
 import type { DevState } from '../../host/dev-state.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';
@@ -40,6 +40,7 @@ export default class DevUp extends BaseCommand {
       await printDevState(this, grown);
       return;
     }
+    if (flags.fresh && !this.wantsJson) await noteFresh(this, dir);
     const nodes = flags.nodes === undefined ? [] : ['--nodes', String(flags.nodes)];
     const fresh = flags.fresh ? ['--fresh'] : [];
     const secure = flags.secure ? ['--secure'] : [];

@@ -55,10 +55,13 @@ it('previews, imports, exports, deletes and restores the sample', async () => {
     /^(product:0.*\n){3}would import 5 rows/,
   );
   expect(await kv('get product:00417')).toMatchObject({ code: 3 });
-  expect(await kv(sample)).toMatchObject({ code: 0 });
+  const imported = await kv(sample);
+  expect(imported.code).toBe(0);
+  expect(imported.stderr).toContain('importing into namespace default at 127.0.0.1:');
   const before = (await kv('export')).stdout;
   expect((await kv(`export -o ${dir}/all.csv --json`)).stdout).toContain('"keys": 5');
-  await kv('delete --batch', (await kv('scan product: --keys --json')).stdout);
+  const deleted = await kv('delete --batch', (await kv('scan product: --keys --json')).stdout);
+  expect(deleted.stderr).toContain('deleting keys from namespace default at 127.0.0.1:');
   expect((await kv('export')).stdout).toBe('');
   await kv(`import ${dir}/all.csv`);
   expect((await kv('export')).stdout).toBe(before);

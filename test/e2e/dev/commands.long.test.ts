@@ -186,5 +186,7 @@ describe('the local cluster of kv dev', () => {
     expect(Object.keys(fresh.nodes)).toEqual(['n1']);
     expect((await stage.command(['get', 'k', '-e', endpoints()])).code).toBe(3);
     expect((await dev('down')).code).toBe(0);
+    expect((await dev('up', '-n', '1', '--fresh')).stderr).toContain('deleting the data of');
+    expect((await dev('down')).code).toBe(0);
   });
 });
