@@ -1,3 +1,4 @@
+import type { Stats } from 'node:fs';
 import { copyFile, link, realpath, rm, stat } from 'node:fs/promises';
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
@@ -13,6 +14,7 @@ import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { LiveText } from '../cli/output/live-text.js';
 import { cleanText } from '../cli/output/show-key.js';
 import { KvError } from '../core/errors.js';
+import { unlessMissing } from '../host/file-errors.js';
 import { KEY_ENCODINGS } from '../host/key-encoding.js';
 import { formatDuration } from '../stdx/duration.js';
 import { formatSize } from '../stdx/size.js';
@@ -100,7 +102,7 @@ The file appears only when it is complete. If it replaces a file ten times its s
 
   /** An export of the wrong namespace, or of one that has lost its keys, must not destroy the last one. */
   async #spare(file: string, size: ExportSize): Promise<ExportSize> {
-    const old = await stat(file).catch(() => undefined);
+    const old = await statOf(file);
     if (old?.isFile() !== true || old.size <= size.bytes * (size.keys === 0 ? 1 : 10)) return size;
     const kept = await spareName(file, old.size);
     try {
@@ -119,9 +121,16 @@ The file appears only when it is complete. If it replaces a file ten times its s
 async function spareName(file: string, bytes: number): Promise<string> {
   for (let number = 1; ; number++) {
     const name = `${file}.replaced${number === 1 ? '' : `.${number}`}`;
-    const earlier = await stat(name).catch(() => undefined);
+    const earlier = await statOf(name);
     if (earlier === undefined || earlier.size <= 2 * bytes) return name;
   }
+}
+
+/** A file that cannot be examined may be the last export, so only a missing one counts as absent. */
+function statOf(path: string): Promise<Stats | undefined> {
+  return unlessMissing(stat(path)).catch((cause: unknown) => {
+    throw fileError(`read ${path}`, cause);
+  });
 }
 
 /** Adds the state of the output to an error. */

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { runKv, startKv } from '../../support/processes/kv-process.js';
@@ -105,6 +105,14 @@ it('reports a full disk, and ends quietly on a closed pipe', async () => {
   await once(child.stdout, 'data');
   child.stdout.destroy();
   expect([await once(child, 'exit'), await notes]).toEqual([[0, null], []]);
+});
+
+it('keeps an old export if it cannot examine the file that would spare it', async () => {
+  const file = join(dir, 'last.jsonl');
+  writeFileSync(file, 'precious');
+  symlinkSync(`${file}.replaced`, `${file}.replaced`);
+  expect(await kv(`export --prefix none: -o ${file}`)).toMatchObject({ code: 74 });
+  expect(readFileSync(file, 'utf8')).toBe('precious');
 });
 
 it('answers a line of a batch before the next arrives', async () => {
