@@ -520,8 +520,8 @@ export class Coordinator {
     const outcome = error?.code ?? 'ok';
     this.#metrics.ended(request, outcome, tookMs);
     const resultBytes = result instanceof KvError ? 0 : (resultValueBytes(result) ?? 0);
-    const isCounted = isTraffic(outcome);
-    if (isCounted && !running.isForwarded) {
+    const isCounted = isTraffic(outcome) && !running.isForwarded;
+    if (isCounted) {
       this.#meter.operated(isWrite(request), tookMs, resultBytes + payloadBytes(request));
       if ((running.heat?.tag ?? running.heat)?.isHot === true) this.#meter.add('hot');
     }

@@ -233,6 +233,16 @@ it('a snapshot is forwarded to the home data centre', async () => {
   });
 });
 
+it('a forwarded read counts only on the node that the client asked', async () => {
+  const stage = await SerialCluster.open({ home: 'dc1' });
+  await stage.call(X, { changes: [{ cell: 'note', set: 'v' }] });
+  await stage.run(stage.send(X, snapshotRequest([stage.partition])));
+  await stage.scheduler.advance(1_000);
+  const { nodes } = await stage.run(stage.at(X).node.admin.status());
+  const reading = nodes.filter(({ report }) => (report?.reads.perSecond ?? 0) > 0);
+  expect(reading.map(({ name }) => name)).toEqual([X]);
+});
+
 it('a member of release 0.2.0 blocks the new requests, and no others', async () => {
   formatOfN3 = 6;
   await cluster.scheduler.advance(1_000);
