@@ -84,14 +84,23 @@ export interface RestoreReport {
   readonly warnings: readonly Warning[];
 }
 
-/** What the cluster holds of this restore. */
+/**
+ * What the cluster holds of this restore. `version` is that of an earlier run, or of another worker.
+ * `record` names the namespaces that record it. An `unrecorded` restore has left only its keys.
+ */
+type RestoreState =
+  | { readonly kind: 'new' }
+  | { readonly kind: 'unrecorded'; readonly version: Version }
+  | { readonly kind: 'running'; readonly version: Version; readonly record: RestoreChange }
+  | {
+      readonly kind: 'complete';
+      readonly version: Version;
+      readonly record?: RestoreChange | undefined;
+    };
+
 interface Inspection {
   readonly cluster: TargetCluster;
-  /** The version of an earlier run, or of another worker. */
-  readonly earlier: Version | undefined;
-  /** Names the namespaces that record this restore, finished or not. */
-  readonly recorded?: RestoreChange | undefined;
-  readonly isComplete: boolean;
+  readonly state: RestoreState;
 }
 
 type WrittenCounts = Pick<RestoreReport, 'written' | 'missing'> & {
@@ -170,37 +179,28 @@ export class RestoreRun {
     // Reading can take hours, so check the target before and after.
     const before = await this.#inspect(this.#env.clients[0]!);
     const { cluster, clusterId, atMs = this.#env.clock.wallMs() } = before.cluster.described;
-    const resumed = before.earlier !== undefined;
+    const resumed = before.state.kind !== 'new';
     const target = [`cluster ${clusterId}`, as === undefined ? 'no --as' : `--as ${as}`];
     const folder = (this.#folder = await source.prepare(target));
     await this.#hold(before.cluster, 0);
     // The other workers have ended, so they would not read their parts again.
-    if (before.isComplete && source.share.workers > 1) {
+    if (before.state.kind === 'complete' && source.share.workers > 1) {
       source.complete();
       const nothing = { files: undefined, written: 0, missing: [], namespaces: [], warnings: [] };
       return { cluster, resumed, alreadyComplete: true, ...nothing };
     }
-    if (before.recorded && !before.isComplete && !dryRun) this.#reporter.start(before.recorded);
+    if (before.state.kind === 'running' && !dryRun) this.#reporter.start(before.state.record);
     this.#options.jobs?.start(target, atMs);
     const snapshot = await this.#read(atMs, folder);
     const damage = damageOf(snapshot, this.#options);
     const after = await this.#writer.retrying((client) => this.#inspect(client));
     // Beginning now would revive a restore that was cancelled while this run was reading.
-    const wasBegun = before.recorded
-      ? !before.isComplete
-      : source.share.workers > 1 && !resumed && after.earlier !== undefined;
-    if (wasBegun && after.recorded === undefined && !dryRun) throw restoreCancelled();
+    if (wasCancelled(before.state, after.state, source.share.workers) && !dryRun)
+      throw restoreCancelled();
     const plans = snapshot.namespaces.map((one) =>
       planTarget(one.namespace, after.cluster, this.#options),
     );
-    // With --at, only the snapshot shows which namespaces the restore has.
-    const { recorded } = after;
-    const isComplete =
-      recorded !== undefined &&
-      plans.every(
-        ({ existing }) =>
-          existing?.restore?.version === recorded.version && !unfinishedRestore(existing),
-      );
+    const isComplete = hasCompleted(after.state, plans);
     const { checked, ...written } = dryRun
       ? { written: 0, missing: [], checked: [] }
       : await this.#restore(snapshot, plans, { ...after, resumed, isComplete });
@@ -255,10 +255,12 @@ export class RestoreRun {
     const check = (version: Version): Promise<unknown> =>
       this.#check(client, { epoch, ...this.#changeOf('check', targets, version) });
     await check({ ms: described.atMs ?? this.#env.clock.wallMs(), logical: 0, ...this.#writerId });
-    const begun = (earlier: Version, isComplete: boolean): Inspection => {
-      const ours = targets.filter(({ restore }) => restore?.version === formatVersion(earlier));
-      const recorded = ours[0] && { epoch, ...this.#changeOf('check', ours, earlier) };
-      return { cluster, earlier, recorded, isComplete };
+    const begun = (version: Version, isComplete: boolean): Inspection => {
+      const ours = targets.filter(({ restore }) => restore?.version === formatVersion(version));
+      const record = ours[0] && { epoch, ...this.#changeOf('check', ours, version) };
+      if (isComplete) return { cluster, state: { kind: 'complete', version, record } };
+      if (record === undefined) return { cluster, state: { kind: 'unrecorded', version } };
+      return { cluster, state: { kind: 'running', version, record } };
     };
     const running = targets.flatMap((one) => unfinishedRestore(one) ?? [])[0];
     if (running !== undefined) return begun(versionOfRestore(running), false);
@@ -282,7 +284,7 @@ export class RestoreRun {
       throw badUsage(
         `the restore would exceed the limit of ${LIMITS.namespaces} namespaces: choose fewer with -n`,
       );
-    return { cluster, earlier: undefined, isComplete: false };
+    return { cluster, state: { kind: 'new' } };
   }
 
   async #check(client: KvClient, change: RestoreChange): Promise<void> {
@@ -320,7 +322,12 @@ export class RestoreRun {
   async #restore(
     snapshot: Snapshot,
     plans: readonly TargetPlan[],
-    { cluster, earlier, resumed, isComplete }: Inspection & { readonly resumed: boolean },
+    {
+      cluster,
+      state,
+      resumed,
+      isComplete,
+    }: Inspection & Readonly<Record<'resumed' | 'isComplete', boolean>>,
   ): Promise<WrittenCounts> {
     const { source, jobs } = this.#options;
     const writer = this.#writer;
@@ -333,7 +340,10 @@ export class RestoreRun {
     for (const plan of plans) targets.push(await this.#prepare(plan, cluster));
 
     const fresh = { ...stamp, ...this.#writerId };
-    const begin = { epoch: 0, ...this.#changeOf('begin', targets, earlier ?? fresh) };
+    const begin = {
+      epoch: 0,
+      ...this.#changeOf('begin', targets, state.kind === 'new' ? fresh : state.version),
+    };
     const begun = await this.#record(writer.call((calls, ms) => calls.change(begin, ms)));
     const epoch = begun?.epoch;
     await this.#hold(cluster, epoch ?? 0);
@@ -400,6 +410,28 @@ export class RestoreRun {
       throw new KvError('KV_RESTORE_REFUSED', `${name} has just been created in another mode`);
     });
   }
+}
+
+function recordOf(state: RestoreState): RestoreChange | undefined {
+  return state.kind === 'running' || state.kind === 'complete' ? state.record : undefined;
+}
+
+/** Whether a restore that had begun, or that another worker began meanwhile, has lost its record. */
+function wasCancelled(before: RestoreState, after: RestoreState, workers: number): boolean {
+  const hasOtherBegun = workers > 1 && before.kind === 'new' && after.kind !== 'new';
+  return (before.kind === 'running' || hasOtherBegun) && recordOf(after) === undefined;
+}
+
+/** With --at, only the snapshot's plans show which namespaces the restore has. */
+function hasCompleted(state: RestoreState, plans: readonly TargetPlan[]): boolean {
+  const record = recordOf(state);
+  return (
+    record !== undefined &&
+    plans.every(
+      ({ existing }) =>
+        existing?.restore?.version === record.version && !unfinishedRestore(existing),
+    )
+  );
 }
 
 /** The node's refusal of an old restore speaks of continuing it. */
