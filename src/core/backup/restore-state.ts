@@ -6,6 +6,7 @@ import type {
   Member,
   Namespace,
   NamespaceRestore,
+  NodeAddresses,
 } from '../metadata/cluster-metadata.js';
 import { formatVersion, parseVersion, type Version } from '../version/version.js';
 
@@ -125,4 +126,17 @@ export function awaitedText(restore: NamespaceRestore, members?: readonly Member
   const names = members?.filter((one) => nodes.includes(one.joinedEpoch)).map(({ name }) => name);
   const who = names === undefined ? countOf(nodes.length, 'node') : namesText(names);
   return `${who} to ${step === 'loading' ? 'load the backup' : 'compare ranges'}`;
+}
+
+/** The addresses of a member of a restore by node until it has started. Nothing can listen on port 0. */
+export const UNSTARTED: NodeAddresses = {
+  host: '127.0.0.1',
+  clientPort: 0,
+  peerPort: 0,
+  httpPort: 0,
+};
+
+/** Whether this is the peer port of a member that has yet to restore its part and start. */
+export function isUnstarted(peerPort: number | undefined): boolean {
+  return peerPort === UNSTARTED.peerPort;
 }

@@ -1,4 +1,4 @@
-import { stepByNode, unfinishedByNode } from '../../core/backup/restore-state.js';
+import { isUnstarted, stepByNode, unfinishedByNode } from '../../core/backup/restore-state.js';
 import { expected } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { MetadataChange, NamespaceRestore } from '../../core/metadata/cluster-metadata.js';
@@ -7,7 +7,6 @@ import { memberOf } from '../../core/metadata/member-of.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { ownerQuorums } from '../../core/rebalance/owner-quorums.js';
 import type { RecoveryReport } from '../../core/repair/repair-views.js';
-import { NOWHERE } from '../../restore/by-node/restored-cluster.js';
 import { namesText } from '../../stdx/wording.js';
 import type { HintService } from '../hints/hint-service.js';
 import { joinedView } from '../joined-view.js';
@@ -114,7 +113,7 @@ export class RestoreSteps {
     const done = nodes.filter((node) => {
       const member = present.get(node);
       // Only its recorded address keeps a member that loses its disk from reading the backup again.
-      if (member?.addresses.peerPort === NOWHERE.peerPort) return false;
+      if (isUnstarted(member?.addresses.peerPort)) return false;
       if (step === 'comparing') return member === undefined || stated.has(String(node + offset));
       const hasNoPart = member === undefined || stated.has(`${node} ${EMPTY}`);
       return hasNoPart ? this.#isCovered(view, restore) : stated.has(String(node));

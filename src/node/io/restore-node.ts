@@ -1,5 +1,5 @@
 import { NodeLoading, type LoadProgress } from '../../core/backup/node-loading.js';
-import { unfinishedByNode } from '../../core/backup/restore-state.js';
+import { isUnstarted, unfinishedByNode } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import type { VoterState } from '../../core/metadata/voter.js';
@@ -16,7 +16,7 @@ import {
   isRestoredFrom,
   isUnagreed,
 } from '../../restore/by-node/cluster-id.js';
-import { NOWHERE, restoredCluster } from '../../restore/by-node/restored-cluster.js';
+import { restoredCluster } from '../../restore/by-node/restored-cluster.js';
 import { findBackup, withParts } from '../../restore/io/open-parts.js';
 import type { ProgressEnv } from '../../store/api/format.js';
 import { LogDisk } from '../../store/api/open.js';
@@ -252,8 +252,10 @@ async function awaitedAs(
   const members = views.map(({ nodes }) =>
     nodes.find((one) => one.name === name && one.membership !== 'removed'),
   );
-  if (members.every((one) => one?.peerPort === NOWHERE.peerPort)) return 'first';
-  const started = members.filter((one): one is DescribedNode => (one?.peerPort ?? 0) > 0);
+  if (members.every((one) => isUnstarted(one?.peerPort))) return 'first';
+  const started = members.filter(
+    (one): one is DescribedNode => one !== undefined && !isUnstarted(one.peerPort),
+  );
   if (leader?.restoring !== true || members.includes(undefined)) return undefined;
   const addresses = started.map(({ addressHost: host, clientPort: port }) => ({ host, port }));
   const running = viewsIn(await querySeeds(addresses, env));

@@ -1,3 +1,4 @@
+import { isUnstarted } from '../../core/backup/restore-state.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { PeerAddress, PeerLink, Transport } from '../../env/transport.js';
 
@@ -37,10 +38,10 @@ export class PeerLinks {
 
   /**
    * Sets a node's address and closes any link to its previous address. A member of a restored cluster
-   * has port 0 until it starts, and gets no link.
+   * gets no link until it starts.
    */
   setAddress(nodeId: NodeId, { host, port }: PeerAddress): void {
-    if (port === 0) return;
+    if (isUnstarted(port)) return;
     const known = this.#entries.get(nodeId)?.address;
     if (known?.host === host && known.port === port) return;
     this.drop(nodeId);

@@ -1,3 +1,4 @@
+import { isUnstarted } from '../../core/backup/restore-state.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { PeerAddress, PeerLink, Transport } from '../../env/transport.js';
 import type { AddressBook } from './address-book.js';
@@ -45,7 +46,7 @@ export class PeerSearch {
     const dialled = new Set(all.flatMap((id) => addressBook.of(id).slice(0, 1)).map(keyOf));
     const earlier = (ids: readonly NodeId[]): readonly PeerAddress[] =>
       ids
-        .flatMap((id) => addressBook.of(id).filter(({ port }) => port !== 0))
+        .flatMap((id) => addressBook.of(id).filter(({ port }) => !isUnstarted(port)))
         .filter((address) => !dialled.has(keyOf(address)) && !this.#foreign.has(keyOf(address)));
     // After a swap, a member is at an address of this node or of another missing member.
     const likely = sample(earlier([table.selfId, ...missing]), AT_ONCE - 1, draw);

@@ -1,3 +1,4 @@
+import { isUnstarted } from '../../core/backup/restore-state.js';
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
@@ -146,7 +147,8 @@ export class LogUpkeep {
   #awaitsRestoredVoters(): boolean {
     const { self, logReplica } = this.#options;
     const state = logReplica.state();
-    if (state === undefined || memberOf(state, self)?.addresses.peerPort !== 0) return false;
+    if (state === undefined || !isUnstarted(memberOf(state, self)?.addresses.peerPort))
+      return false;
     return state.voters.filter((id) => this.#canVote(id)).length < majority(state.voters.length);
   }
 

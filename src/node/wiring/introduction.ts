@@ -1,3 +1,4 @@
+import { isUnstarted } from '../../core/backup/restore-state.js';
 import { KvError, refusesIdentity } from '../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { LIMITS } from '../../core/limits.js';
@@ -67,7 +68,7 @@ export class Introduction {
     // The first metadata of a restore by node has no addresses, so only the seeds lead to its members.
     const unlisted = seeds.flatMap(({ nodeId, host, port }) => {
       const member = present.find((one) => one.nodeId === nodeId);
-      return port > 0 && member?.addresses.peerPort === 0
+      return member !== undefined && isUnstarted(member.addresses.peerPort) && !isUnstarted(port)
         ? { nodeId: member.nodeId, host, port }
         : [];
     });

@@ -1,5 +1,5 @@
 import type { BackupSummary } from '../../core/backup/manifest.js';
-import { beginByNode, unfinishedRestore } from '../../core/backup/restore-state.js';
+import { beginByNode, unfinishedRestore, UNSTARTED } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
@@ -17,9 +17,6 @@ export interface NewClusterChoice {
   readonly clusterName: string | undefined;
   readonly hasCertificate: boolean;
 }
-
-/** The address of a member until it has started. Nothing can listen on port 0. */
-export const NOWHERE = { host: '127.0.0.1', clientPort: 0, peerPort: 0, httpPort: 0 } as const;
 
 /** A log may hold namespaces and plans that are newer than the backup's metadata. Their ids are epochs. */
 const EPOCH_LEAP = 1000;
@@ -96,7 +93,7 @@ export function restoredCluster(
   const members = old.members.map((member, at) => ({
     ...member,
     nodeId: renamed(member.nodeId),
-    addresses: NOWHERE,
+    addresses: UNSTARTED,
     joinedEpoch: at + 1,
   }));
   const epoch = old.epoch + EPOCH_LEAP;
