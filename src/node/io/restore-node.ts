@@ -194,7 +194,7 @@ function ownProposal(
 }
 
 /** The node would otherwise find this out only after the copy. @throws KvError KV_CONFIG_INVALID */
-function checkCertificate(
+export function checkCertificate(
   own: { readonly cluster: string; readonly name: string; readonly issuedMs: number },
   state: ClusterMetadata,
 ): void {

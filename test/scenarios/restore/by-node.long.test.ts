@@ -5,12 +5,15 @@ import { KvError } from '../../../src/core/errors.js';
 import { logFromSnapshot } from '../../../src/core/metadata/metadata-log.js';
 import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
 import { SLOT_COUNT, tokenOf } from '../../../src/core/ring/token.js';
+import { BACKDATE_MS } from '../../../src/core/security/certificate-times.js';
+import { securityOf } from '../../../src/core/security/security-state.js';
 import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { ownBackups } from '../../../src/node/backup/own-backups.js';
 import { readRestoreNote } from '../../../src/node/backup/restore-note.js';
 import { readIdentity } from '../../../src/node/identity/identity-file.js';
+import { checkCertificate } from '../../../src/node/io/restore-node.js';
 import { drawClusterId, fitsRestore } from '../../../src/restore/by-node/cluster-id.js';
 import { restoredCluster } from '../../../src/restore/by-node/restored-cluster.js';
 import { findBackup } from '../../../src/restore/io/open-parts.js';
@@ -236,6 +239,23 @@ describe('a restore by node', () => {
     const ids = [derived, drawn].map(({ clusterId }) => clusterId);
     expect(ids.map((one) => fitsRestore(drawn, one))).toEqual([true, true]);
     expect(ids.map((one) => fitsRestore(secured, one))).toEqual([false, false]);
+  });
+
+  it('refuses a certificate that was revoked before the backup, but not its successor', async () => {
+    const { backups, id } = await backedUp();
+    const { summary } = await findBackup(backups.dir, id, {});
+    const certsSince = summary.upToMs - 1_000;
+    const revocations = { node: [{ name: 'n1', certsSince }], user: [] };
+    const security = { ...securityOf(undefined), revocations };
+    const state = restoredCluster(
+      { ...summary, metadata: { ...summary.metadata, security } },
+      { clusterName: undefined, hasCertificate: true },
+    );
+    const check = (name: string, atMs: number) => (): void =>
+      checkCertificate({ cluster: state.clusterName, name, issuedMs: atMs - BACKDATE_MS }, state);
+    expect(check('n1', certsSince)).toThrow(expect.objectContaining({ code: 'KV_CONFIG_INVALID' }));
+    expect(check('n1', certsSince + 1_000)).not.toThrow();
+    expect(check('n2', certsSince)).not.toThrow();
   });
 
   it('warns of unknown security, and takes no identity that the seeds deny after the copy', async () => {
