@@ -11,6 +11,7 @@ import { Tally } from '../../src/cli/bench/tally.js';
 import type { KvClient } from '../../src/client/client.js';
 import { formatAddress } from '../../src/stdx/address.js';
 import { ROOT } from '../../test/support/processes/staged-process.js';
+import '../release/exit-on-signal.js';
 import { PipelinedClient } from '../requests/redis/pipelined-client.js';
 import { clock } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
@@ -134,13 +135,16 @@ const WORKS: Readonly<Record<string, Work>> = {
   },
   async compaction(site, measure) {
     const { admin } = site;
-    // The first compaction of a store has more to do.
-    if (++compactions === 1) await kv(site, 'compact', '--node', 'n1');
     // Too little garbage for the collector to start by itself, and some in every segment.
     for (let n = 0; n < large.keys; n += 1_000)
       await admin.putMany(
         Array.from({ length: 125 }, (_, i) => [large.key(n + 8 * i), large.value(n)]),
       );
+    // The first compaction of a store has more to do.
+    if (++compactions === 1) {
+      await kv(site, 'compact', '--node', 'n1');
+      return await WORKS['compaction']!(site, measure);
+    }
     const call = (action: 'start' | 'status') =>
       admin.askAny((node, ms) =>
         node.storageJob({ kind: 'compact', action, range: undefined }, ms),

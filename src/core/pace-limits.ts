@@ -40,17 +40,19 @@ export const BUDGET = {
   slowWrites: { from: 0.75, maxGapMs: 10 },
   /** `max` is a share of the time that clients leave. `tolerance` multiplies the latency target. */
   favour: {
-    clients: { min: 0.02, max: 0.1, leastFactor: 0.5, tolerance: 0.5 },
-    balanced: { min: 0.05, max: 1, leastFactor: 1, tolerance: 1 },
-    work: { min: 0.5, max: 1, leastFactor: 1, tolerance: 4 },
+    clients: { min: 0.02, idleMin: 0, max: 0.1, leastFactor: 0.5, tolerance: 0.5 },
+    balanced: { min: 0.05, idleMin: 0.6, max: 1, leastFactor: 1, tolerance: 1 },
+    work: { min: 0.5, idleMin: 0, max: 1, leastFactor: 1, tolerance: 4 },
   },
+  /** As the clients' share falls from this to 0, the lowest budget rises to `idleMin`. */
+  idleBelow: 0.1,
   /** Commands call work throttled below this share. */
   throttledBelow: 0.9,
   sampleMs: 500,
   /** The parts of the target that a typical delay may take, and that only `slow` of all may exceed. */
   allowed: { typical: 0.4, tail: 0.75, slow: 0.01 },
   /** A delay may also exceed by `factor` its mean over `ms` at a budget within `margin` of `min`. */
-  usual: { factor: 1.5, ms: 15_000, margin: 0.05 },
+  usual: { factor: 1.5, ms: 3_000, margin: 0.05 },
   /** With the whole budget, a step may take this part of the target, and a page `pageTurns` steps. */
   stepShare: 0.1,
   pageTurns: 4,

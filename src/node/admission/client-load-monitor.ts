@@ -88,21 +88,23 @@ export class ClientLoadMonitor {
       return;
     }
     const delays = this.#parts.delays(this.targetMs() * BUDGET.allowed.tail);
-    const { min, max, leastFactor } = BUDGET.favour[settingOf(this.#parts.settings(), 'favour')];
-    const before = this.#budget?.share ?? max;
-    const workShare = perMs('workMs');
-    const isUnused = workShare < min / 2;
+    const bounds = BUDGET.favour[settingOf(this.#parts.settings(), 'favour')];
+    const { max, leastFactor } = bounds;
+    const [before, workShare] = [this.#budget?.share ?? max, perMs('workMs')];
+    // Both overestimate: the first on a fast machine, and the second by work that nobody charged.
+    const servedShare = perMs('served') * LIMITS.clientRequestMs;
+    const clientShare = Math.min(servedShare, Math.max(0, perMs('busyMs') - workShare));
+    // A few requests mostly wait for cold code or a core, which slower work does not cure.
+    const min = Math.max(bounds.min, bounds.idleMin * (1 - servedShare / BUDGET.idleBelow));
+    const isUnused = workShare < bounds.min / 2;
     const isUsual = isUnused || before <= min + BUDGET.usual.margin;
     const weight = isUsual ? Math.min(1 / 2, spanMs / BUDGET.usual.ms) : 0;
     // The first delays cover the whole time without clients.
     const excess = this.#budget === undefined ? 0 : this.#excessOf(delays, weight);
-    // Both overestimate: the first on a fast machine, and the second by work that nobody charged.
-    const clientShare = Math.min(
-      perMs('served') * LIMITS.clientRequestMs,
-      Math.max(0, perMs('busyMs') - workShare),
-    );
     const rise = isUnused ? spanMs / BUDGET.sampleMs : -excess;
-    const wanted = excess > 0 ? before / (1 + Math.min(3, excess)) : before * (1 + rise);
+    // Less work does not cure a single stall, so only delays that last cut the budget deeply.
+    const fall = Math.min(excess, this.#budget?.isLate === true ? 3 : 1 / 2);
+    const wanted = excess > 0 ? before / (1 + fall) : before * (1 + rise);
     const share = Math.max(min, Math.min(wanted, max * (1 - clientShare)));
     const onCore = Math.min(1, this.#onCore() ?? 1) || 1;
     this.#budget = { share, leastFactor, clientShare, onCore, isLate: excess > 0 };
@@ -119,7 +121,7 @@ export class ClientLoadMonitor {
     };
     const expected = count * limitOf(0, slow / (count || 1), BUDGET.allowed.slow);
     // A few requests say little about the tail, so they move the budget little.
-    let excess = (slow - expected) / Math.max(2, expected);
+    let excess = (slow - expected) / Math.max(slow > expected ? 2 : 1, expected);
     const allowedMs = this.targetMs() * BUDGET.allowed.typical;
     for (const [at, ms] of typicalMs.entries())
       if (ms !== undefined) excess = Math.max(excess, ms / limitOf(at + 1, ms, allowedMs) - 1);

@@ -3,6 +3,7 @@ import { PACE } from '../../../src/core/pace-limits.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { favourClients } from '../../support/cluster/favour.js';
 import { faultyLinks, loseHints } from '../../support/cluster/link-faults.js';
 
 const SLOW_MS = 1_200;
@@ -17,8 +18,9 @@ function recordsOf(cluster: BootedCluster, name: string): number {
   return cluster.machine(name).disk.keys(SHARD_FOLDER, DATA_KEYS).length;
 }
 
-it('repair slows down but completes for a node that serves clients from a slow disk', async () => {
+it('repair slows down but completes for a node that favours its clients on a slow disk', async () => {
   const cluster = await BootedCluster.of(3, 41, faultyLinks(loseHints));
+  await favourClients(cluster);
   cluster.kill('n3');
   for (let i = 0; i < 60; i++)
     await cluster.execute('n1', { kind: 'put', key: `k${i}`, value: 'v' });

@@ -61,9 +61,10 @@ it('gives the work at once all the time that clients leave', () => {
 it.each([
   [20, 0],
   [0, 20],
-])('falls to the lowest budget within a second of delays of %i and %i ms', (...delays) => {
+])('falls to the lowest budget within two seconds of delays of %i and %i ms', (...delays) => {
   const { monitor, run } = start();
   run(60);
+  expect(run(0.5, { delays })).toBeGreaterThan(ALL / 2);
   expect(run(1, { delays })).toBeCloseTo(min);
   expect(monitor.load().state).toBe('late');
   expect(run(3)).toBeCloseTo(ALL);
@@ -78,7 +79,7 @@ it.each([
   expect(run(2, { delays: [delayMs, delayMs] })).toBeCloseTo(ALL);
 });
 
-it.each([30, 1_000])(
+it.each([200, 1_000])(
   'finds the share at which 1 %% of %i requests a second are slow',
   (perSecond) => {
     const { run } = start();
@@ -97,6 +98,10 @@ it.each([{ delays: [0, 20] }, { slowAt: () => 0.3 }])(
     expect(sudden.run(60, missed)).toBeCloseTo(ALL);
   },
 );
+
+it('leaves half of the time to the work beside 30 requests a second, however late they are', () => {
+  expect(start().run(2, { perSecond: 30, delays: [500, 500] })).toBeCloseTo(0.5, 1);
+});
 
 it('follows the setting', () => {
   const { run } = start('work');
