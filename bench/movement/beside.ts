@@ -76,8 +76,11 @@ async function kv({ cluster }: Site, ...words: readonly string[]): Promise<void>
 }
 
 async function until(isDone: () => Promise<boolean> | boolean, everyMs = POLL_MS): Promise<void> {
-  for (const endMs = performance.now() + JOB_MAX_MS; !(await isDone()); await sleep(everyMs))
+  const endMs = performance.now() + JOB_MAX_MS;
+  while (!(await isDone())) {
     if (performance.now() > endMs) throw new Error('a job did not end in time');
+    await sleep(everyMs);
+  }
 }
 
 async function rateOf(amount: number, job: () => Promise<unknown>): Promise<number> {
@@ -143,7 +146,8 @@ const WORKS: Readonly<Record<string, Work>> = {
     // The first compaction of a store has more to do.
     if (++compactions === 1) {
       await kv(site, 'compact', '--node', 'n1');
-      return await WORKS['compaction']!(site, measure);
+      await WORKS['compaction']!(site, measure);
+      return;
     }
     const call = (action: 'start' | 'status') =>
       admin.askAny((node, ms) =>
@@ -263,7 +267,7 @@ async function measureAll(count: number, names: readonly string[]): Promise<read
         const reads = found.tally.all();
         rows.push({
           ...{ work: job, favour, readsPerSecond: perSecond, runs: found.rates.length },
-          ...{ rate: rounded(rate), ofAlone: rounded(rate / alone.get(job)!) },
+          ...{ rate: rounded(rate), ofAlone: rounded(rate / (alone.get(job) ?? NaN)) },
           ...{ reads: reads.count, p99Ms: rounded(reads.percentile(99)) },
           // How late the reader itself was, mostly because it waited for a core.
           readerP99Ms: rounded(found.tally.startDelay.percentile(99)),
