@@ -25,9 +25,9 @@ describe.each([true, false])('beside a paused coordinator (direct: %s),', (direc
       const links = from.flatMap((name) => [[name, 'n2'] as const, ['n2', name] as const]);
 
       cluster.at('n1').process.pause();
-      for (const link of links) network.cut(...link);
+      for (const [a, b] of links) network.cut(a, b);
       scheduler.after(cutMs, () => {
-        for (const link of links) network.heal(...link);
+        for (const [a, b] of links) network.heal(a, b);
       });
       const startMs = scheduler.nowMs();
       const calls: Promise<number>[] = [];
