@@ -10,7 +10,6 @@ const WRITES = { kind: 'writes', keys: 1 } as const;
 async function watched(cluster: FeedCluster, work: WorkClass, run: () => Promise<unknown>) {
   const read = (name: string): number =>
     cluster.at('n2').metrics.series(`kv_background_${name}`)[work] ?? NaN;
-  await favourClients(cluster);
   return await cluster.beside(WRITES, async () => {
     await cluster.scheduler.advance(11_000);
     const before = read('turns_total');
@@ -28,6 +27,7 @@ async function watched(cluster: FeedCluster, work: WorkClass, run: () => Promise
 
 it('a status is computed in turns', async () => {
   const cluster = await FeedCluster.withFeed(2);
+  await favourClients(cluster);
   const status = () => cluster.run(cluster.at('n2').node.admin.status());
   expect((await watched(cluster, 'admin', status)).turns).toBeGreaterThan(0);
 });
@@ -39,6 +39,7 @@ it.each([
   const cluster = await FeedCluster.withFeed(2, { changesBytes });
   const cursor = await cluster.mark();
   for (let i = 0; i < 300; i++) await cluster.write(`k${i}-`, 1);
+  await favourClients(cluster);
   const { share, turns } = await watched(cluster, 'feeds', () =>
     cluster.run(collect(cluster.via('n1').changes({ cursor, follow: false, ...SHOP }))),
   );
@@ -51,6 +52,7 @@ it.each([
   { action: 'remove', isUrgent: true },
 ] as const)('streaming is urgent only for a missing replica: %o', async ({ action, isUrgent }) => {
   const cluster = await FeedCluster.withFeed(4);
+  await favourClients(cluster);
   const { share } = await watched(cluster, 'streaming', () => cluster.takeOut('n4', action));
   expect(share > 0.2).toBe(isUrgent);
 });
