@@ -148,7 +148,10 @@ const endpoints = cluster.endpoints.map(formatAddress).join();
 const library = pathToFileURL(join(options.build, LIBRARY)).href;
 const client = await ((await import(library)) as typeof Library).connect(endpoints);
 const { keys, valueBytes, periodMs } = options;
-const workload = new Workload(client, new DataSet('soak', keys, valueBytes), report, options.modes);
+const workload = new Workload(client, new DataSet('soak', keys, valueBytes), {
+  report,
+  modes: options.modes,
+});
 const upkeep = new Upkeep({ launcher, endpoints, client, periodMs, report });
 const [all, lastHalf] = [new Tally(), new Tally()];
 

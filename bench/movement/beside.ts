@@ -13,6 +13,7 @@ import { formatAddress } from '../../src/stdx/address.js';
 import { ROOT } from '../../test/support/processes/staged-process.js';
 import '../release/exit-on-signal.js';
 import { PipelinedClient } from '../requests/redis/pipelined-client.js';
+import { defined } from '../../test/support/defined.js';
 import { clock } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
 import { positiveOf } from '../support/flags.js';
@@ -261,7 +262,7 @@ async function measureAll(count: number, names: readonly string[]): Promise<read
       const values = { favour: favour || 'balanced' };
       await site.admin.askAny(async (node, ms) => node.settings?.({ values, dryRun: false }, ms));
       const perSecond = rates[load] ?? 0;
-      for (const [job, found] of await measureCell(site, WORKS[name]!, perSecond)) {
+      for (const [job, found] of await measureCell(site, defined(WORKS[name]), perSecond)) {
         const rate = found.rates.toSorted((a, b) => a - b)[found.rates.length >> 1]!;
         if (load === 'none') alone.set(job, rate);
         const reads = found.tally.all();

@@ -1,7 +1,6 @@
 // Lets programs with an older `lib` setting compile `Symbol.asyncDispose` below.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AdminCalls } from '../core/admin-calls.js';
-import { canonicalLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
@@ -116,7 +115,7 @@ export class KvClient {
     const keyBytes = bytesOf('key', key);
     const valueBytes = bytesOf('value', value);
     this.#check<PutOptions>(options, PUT_OPTIONS);
-    const request = new PutRequest(keyBytes, valueBytes, options, this.#options);
+    const request = new PutRequest(keyBytes, valueBytes, { options, defaults: this.#options });
     return await this.#write(writeRequest(request, options), options);
   }
 
@@ -127,7 +126,7 @@ export class KvClient {
   async delete(key: BytesLike, options: DeleteOptions = {}): Promise<WriteResult> {
     const keyBytes = bytesOf('key', key);
     this.#check<PutOptions>(options, PUT_OPTIONS);
-    const request = new DeleteRequest(keyBytes, options, this.#options);
+    const request = new DeleteRequest(keyBytes, { options, defaults: this.#options });
     return await this.#write(writeRequest(request, options), options);
   }
 
@@ -420,7 +419,7 @@ export class KvClient {
 
   async #read(kind: 'get' | 'exists', key: Uint8Array, options: GetOptions): Promise<ReadResult> {
     this.#check<GetOptions & WriteOptions>(options, GET_OPTIONS);
-    const request = new ReadRequest(kind, key, options, this.#options);
+    const request = new ReadRequest(kind, key, { options, defaults: this.#options });
     const result = await this.#dispatcher.run(request, options);
     if (result.kind !== 'read')
       throw new KvError('KV_INTERNAL', `received a write response to a ${kind} request`);

@@ -43,8 +43,7 @@ export class Workload {
   constructor(
     client: KvClient,
     data: DataSet,
-    report: (line: string) => void,
-    modes: readonly Mode[] = MODES,
+    { report, modes }: { readonly report: (line: string) => void; readonly modes: readonly Mode[] },
   ) {
     this.#client = client;
     this.#data = data;

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { defined } from '../../../test/support/defined.js';
 import { Tally } from '../../../src/cli/bench/tally.js';
 
 /** The process that pings a node's Redis port. Each message gets the times since the last one. */
@@ -17,7 +18,7 @@ let unreadBytes = 0;
 
 socket.on('data', ({ length }: Buffer) => {
   for (unreadBytes += length; unreadBytes >= REPLY_BYTES; unreadBytes -= REPLY_BYTES)
-    tally.of('ping').record(performance.now() - sentMs.shift()!);
+    tally.of('ping').record(performance.now() - defined(sentMs.shift()));
 });
 setInterval(() => {
   sentMs.push(performance.now());

@@ -63,8 +63,8 @@ function repeating(rounds: readonly Measured[]): Record<string, number> {
   const p99s = rounds.map(p99sOf);
   const pings = rounds.map(({ tally }) => tally.of('ping')).filter(({ count }) => count > 0);
   return {
-    medianWriteP99Ms: medianOf(p99s.map(([write]) => write!)),
-    medianReadP99Ms: medianOf(p99s.map(([, read]) => read!)),
+    medianWriteP99Ms: medianOf(p99s.map(([write = NaN]) => write)),
+    medianReadP99Ms: medianOf(p99s.map(([, read = NaN]) => read)),
     roundsBelowGoal: p99s.filter((both) => Math.max(...both) < GOAL_P99_MS).length,
     ...(pings.length > 0 && { ownCoreP99Ms: medianOf(pings.map((one) => one.percentile(99))) }),
   };

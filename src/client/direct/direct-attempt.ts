@@ -145,9 +145,9 @@ export class DirectAttempt implements AttemptOwner {
     const request = this.#request;
     const plan = this.#plan;
     const timeoutMs = this.#timeoutMs;
-    const waitedMs =
-      role === 'counted' ? this.#quorums.waitsOf(request).take(this.#sentMs) : undefined;
-    const part = new Part(request, kind, new Mark(role, plan, this.#nodeMs, waitedMs));
+    const mark = new Mark(role, plan, this.#nodeMs);
+    if (role === 'counted') mark.waitedMs = this.#quorums.waitsOf(request).take(this.#sentMs);
+    const part = new Part(request, kind, mark);
     const connection = plan.connections[replica]!;
     const attempt = stalls.watch(connection, request, this);
     this.#states[replica] = 'pending';

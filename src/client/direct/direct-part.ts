@@ -13,16 +13,15 @@ export class Mark implements DirectPart {
   readonly replicas: number;
   readonly needed: number;
   readonly nowMs: number;
-  readonly waitedMs: number | undefined;
+  waitedMs: number | undefined = undefined;
   missed: string | undefined = undefined;
 
-  constructor(role: DirectPart['role'], plan: DirectPlan, nowMs: number, waitedMs?: number) {
+  constructor(role: DirectPart['role'], plan: DirectPlan, nowMs: number) {
     this.role = role;
     this.epoch = plan.map.epoch;
     this.replicas = plan.fingerprint;
     this.needed = plan.needed;
     this.nowMs = nowMs;
-    this.waitedMs = waitedMs;
   }
 }
 

@@ -5,6 +5,12 @@ import type { ClientOptions, GetOptions, PutOptions, ReadOptions } from '../opti
 
 export type Defaults = Pick<ClientOptions, 'namespace' | 'level'>;
 
+/** The options of a call, and those of its client. */
+interface Given<Options> {
+  readonly options: Options;
+  readonly defaults: Defaults;
+}
+
 /**
  * A request for one key. What waits in the client's queue must not be a literal: once a backlog of
  * literals has outlived a scavenge, V8 allocates all later ones in the old generation (ADR 0015).
@@ -16,7 +22,7 @@ class KeyRequest<Kind> {
   readonly level: string;
   readonly trace: boolean;
 
-  constructor(kind: Kind, key: Uint8Array, options: ReadOptions, defaults: Defaults) {
+  constructor(kind: Kind, key: Uint8Array, { options, defaults }: Given<ReadOptions>) {
     this.kind = kind;
     this.key = key;
     this.namespace = options.namespace ?? defaults.namespace ?? 'default';
@@ -28,9 +34,9 @@ class KeyRequest<Kind> {
 export class ReadRequest extends KeyRequest<'get' | 'exists'> {
   readonly maxStaleMs: number | undefined;
 
-  constructor(kind: 'get' | 'exists', key: Uint8Array, options: GetOptions, defaults: Defaults) {
-    super(kind, key, options, defaults);
-    this.maxStaleMs = options.maxStaleMs ?? undefined;
+  constructor(kind: 'get' | 'exists', key: Uint8Array, given: Given<GetOptions>) {
+    super(kind, key, given);
+    this.maxStaleMs = given.options.maxStaleMs ?? undefined;
   }
 }
 
@@ -39,8 +45,8 @@ export class DeleteRequest extends KeyRequest<'delete'> {
   readonly version = undefined;
   context: Uint8Array | undefined = undefined;
 
-  constructor(key: Uint8Array, options: PutOptions, defaults: Defaults) {
-    super('delete', key, options, defaults);
+  constructor(key: Uint8Array, given: Given<PutOptions>) {
+    super('delete', key, given);
   }
 }
 
@@ -51,17 +57,18 @@ export class PutRequest extends KeyRequest<'put'> {
   readonly ttlMs: number | undefined;
   readonly expiresAtMs: Lifetime['expiresAtMs'];
 
-  constructor(key: Uint8Array, value: Uint8Array, options: PutOptions, defaults: Defaults) {
-    super('put', key, options, defaults);
+  constructor(key: Uint8Array, value: Uint8Array, given: Given<PutOptions>) {
+    super('put', key, given);
     this.value = value;
-    this.ttlMs = options.ttlMs ?? undefined;
-    this.expiresAtMs = options.expiresAtMs ?? undefined;
+    this.ttlMs = given.options.ttlMs ?? undefined;
+    this.expiresAtMs = given.options.expiresAtMs ?? undefined;
   }
 }
 
 const NO_BYTES = new Uint8Array(0);
+const NONE = { options: {}, defaults: {} };
 keepShapes(
-  new ReadRequest('get', NO_BYTES, {}, {}),
-  new DeleteRequest(NO_BYTES, {}, {}),
-  new PutRequest(NO_BYTES, NO_BYTES, {}, {}),
+  new ReadRequest('get', NO_BYTES, NONE),
+  new DeleteRequest(NO_BYTES, NONE),
+  new PutRequest(NO_BYTES, NO_BYTES, NONE),
 );

@@ -43,7 +43,7 @@ class Call implements OperationCall {
   readonly start: number;
   readonly signal: AbortSignal | undefined;
 
-  constructor(request: ClientRequest, timeoutMs: number, start: number, signal?: AbortSignal) {
+  constructor({ request, timeoutMs, start, signal }: OperationCall) {
     this.request = request;
     this.timeoutMs = timeoutMs;
     this.start = start;
@@ -139,7 +139,7 @@ export class Dispatcher {
         await this.ring.known(timeoutMs);
         timeoutMs -= clock.monotonicMs() - beganMs;
       }
-      const call = new Call(request, timeoutMs, start, options.signal);
+      const call = new Call({ request, timeoutMs, start, signal: options.signal });
       const end = await new Promise<ClientResult | KvError>((resolve) => {
         this.send(call, resolve);
       });

@@ -28,7 +28,9 @@ import type { RepairStore } from './repair-store.js';
 import { groupWeights } from './repair-weights.js';
 
 export interface RepairJobParts
-  extends ContextParts<'ownId' | 'metadata' | 'peers' | 'events' | 'tasks' | 'background'>, JobSaverParts {
+  extends
+    ContextParts<'ownId' | 'metadata' | 'peers' | 'events' | 'tasks' | 'background'>,
+    JobSaverParts {
   readonly store: Pick<RepairStore, 'counts'>;
   readonly repairs: GroupRepairs;
   readonly counters: RepairMetrics;
