@@ -1,5 +1,6 @@
 import { execFileSync, type ChildProcess } from 'node:child_process';
 import { readdirSync } from 'node:fs';
+import { defined } from '../../../test/support/defined.js';
 import { needProgram } from '../peers/contender.js';
 import type { RealCluster } from '../../support/real-cluster.js';
 import { startProbe } from './processes.js';
@@ -18,7 +19,7 @@ export async function probeOwnCore({ pids, redisPorts }: RealCluster): Promise<C
   };
   for (const thread of readdirSync(`/proc/${pids[0]}/task`))
     raise(thread, Number(thread) === pids[0] ? PRIORITY.main : PRIORITY.other);
-  const probe = await startProbe(redisPorts[0]!);
+  const probe = await startProbe(defined(redisPorts[0]));
   raise(probe.pid, PRIORITY.probe);
   return probe;
 }
