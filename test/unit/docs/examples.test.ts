@@ -16,6 +16,8 @@ const WITHOUT_OPENING_EXAMPLE: Readonly<Record<string, string>> = {
   'docs/reference/cli.md': 'an index',
   'docs/concepts.md': 'pictures',
   'docs/reference/limits.md': 'a table',
+  'docs/reference/changes.md': 'a link to its guide',
+  'docs/reference/mirror.md': 'a link to its guide',
   'docs/reference/client.md': 'a link to its guide',
   'docs/reference/consistency.md': 'a link to its guide',
   'docs/reference/dashboard.md': 'a link to its guide',
