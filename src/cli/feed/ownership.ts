@@ -68,17 +68,18 @@ export async function claimTarget(claim: Claim): Promise<void> {
   const { source, target, prefix, worker, mends, cursor } = claim;
   const standing = await standingOf(claim);
   const { begun, covers, isUnmarked, isOwner } = standing;
+  const judged = judgedPart(claim, standing);
   const isResumed = !mends && cursor !== 'none';
   if (isOwner && !mends) {
     // Under a new prefix, the keys may be another source's.
-    if (covers.length === 0 && begun !== NO_STAMP && !(await isEmpty(claim)))
+    if (covers.length === 0 && begun !== NO_STAMP && !(await isEmpty(judged)))
       await target.markInOrder(OTHER);
     return;
   }
-  const isBare = !isResumed && (await isEmpty(judgedPart(claim, standing)));
+  const isBare = !isResumed && (await isEmpty(judged));
   const doubt = isResumed || isBare ? undefined : await doubtOf(claim, standing);
   const asked = mends ? doubt : doubt && overwriteDoubt(source, standing);
-  const isConfirmed = asked !== undefined && (await confirmLosses(claim, asked));
+  const isConfirmed = asked !== undefined && (await confirmLosses(isOwner ? judged : claim, asked));
   if (isOwner) return;
 
   const hasNoLoss = isBare || mends || cursor === 'verified';
@@ -100,9 +101,9 @@ function ownerMark({ id }: MirrorSide, prefix: string): string {
   return `${OWNER}${id}:${prefix}`;
 }
 
-/** The first worker claims the target for all of them, so it looks at their shares too. */
-function judgedPart(pair: MirrorPair, { isUnmarked }: Standing): MirrorPair {
-  return isUnmarked ? { ...pair, worker: undefined } : pair;
+/** The first worker claims the target, or a new prefix, for all of them. So it looks at their shares too. */
+function judgedPart(claim: Claim, { isUnmarked, isOwner, covers }: Standing): Claim {
+  return isUnmarked || (isOwner && covers.length === 0) ? { ...claim, worker: undefined } : claim;
 }
 
 async function standingOf(claim: Claim): Promise<Standing> {

@@ -287,15 +287,19 @@ describe('a mend', () => {
     expect(await new Mirror('third').mend()).toContain('deletes 2 keys');
   });
 
-  it("asks about another source's keys after a mirror ran without its prefix", async () => {
-    await boot();
-    await set('shop', 'v', some('a'));
-    await set('third', 'v', ['b']);
-    await new Mirror('shop', 'copy', only('a')).once();
-    await new Mirror('third', 'copy', only('b')).once();
-    await new Mirror().once();
-    expect(await new Mirror().mend()).toContain('deletes 1 key');
-  });
+  it.each<Partial<MirrorPair>>([{}, { worker: { index: 1, count: 64 } }])(
+    "asks about another source's keys after a mirror %j ran without its prefix",
+    async (share) => {
+      await boot();
+      await set('shop', 'v', some('a'));
+      await set('third', 'v', ['b']);
+      await new Mirror('shop', 'copy', only('a')).once();
+      await new Mirror('third', 'copy', only('b')).once();
+      expect(await new Mirror('shop', 'copy', share).mend()).toContain('deletes 1 key');
+      await new Mirror('shop', 'copy', share).once();
+      expect(await new Mirror().mend()).toContain('deletes 1 key');
+    },
+  );
 
   /** The state of a cursor file whose position differs from the node's present one. */
   async function stateWith(change: (now: MemberPosition['position']) => object) {
