@@ -89,6 +89,8 @@ function withFlag(flag: string, opposite: string): () => void {
 }
 
 function suspendPretenuring(): () => void {
+  // The flag belongs to the process, and a worker may end before it can undo the change.
+  if (!process.getBuiltinModule('node:worker_threads').isMainThread) return () => undefined;
   return withFlag('--no-allocation-site-pretenuring', '--allocation-site-pretenuring');
 }
 
