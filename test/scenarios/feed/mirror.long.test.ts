@@ -445,6 +445,8 @@ it('a chain, and opposite mirrors of different prefixes, are no loops and show n
     await new Mirror('copy', 'shop', { prefix: utf8Encode('b') }).follow(),
     await new Mirror('copy', 'third').follow(),
   ];
+  // A node takes itself for busy in its first seconds, and then lets changes gather.
+  await cluster.scheduler.advance(5_000);
   for (const value of ['1', '2']) {
     await set('shop', value, ['a']);
     await set('copy', value, ['b']);
