@@ -11,6 +11,8 @@ import { isEmpty, scanShare, verify, type Difference } from './verify.js';
 
 /** The id of a source and a prefix follow. It made the copy of those keys, unless `OTHER` is newer. */
 const OWNER = `${MARK_PREFIX}owner `;
+/** The id of a source follows. It made the copy of some prefix, unless `OTHER` is newer. */
+const PART_OWNER = `${MARK_PREFIX}part-owner `;
 /** A mirror began to write among keys that it had not made. */
 const OTHER = `${MARK_PREFIX}other`;
 /** Scans come in the order of the tokens, so the first keys are a random sample. */
@@ -40,6 +42,7 @@ interface Standing {
   readonly isUnmarked: boolean;
   readonly isMixed: boolean;
   readonly isOwner: boolean;
+  readonly ownsPart: boolean;
   /** The prefixes with which this source has copied all of this mirror's keys. */
   readonly covers: readonly string[];
 }
@@ -94,7 +97,9 @@ export async function claimTarget(claim: Claim): Promise<void> {
     await target.markInOrder(OTHER);
   if (!owns) return;
   const isFirst = isUnmarked && isBare && (await isEmpty({ source, target, warn: claim.warn }));
-  await target.markInOrder(ownerMark(source, isFirst ? '' : prefixText(claim)));
+  const owned = isFirst ? '' : prefixText(claim);
+  await target.markInOrder(ownerMark(source, owned));
+  if (owned !== '') await target.markInOrder(`${PART_OWNER}${source.id}`);
 }
 
 function ownerMark({ id }: MirrorSide, prefix: string): string {
@@ -126,19 +131,20 @@ async function standingOf(claim: Claim): Promise<Standing> {
   const isOwner =
     owners.some((one) => compareStamps(one, other) > 0) || (!isMixed && covers.length > 0);
   const isUnmarked = begun === NO_STAMP && !isMixed && !isOwner;
-  return { begun, isUnmarked, isMixed, isOwner, covers };
+  const ownsPart = !isOwner && compareStamps(await read(`${PART_OWNER}${source.id}`), other) > 0;
+  return { begun, isUnmarked, isMixed, isOwner, ownsPart, covers };
 }
 
 async function doubtOf(claim: Claim, standing: Standing): Promise<Doubt | undefined> {
   const { source, cursor } = claim;
-  const { isUnmarked, isMixed, isOwner, covers } = standing;
+  const { isUnmarked, isMixed, isOwner, ownsPart, covers } = standing;
   const { restore } = source.view;
   const isSharing = covers.some((prefix) => prefix !== '');
   if (restore !== undefined && !isOwner && !isSharing)
     return { why: restoredText(restore), endangers: isLoss };
   if (cursor === 'stale' || cursor === 'lost')
     return { why: 'has lost the history that this copy was made from', endangers: isLoss };
-  if (!isUnmarked && !isOwner && !isSharing)
+  if (!isUnmarked && !isOwner && !isSharing && !ownsPart)
     return { why: 'is not the one that made this copy', endangers: isLoss };
   if (cursor === 'unchained')
     return { why: 'has lost its history, and the target is ahead of it', endangers: isAhead };

@@ -276,6 +276,19 @@ describe('a mend', () => {
     },
   );
 
+  it('judges the rest of a target by its keys after a mend of one prefix', async () => {
+    await boot();
+    await set('shop', 'v', ['a', 'b', 'c']);
+    await set('copy', 'v', ['a', 'b']);
+    await set('copy', 'old', ['c']);
+    expect(await new Mirror('shop', 'copy', only('a')).mend()).toBeUndefined();
+    await set('copy', 'only copy', ['d']);
+    expect(await new Mirror().mend()).toContain('deletes 1 key');
+    await set('copy', undefined, ['d']);
+    expect(await new Mirror().mend()).toBeUndefined();
+    expect(await valuesOf('copy')).toEqual(['v', 'v', 'v']);
+  });
+
   it('asks about the other keys after a loss under one prefix was confirmed', async () => {
     await boot();
     await set('copy', 'v', ['a', 'b', 'c']);
