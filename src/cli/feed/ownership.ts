@@ -71,18 +71,19 @@ export async function claimTarget(claim: Claim): Promise<void> {
   const { source, target, prefix, worker, mends, cursor } = claim;
   const standing = await standingOf(claim);
   const { begun, covers, isUnmarked, isOwner } = standing;
-  const judged = judgedPart(claim, standing);
+  const checked = checkedPart(claim, standing);
   const isResumed = !mends && cursor !== 'none';
   if (isOwner && !mends) {
     // Under a new prefix, the keys may be another source's.
-    if (covers.length === 0 && begun !== NO_STAMP && !(await isEmpty(judged)))
+    if (covers.length === 0 && begun !== NO_STAMP && !(await isEmpty(checked)))
       await target.markInOrder(OTHER);
     return;
   }
-  const isBare = !isResumed && (await isEmpty(judged));
+  const isBare = !isResumed && (await isEmpty(checked));
   const doubt = isResumed || isBare ? undefined : await doubtOf(claim, standing);
   const asked = mends ? doubt : doubt && overwriteDoubt(source, standing);
-  const isConfirmed = asked !== undefined && (await confirmLosses(isOwner ? judged : claim, asked));
+  const isConfirmed =
+    asked !== undefined && (await confirmLosses(isOwner ? checked : claim, asked));
   if (isOwner) return;
 
   const hasNoLoss = isBare || mends || cursor === 'verified';
@@ -107,7 +108,7 @@ function ownerMark({ id }: MirrorSide, prefix: string): string {
 }
 
 /** The first worker claims the target, or a new prefix, for all of them. So it looks at their shares too. */
-function judgedPart(claim: Claim, { isUnmarked, isOwner, covers }: Standing): Claim {
+function checkedPart(claim: Claim, { isUnmarked, isOwner, covers }: Standing): Claim {
   return isUnmarked || (isOwner && covers.length === 0) ? { ...claim, worker: undefined } : claim;
 }
 
@@ -151,7 +152,7 @@ async function doubtOf(claim: Claim, standing: Standing): Promise<Doubt | undefi
   const isMaker = isOwner && covers.length > 0;
   if (isMaker && cursor === 'verified') return undefined;
   const isCertain = isMaker && !isMixed && cursor === 'none';
-  if (!isCertain && !(await resemblesSource(judgedPart(claim, standing))))
+  if (!isCertain && !(await resemblesSource(checkedPart(claim, standing))))
     return { why: "has little in common with the target's keys", endangers: isLoss };
   if (!isUnmarked && !isMaker)
     return { why: 'never had some keys of the target: check --prefix', endangers: isUnknown };
