@@ -276,7 +276,7 @@ export class SessionStream {
     pacer.started();
     this.#group.pending += 1;
     this.#pendingBytes += operation.bytes;
-    if (this.#pending.size > 1) this.#linger.overlapped(time.beganMs);
+    this.#linger.started(time.beganMs, this.#pending.size > 1);
     operation.id = id;
     operation.carriedBytes = queued + operation.bytes;
     this.#sender.push(operation);

@@ -5,7 +5,7 @@ function after(...phases: readonly (readonly [replies: number, transitMs: number
   const linger = new Linger();
   for (const [replies, transitMs] of phases)
     for (let i = 0; i < replies; i++) linger.recordReply(transitMs);
-  linger.overlapped(0);
+  for (let i = -200; i <= 0; i++) linger.started(i / 2, true);
   return linger;
 }
 
@@ -27,4 +27,10 @@ it('one long pause causes no waiting', () => {
 
 it('a route that stays slower becomes the new minimum', () => {
   expect(after([1, 0.2], [20_000, 5]).delayMs(0)).toBe(0);
+});
+
+it('a message does not wait if no other operation is likely to join it', () => {
+  const linger = after([1, 0.2], [200, 50]);
+  for (let nowMs = 3; nowMs <= 300; nowMs += 3) linger.started(nowMs, true);
+  expect(linger.delayMs(300)).toBe(0);
 });
