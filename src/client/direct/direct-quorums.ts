@@ -10,7 +10,6 @@ import { majority } from '../../core/metadata/voters.js';
 import { isWrite, type ClientRequest } from '../../core/operations.js';
 import { RetryBudget } from '../../core/retry/retry-budget.js';
 import type { Clock } from '../../env/clock.js';
-import { FifoQueue } from '../../stdx/fifo-queue.js';
 import { memoize } from '../../stdx/memoize.js';
 import type { RoutedNode, TokenMap } from '../cluster/token-map.js';
 import { KeyMarks } from '../hot/key-marks.js';
@@ -19,6 +18,7 @@ import { isLarge } from '../policies/hedge-policy.js';
 import type { RouteSources } from '../policies/route-policy.js';
 import type { ClientConnection } from '../transport.js';
 import { NodeTime } from './node-time.js';
+import { Waits } from './waits.js';
 
 /** A client's counters of direct quorums. */
 export interface DirectStats {
@@ -65,8 +65,6 @@ const REST_MS = { expiry: 100, ring: 500, node: 1_000, namespace: 10_000 };
 const LATE_MS = 250;
 /** Acknowledged writes that may still wait for a replica or for their hint. */
 const FOLLOWED_MAX = 1_024;
-/** Older or further waits are not reported, because they would describe another time. */
-const WAITS = { keptMs: 2_000, max: 4_096 };
 
 const noRest = (): Rest => ({ untilMs: -Infinity, reason: 'ring' });
 
@@ -225,27 +223,6 @@ export class DirectQuorums {
       all.push(connection);
     }
     return all;
-  }
-}
-
-/** A queue of the times that operations waited. Each later operation reports one to its replica. */
-class Waits {
-  readonly #ms = new FifoQueue<number>();
-  #addedMs = -Infinity;
-
-  add(waitedMs: number, nowMs: number): void {
-    this.#dropIfOld(nowMs);
-    this.#addedMs = nowMs;
-    if (this.#ms.size < WAITS.max) this.#ms.push(waitedMs);
-  }
-
-  take(nowMs: number): number | undefined {
-    this.#dropIfOld(nowMs);
-    return this.#ms.shift();
-  }
-
-  #dropIfOld(nowMs: number): void {
-    if (nowMs - this.#addedMs > WAITS.keptMs) this.#ms.clear();
   }
 }
 
