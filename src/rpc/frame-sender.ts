@@ -79,7 +79,8 @@ export class FrameSender<T> {
     return this.#queue.size > 0;
   }
 
-  push(item: T): void {
+  /** With `isLast`, no other event of this turn will add an item, so the message leaves before them. */
+  push(item: T, isLast = false): void {
     this.#waitingBytes += this.#format.bytesOf(item);
     this.#queue.push(item);
     if (this.#stream === undefined) return;
@@ -89,6 +90,7 @@ export class FrameSender<T> {
     this.#scheduled = true;
     const lingerMs = isEnough ? 0 : (this.#format.lingerMs?.() ?? 0);
     if (lingerMs >= 1) this.#lingering = realTime.setTimeout(this.#flush, lingerMs);
+    else if (isLast) realTime.nextTick(this.#flush);
     else realTime.setImmediate(this.#flush);
   }
 

@@ -201,7 +201,7 @@ export class ServingStream<Request extends Served, Reply> {
     const bytes = this.#service.format.bytesOf(reply);
     const smaller = this.#replyBytesEstimate + (bytes - this.#replyBytesEstimate) * GUESS_DECAY;
     this.#replyBytesEstimate = Math.max(bytes, smaller);
-    this.#sender.push(reply);
+    this.#sender.push(reply, this.working() === 0);
     this.#startQueued();
   }
 

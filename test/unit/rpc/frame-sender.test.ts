@@ -72,6 +72,14 @@ describe('a frame sender', () => {
     sender.open(stream);
   });
 
+  it('sends a last item before the other events of its turn', async () => {
+    const framesAtTurnEnd = nextTurn().then(() => stream.frames.length);
+    sender.push(item(10), true);
+    sender.push(item(10), true);
+    expect(await framesAtTurnEnd).toBe(1);
+    expect(itemsIn(stream.frames)).toHaveLength(2);
+  });
+
   it('batches the items of one event-loop turn into one frame at its end', async () => {
     for (let i = 0; i < 100; i++) sender.push(item(10, i));
     await Promise.resolve();
