@@ -18,6 +18,7 @@ import { unlessMissing } from '../host/file-errors.js';
 import { KEY_ENCODINGS } from '../host/key-encoding.js';
 import { formatDuration } from '../stdx/duration.js';
 import { formatSize } from '../stdx/size.js';
+import { BULK_GROWING_PERCENT, tuneHeap } from '../server/process/heap.js';
 import { countOf } from '../stdx/wording.js';
 
 /** Writes a namespace in a form that `kv import` reads back. */
@@ -60,6 +61,8 @@ The file appears only when it is complete. If it replaces a file ten times its s
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Export);
+    // The pages' buffers would otherwise start several full collections a second.
+    tuneHeap(BULK_GROWING_PERCENT);
     const file = ['-', '/dev/stdout'].includes(flags.output) ? undefined : flags.output;
     const format = flags.format ?? (file === undefined ? 'jsonl' : formatOfName(file));
     const writer = exportWriter(format, !flags['no-header']);
