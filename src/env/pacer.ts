@@ -47,9 +47,9 @@ export class Pacer {
     return background.stretch(background.shareOf(work), steps);
   }
 
-  /** Returns the size of the next step, given its size on an idle node. */
-  step(size: number): number {
-    return Math.ceil(size * Math.min(1, this.stretch() / (this.#pace().smaller ?? 1)));
+  /** Returns the size of a step that may last `steps` usual ones, given its size on an idle node. */
+  step(size: number, steps = 1): number {
+    return Math.ceil(size * Math.min(1, this.stretch(steps) / (this.#pace().smaller ?? 1)));
   }
 
   /** How long `bytes` more would wait. */

@@ -69,7 +69,7 @@ async function copyFrom(
       // On the data disk, sync often while clients are served. A client's sync waits for all the
       // data that another sync on the same file system is writing.
       const chunks = isDataDisk ? transfer.pacer?.stretch(BUDGET.pageTurns) : undefined;
-      if (end - synced < Math.min(SYNC_BYTES, Math.floor(chunks ?? Infinity) * chunk.length))
+      if (end - synced < Math.min(SYNC_BYTES, Math.round(chunks ?? Infinity) * chunk.length))
         return;
       await file.datasync();
       synced = end;
@@ -99,11 +99,13 @@ async function checksumOf(
   write?: (chunk: Uint8Array, end: number) => Promise<void>,
 ): Promise<number> {
   let [at, checksum] = [0, 0];
+  const pacer = isDataDisk ? transfer.pacer : undefined;
   const file = await UncachedFile.open(path);
   try {
     while (at < bytes) {
       const isNew = at >= newFrom;
-      const max = (isDataDisk ? transfer.pacer?.step(CHUNK_BYTES) : undefined) ?? CHUNK_BYTES;
+      // A step mostly waits for the disk, and leaves the thread to the clients meanwhile.
+      const max = pacer?.step(CHUNK_BYTES, BUDGET.pageTurns) ?? CHUNK_BYTES;
       const length = Math.min(max, (isNew ? bytes : newFrom) - at);
       const step = async (): Promise<void> => {
         const chunk = await file.borrow(at, length);
