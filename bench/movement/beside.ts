@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { connect } from 'node:net';
+import { constants, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -72,6 +73,8 @@ async function kv({ cluster }: Site, ...words: readonly string[]): Promise<void>
     env,
     stdio: ['ignore', 'ignore', 'pipe'],
   });
+  // An operator's command would run on another machine.
+  setPriority(defined(child.pid), constants.priority.PRIORITY_LOW);
   const [said] = await Promise.all([text(child.stderr), once(child, 'exit')]);
   if (child.exitCode !== 0) throw new Error(`kv ${words.join(' ')} failed: ${said}`);
 }
@@ -99,7 +102,7 @@ async function growthOf({ cluster }: Site, node: string, bytes: number): Promise
       const now = bytesIn(cluster.directoryOf(node));
       [last, grown] = [now, grown + Math.max(0, now - last)];
       return grown >= share * bytes;
-    }, POLL_MS / 5);
+    });
   await reach(0.05);
   const from = grown;
   return (await rateOf(1, () => reach(0.9))) * (grown - from);
@@ -188,8 +191,8 @@ const WORKS: Readonly<Record<string, Work>> = {
       );
     await admin.hints(cluster.endpoints[0]!, 'purge', 'n2');
     await cluster.restart('n2');
-    const growth = growthOf(site, 'n2', MISSED_BYTES);
-    await measure('repair', () => growth);
+    const repair = Promise.all([growthOf(site, 'n2', MISSED_BYTES), kv(site, 'repair')]);
+    await measure('repair', async () => (await repair)[0]);
   },
 };
 
