@@ -16,9 +16,10 @@ export const UPKEEP = {
   perRecord: 1.5,
   /**
    * At `pressed`, the work stops yielding to clients, and its steps have grown by `stepRecords`.
-   * From `slows` to `max`, it slows the writers more and more.
+   * From `slows` to `max`, it slows the writers more and more. Work that waits for something else
+   * owes at most `suspended`.
    */
-  owed: { pressed: 8_192, slows: 16_384, max: 32_768 },
+  owed: { suspended: 4_096, pressed: 8_192, slows: 16_384, max: 32_768 },
   stepRecords: 1_024,
   /** Work without a step for this long has stopped. */
   stoppedMs: 10_000,

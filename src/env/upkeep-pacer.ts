@@ -14,6 +14,8 @@ interface Run {
   readonly stepMs: number;
   readonly added: number;
   readonly owed: number;
+  /** The most that the work may owe after its next step. */
+  readonly maxOwed?: number;
 }
 
 /**
@@ -66,10 +68,16 @@ export class UpkeepPacer extends Pacer {
   /** Call it after each step, with the records that the step has dealt with. */
   advance(records: number): void {
     const [stepMs, added] = [this.#env.clock.monotonicMs(), this.#sources.added?.() ?? 0];
-    const last = this.#current() ?? { sinceMs: stepMs, added, owed: 0 };
+    const last = this.#current() ?? { sinceMs: stepMs, stepMs, added, owed: 0 };
     const sum = last.owed + UPKEEP.perRecord * (added - last.added) - records;
-    const owed = Math.max(0, Math.min(UPKEEP.owed.max, sum));
+    const owed = Math.max(0, Math.min(last.maxOwed ?? UPKEEP.owed.max, sum));
     this.#run = { sinceMs: last.sinceMs, stepMs, added, owed };
+  }
+
+  /** Call it between two parts of the work. That wait is not its fault, so it slows no writer. */
+  suspend(): void {
+    const maxOwed = UPKEEP.owed.suspended;
+    this.#run &&= { ...this.#run, owed: Math.min(this.owed, maxOwed), maxOwed };
   }
 
   /** Call it when nothing is left to do. */

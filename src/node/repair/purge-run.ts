@@ -67,7 +67,9 @@ export function purgeOf(parts: PurgeRunParts, stopping: AbortSignal): PurgeRuns 
         dropped += done.purged;
         if (!done.isWhole) return { dropped, until: done.next };
       }
-      if (running === 1) pace.caughtUp();
+      // A repair purges range by range, and one range ends before its debt would speed it up.
+      if (running === 1 && dropped > 0) pace.suspend();
+      else if (running === 1) pace.caughtUp();
       return { dropped, until: undefined };
     } finally {
       running -= 1;

@@ -1,7 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { PACE } from '../../../../src/core/pace-limits.js';
+import { BUDGET, PACE } from '../../../../src/core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
+import { UPKEEP } from '../../../../src/core/upkeep-limits.js';
 import { UpkeepPacer } from '../../../../src/env/upkeep-pacer.js';
 import { purgeOf, type PurgeEnd } from '../../../../src/node/repair/purge-run.js';
 import { ReadLimit } from '../../../../src/store/read-limit.js';
@@ -54,7 +55,7 @@ describe('a tombstone purge during repair', () => {
     expect(await under.textOf('k599')).toBe('(missing)');
   });
 
-  it('leaves its read limit while deletes outrun it, and owes nothing at its end', async () => {
+  it('leaves its read limit while deletes outrun it, and slows no writer after its end', async () => {
     const { store, clock } = under;
     const { signal } = new AbortController();
     let deletes = 0;
@@ -64,6 +65,23 @@ describe('a tombstone purge during repair', () => {
     const purge = purgeOf({ store, clock, limit, pace }, signal)(1, request);
     expect((await under.scheduler.settle(purge, 600_000)).dropped).toBe(KEYS.length);
     expect(limit.total.entries).toBeLessThan(KEYS.length);
+    expect(pace.urgency).toBeLessThanOrEqual(BUDGET.slowWrites.from);
+  });
+
+  it('carries what it owes to the next range, until one has nothing to purge', async () => {
+    const { store, clock } = under;
+    const { signal } = new AbortController();
+    let deletes = 0;
+    const pace = new UpkeepPacer({ clock }, PACE.purge, { added: () => (deletes += 1_000) });
+    const purge = purgeOf({ store, clock, limit: new ReadLimit({ clock }, signal), pace }, signal);
+    const request = { watermarks: [ALL], after: undefined };
+    await under.scheduler.settle(purge(1, request), 600_000);
+    expect(pace.owed).toBeGreaterThan(0);
+    // Deletes between two ranges, while the repair compares, count only up to a bound.
+    deletes += 1e6;
+    pace.advance(0);
+    expect(pace.owed).toBe(UPKEEP.owed.suspended);
+    await under.scheduler.settle(purge(1, request), 600_000);
     expect(pace.urgency).toBe(0);
   });
 
