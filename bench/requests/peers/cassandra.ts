@@ -48,7 +48,7 @@ const LOGBACK = `<configuration>
   <root level="INFO"><appender-ref ref="out"/></root>
 </configuration>`;
 
-/** Three Cassandra nodes at RF 3 and QUORUM. The commit log is synced every 10 s, as by default. */
+/** Three Cassandra nodes at RF 3 and QUORUM. Like kv, a node syncs a write before it acknowledges it. */
 export async function startCassandra(): Promise<Contender> {
   const lib = resolve(process.env.CASSANDRA_HOME ?? '', 'lib');
   const agent = existsSync(lib)
@@ -119,8 +119,7 @@ function settingsOf(host: string, [storagePort, clientPort]: readonly number[]):
     },
     ...{ num_tokens: 16, auto_bootstrap: false, endpoint_snitch: 'SimpleSnitch' },
     ...{
-      commitlog_sync: 'periodic',
-      commitlog_sync_period: '10000ms',
+      commitlog_sync: 'batch',
       write_request_timeout: '10000ms',
     },
     partitioner: 'org.apache.cassandra.dht.Murmur3Partitioner',
