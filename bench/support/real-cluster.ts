@@ -29,6 +29,10 @@ export interface RealCluster {
   /** Empty without the option `redis`. */
   readonly redisPorts: readonly number[];
   directoryOf(name: string): string;
+  /** Runs a command on the cluster, and returns its output. @throws Error if it fails */
+  kv(...words: readonly string[]): Promise<string>;
+  /** Returns a metric without labels, from each node that runs. */
+  metric(name: string): Promise<number[]>;
   /** Starts another node, which is staged to join. */
   add(name: string): Promise<void>;
   /** Signals a node and waits for it to exit. */
@@ -92,6 +96,8 @@ export async function startRealCluster(
       return { endpoint: router.client, pid: router.process.pid };
     },
     directoryOf: (name) => join(dir, name),
+    kv: (...words) => outputOf(stage.kv([...words, '-e', nodes.endpoints()])),
+    metric: (name) => Promise.all(nodes.running().map(({ ready }) => metricOf(ready.http, name))),
     add,
     kill: async (name, signal) => {
       await nodes.node(name).process.stop(signal);
@@ -104,6 +110,18 @@ export async function startRealCluster(
       if (keptIn === undefined) await stage.clear();
     },
   };
+}
+
+async function outputOf(command: StagedProcess): Promise<string> {
+  if ((await command.ended).code === 0) return command.stdout;
+  throw new Error(`a command failed: ${command.stdout}${command.stderr}`);
+}
+
+async function metricOf(address: string, name: string): Promise<number> {
+  const reply = await fetch(`http://${address}/metrics`, { signal: AbortSignal.timeout(30_000) });
+  const line = (await reply.text()).split('\n').find((one) => one.startsWith(`${name} `));
+  if (line === undefined) throw new Error(`${address} has no metric ${name}`);
+  return Number(line.slice(name.length));
 }
 
 function showOutput(server: { readonly process: StagedProcess }): void {
