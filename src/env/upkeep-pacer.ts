@@ -74,7 +74,7 @@ export class UpkeepPacer extends Pacer {
     this.#run = { sinceMs: last.sinceMs, stepMs, added, owed };
   }
 
-  /** Call it between two parts of the work. That wait is not its fault, so it slows no writer. */
+  /** Call it between two parts of the work. It caps the debt, so that the wait slows no writer. */
   suspend(): void {
     const maxOwed = UPKEEP.owed.suspended;
     this.#run &&= { ...this.#run, owed: Math.min(this.owed, maxOwed), maxOwed };
