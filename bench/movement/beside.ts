@@ -28,7 +28,8 @@ import { bytesIn, mainThreadSeconds } from '../support/usage.js';
  * hold one replica each, and the reads are Redis GETs, so that few processes need a core.
  *
  *     npm run bench -- beside [--work keys,export,backup,compaction,join,repair] [--load light,half]
- *       [--favour balanced,work] [--megabytes 300] [--seconds 10] [--launcher bin/run.js] [--json]
+ *       [--favour balanced,work] [--consistency one] [--megabytes 300] [--seconds 10]
+ *       [--launcher bin/run.js] [--json]
  *
  * `light` is 30 reads a second, and `half` takes half of a node's thread. `join` also measures the
  * decommission. A job repeats for `--seconds`, and always runs without clients first.
@@ -38,6 +39,7 @@ const { values: flags } = parseArgs({
     work: { type: 'string', default: 'keys,export,backup,compaction,join,repair' },
     load: { type: 'string', default: 'light,half' },
     favour: { type: 'string', default: 'balanced,work' },
+    consistency: { type: 'string', default: 'one' },
     megabytes: { type: 'string', default: '300' },
     seconds: { type: 'string', default: '10' },
     launcher: { type: 'string', default: join(ROOT, 'bin/run.js') },
@@ -252,6 +254,8 @@ async function measureAll(count: number, names: readonly string[]): Promise<read
   const cluster = await startRealCluster(count, flags.launcher, { redis: true, nodeFlags });
   const site = { cluster, admin: cluster.client() };
   if (count === 1) await kv(site, 'namespace', 'alter', 'default', '--replication', '1', '--yes');
+  if (count === 1)
+    await kv(site, 'namespace', 'alter', 'default', '--default-consistency', flags.consistency);
   await new DataSet('small', 1_000, 100).load(site.admin);
   if (count === 1) await large.load(site.admin);
   const rates: Record<string, number> = { light: LIGHT_PER_SECOND, half: await halfRate(site) };
